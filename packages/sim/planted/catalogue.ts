@@ -1,6 +1,7 @@
 /** The catalogue of planted bugs, assembled from one file per subject. */
 import type { PlantedBug } from "./bug.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
+import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
@@ -25,4 +26,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DISK_FAULT_BUGS,
   ...TIME_BUGS,
   ...REPEATED_FAILURE_BUGS,
+  ...DATA_GROUP_BUGS,
 ];

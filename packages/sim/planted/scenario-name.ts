@@ -27,4 +27,7 @@ export type ScenarioName =
   | "same-id"
   | "older-nodes"
   | "restored-node"
-  | "repeated-restores";
+  | "repeated-restores"
+  | "outdated-metadata"
+  | "old-layout"
+  | "grant-without-replica";

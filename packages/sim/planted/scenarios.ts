@@ -9,6 +9,7 @@ import { corruptionThenPowerLoss } from "./scenarios/corruption-then-power-loss.
 import { divergedLeader } from "./scenarios/diverged-leader.ts";
 import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
+import { grantWithoutReplica } from "./scenarios/grant-without-replica.ts";
 import { crashThenPowerLoss, slowDiskThenPowerLoss } from "./scenarios/intact-disk.ts";
 import { longOutage } from "./scenarios/long-outage.ts";
 import {
@@ -17,8 +18,10 @@ import {
   removedUnaware,
   wipedMajority,
 } from "./scenarios/membership.ts";
+import { oldLayout } from "./scenarios/old-layout.ts";
 import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
+import { outdatedMetadata } from "./scenarios/outdated-metadata.ts";
 import { corruptEntryReplicated, lateRepairResponse } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
@@ -52,4 +55,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "older-nodes": olderNodes,
   "restored-node": restoredNode,
   "repeated-restores": repeatedRestores,
+  "outdated-metadata": outdatedMetadata,
+  "old-layout": oldLayout,
+  "grant-without-replica": grantWithoutReplica,
 };

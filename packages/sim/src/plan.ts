@@ -33,10 +33,22 @@ export interface SizePlan {
   readonly cacheBytesMax: number;
 }
 
+/** The settings of a cluster with data groups. */
+export interface GroupsPlan {
+  /** The number of zones, or 0 if each node has its own. */
+  readonly zones: number;
+  /** How long a node may be silent before it loses its replicas, in ms. */
+  readonly deadAfterMs: number;
+  /** How long a more preferred node must have been caught up before a leader hands over to it, in ms. */
+  readonly handOverAfterMs: number;
+  /** If true, the nodes start as a version without data groups, and the queues are created before any upgrade. */
+  readonly startsAtLevel2: boolean;
+}
+
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number;
-  /** The number of nodes, from 3 to 7. */
+  /** The number of nodes, from 3 to 7, or to 9 with data groups. */
   readonly nodes: number;
   /** The length of the fault phase, in virtual ms. */
   readonly faultyMs: number;
@@ -53,6 +65,8 @@ export interface Plan {
   readonly lastingMinority: readonly number[];
   /** Whether every start of every node has the bootstrap flag, as if it had been left in a service definition. */
   readonly bootstrap?: boolean;
+  /** If absent, the cluster has only group 0. */
+  readonly groups?: GroupsPlan;
 }
 
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */
@@ -119,13 +133,15 @@ function withoutCache(seed: number, sizes: SizePlan, only: PlanSize["only"]): Si
   return isWithout ? { ...sizes, cacheBytesMax: 0 } : sizes;
 }
 
-function drawMinority(random: Prng, nodes: number): number[] {
+/** Draws the nodes that stay down after the fault phase. */
+export function drawMinority(random: Prng, nodes: number): number[] {
   if (random.chance(1, 2)) return [];
   const ids = Array.from({ length: nodes }, (_, at) => at + 1);
   return random.shuffle(ids).slice(0, random.between(1, Math.floor((nodes - 1) / 2)));
 }
 
-function drawClock(random: Prng): ClockPlan {
+/** Draws the clocks of one node. */
+export function drawClock(random: Prng): ClockPlan {
   return {
     driftPpm: random.between(0, 2 * DRIFT_PPM_MAX) - DRIFT_PPM_MAX,
     originMs: random.between(0, 1_000_000_000),

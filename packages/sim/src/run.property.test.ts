@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
+import { sizedPlanOf } from "./campaign/sizes.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { type Plan, planOf } from "./plan.ts";
 
@@ -10,6 +11,7 @@ import { type Plan, planOf } from "./plan.ts";
  * The seeds are fixed, so that a failure is caused by a code change and not by chance. `npm run sim` uses fresh seeds.
  */
 const SEEDS = [11, 12, 13, 14];
+const DATA_GROUP_SEEDS = [2, 4, 5];
 const FAULTY_MS = 4_000;
 const RUN_LIMIT_MS = 110_000;
 
@@ -41,6 +43,14 @@ describe("simulation with random faults", () => {
   test("the same seed produces the same trace", async () => {
     const { violations, runs } = await run(planOf(15, { faultyMs: FAULTY_MS }), true);
     expect({ violations, runs }).toEqual({ violations: [], runs: 2 });
+  });
+});
+
+describe("simulation of clusters with data groups", () => {
+  test.each(DATA_GROUP_SEEDS)("seed %i has no violations with data groups", async (seed) => {
+    const result = await run(sizedPlanOf(seed, true), seed === DATA_GROUP_SEEDS[0]);
+    expect(result.violations).toEqual([]);
+    expect(result.acknowledged).toBeGreaterThan(0);
   });
 });
 

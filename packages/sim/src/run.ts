@@ -3,15 +3,16 @@
  * faults. Then the faults are healed and the cluster must finish all pending work. Finally the checkers report their
  * violations.
  */
-import type { NodeId } from "@kqueuey/base";
-import type { Checker, Violation } from "./checkers/checker.ts";
-import { allCheckers } from "./checkers/index.ts";
-import { SimCluster } from "./cluster/cluster.ts";
+import type { GroupId, NodeId } from "@kqueuey/base";
+import type { Violation } from "./checkers/checker.ts";
+import { GROUP, SimCluster } from "./cluster/cluster.ts";
+import { GroupAudits } from "./groups/group-audits.ts";
+import { groupConfigOf } from "./groups/node-config.ts";
+import { whyUnsettled } from "./groups/settled-layout.ts";
 import type { Fault } from "./nemesis/fault.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import type { Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { ViolationTracer } from "./report/violation-tracer.ts";
 import { Workload } from "./workload/workload.ts";
 
 /** The violations, statistics and trace of a run. */
@@ -35,6 +36,10 @@ const HEAL_LIMIT_MS = 60_000;
 const FIRST_LEADER_LIMIT_MS = 30_000;
 /** A file that is no longer needed must be closed within this time. */
 const CLOSE_LIMIT_MS = 5_000;
+/** With data groups, the end conditions are too expensive to evaluate after every event. */
+const POLL_INTERVAL_MS = 20;
+/** The layout counts as settled once it has not changed for this long. */
+const STABLE_MS = 600;
 /** After these faults, the cluster cannot be expected to know how long an outage lasted. */
 const TIME_LOSING_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
   "clock-jump",
@@ -61,14 +66,17 @@ class Run {
   readonly #cluster: SimCluster;
   readonly #nemesis: Nemesis;
   readonly #workload: Workload;
-  readonly #checkers: readonly Checker[];
+  readonly #audits: GroupAudits;
+  #stable = { version: 0, sinceMs: 0 };
 
   constructor(plan: Plan, older: readonly NodeId[]) {
     this.#plan = plan;
-    this.#checkers = allCheckers({
-      keepsTime: !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind)),
-    });
-    const tracer = new ViolationTracer(this.#checkers, (id, what) => this.#cluster.log(id, what));
+    const { groups } = plan;
+    const keepsTime = !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind));
+    this.#audits = new GroupAudits(
+      { keepsTime, hasGroups: groups !== undefined },
+      { cluster: () => this.#cluster, hasLostData: (id) => this.#nemesis.hasLostData(id) },
+    );
     this.#cluster = new SimCluster({
       seed: stream(plan.seed, "cluster").nextU32(),
       nodes: plan.nodes,
@@ -77,8 +85,17 @@ class Run {
       diskFaults: plan.disk,
       ...plan.sizes,
       bootstrap: plan.bootstrap === true,
-      observers: [...this.#checkers, tracer],
+      observers: this.#audits.observersOf(GROUP),
+      ...(groups !== undefined && {
+        groups: {
+          configOf: (id) => groupConfigOf(id, plan.nodes, groups),
+          observersOf: (group) => this.#audits.observersOf(group),
+        },
+      }),
     });
+    if (groups?.startsAtLevel2 === true) {
+      for (const id of this.#cluster.ids) this.#cluster.withoutGroups.add(id);
+    }
     for (const id of older) this.#cluster.older.add(id);
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
@@ -88,6 +105,9 @@ class Run {
     const cluster = this.#cluster;
     cluster.startAll();
     cluster.awaitLeader(FIRST_LEADER_LIMIT_MS);
+    if (this.#plan.groups?.startsAtLevel2 === false) {
+      this.#runUntil(() => cluster.activeGroups.length > cluster.ids.length, FIRST_LEADER_LIMIT_MS);
+    }
     this.#workload.createQueues();
     this.#workload.start();
     this.#nemesis.begin(this.#plan.faults);
@@ -108,14 +128,22 @@ class Run {
 
   /** Heals a majority, then all nodes. Returns whether all pending work finished within the time limit. */
   #heal(): boolean {
-    const { world } = this.#cluster;
     const limitMs = HEAL_LIMIT_MS + this.#plan.faultyMs;
     this.#workload.stopSending();
     this.#nemesis.healMajority(this.#plan.lastingMinority);
     this.#workload.drain();
-    const drained = world.runUntil(() => this.#isDrained(), limitMs);
+    const drained = this.#runUntil(() => this.#isDrained(), limitMs);
     this.#nemesis.healAll();
-    return world.runUntil(() => this.#isSettled(), limitMs) && drained;
+    return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
+  }
+
+  #runUntil(condition: () => boolean, limitMs: number): boolean {
+    const { world, hasGroups } = this.#cluster;
+    if (!hasGroups) return world.runUntil(condition, limitMs);
+    for (let leftMs = limitMs; leftMs > 0 && !condition(); leftMs -= POLL_INTERVAL_MS) {
+      world.runFor(POLL_INTERVAL_MS);
+    }
+    return condition();
   }
 
   #check(drained: boolean): Violation[] {
@@ -136,19 +164,19 @@ class Run {
     if (alarm !== undefined) report("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
     if (leftOpen !== "") report("no file handles are leaked", leftOpen);
-    const states = new Set(cluster.ids.map((id) => this.#stateOf(id)));
-    if (drained && states.size > 1) report("all replicas converge", [...states].join(" / "));
-    for (const id of cluster.ids) {
-      const what = cluster.replica(id)?.machine.checkInvariants();
-      if (what !== undefined)
-        report("the invariants of the state machine hold", `node ${id}: ${what}`);
+    // Waiting for files to close lets the groups append further entries.
+    if (drained && cluster.hasGroups) this.#runUntil(() => this.#isSettled(), CLOSE_LIMIT_MS);
+    for (const group of cluster.activeGroups) {
+      const nodes = cluster.layout?.groups.find(({ id }) => id === group)?.nodes ?? cluster.ids;
+      const states = new Set(nodes.map((id) => this.#stateOf(id, group)));
+      if (drained && states.size > 1) report("all replicas converge", [...states].join(" / "));
+      for (const id of nodes) {
+        const what = cluster.replica(id, group)?.machine.checkInvariants();
+        if (what !== undefined)
+          report("the invariants of the state machine hold", `node ${id}: ${what}`);
+      }
     }
-    violations.push(...this.#nemesis.violations);
-    for (const checker of this.#checkers) {
-      checker.ended?.({ drained, nodes: cluster.views(), history });
-      violations.push(...checker.violations);
-    }
-    return violations;
+    return [...violations, ...this.#nemesis.violations, ...this.#audits.end(drained, history)];
   }
 
   #filesLeftOpen(): string {
@@ -164,28 +192,26 @@ class Run {
     return left().join(", ");
   }
 
-  #stateOf(id: number): string {
-    const view = this.#cluster.views().find((each) => each.id === id);
-    const machine = view?.replica.machine;
+  #stateOf(id: NodeId, group: GroupId = GROUP): string {
+    const machine = this.#cluster.replica(id, group)?.machine;
     return machine === undefined ? "down" : `${machine.appliedIndex}:${machine.chainHash}`;
   }
 
   /** Whether all senders have stopped and every message is tombstoned. */
   #isDrained(): boolean {
-    const cluster = this.#cluster;
     if (!this.#workload.quiet) return false;
-    const leader = cluster.leader();
-    const replica = leader === undefined ? undefined : cluster.replica(leader);
-    if (replica === undefined) return false;
-    return this.#workload.isEmpty(replica.machine);
+    return this.#cluster.activeGroups.every((group) => {
+      const machine = this.#cluster.leadingReplica(group)?.machine;
+      return machine !== undefined && this.#workload.isEmpty(machine, group);
+    });
   }
 
   /** Whether the queues are drained and every node is a voter that has applied the whole log. */
   #isSettled(): boolean {
     const cluster = this.#cluster;
-    const leader = cluster.leader();
-    const replica = leader === undefined ? undefined : cluster.replica(leader);
+    const replica = cluster.leadingReplica();
     if (replica === undefined || !this.#nemesis.isHealed || !this.#isDrained()) return false;
+    if (cluster.hasGroups) return this.#isLayoutStable() && whyUnsettled(cluster) === undefined;
     const { membership, membershipCommitted, lastIndex } = replica.raft.status();
     const voters = membership.members.filter((each) => each.role === "voter").length;
     if (voters < cluster.ids.length || membership.outgoing.length > 0) return false;
@@ -194,13 +220,21 @@ class Run {
     return cluster.ids.every((id) => cluster.replica(id)?.machine.appliedIndex === applied);
   }
 
+  #isLayoutStable(): boolean {
+    const { layout, world } = this.#cluster;
+    const version = layout?.version ?? 0;
+    if (version !== this.#stable.version) this.#stable = { version, sinceMs: world.nowMs };
+    return world.nowMs - this.#stable.sinceMs >= STABLE_MS;
+  }
+
   #describePending(): string {
     const cluster = this.#cluster;
     const leader = cluster.leader();
-    const machine = leader === undefined ? undefined : cluster.replica(leader)?.machine;
+    const unsettled = cluster.hasGroups ? whyUnsettled(cluster) : undefined;
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
-      `leader ${leader ?? "none"}, ${this.#workload.describePending(machine)}, ${states}, ` +
+      (unsettled === undefined ? "" : `${unsettled}, `) +
+      `leader ${leader ?? "none"}, ${this.#workload.describePending()}, ${states}, ` +
       `${this.#nemesis.recoveries} awaiting readmission`
     );
   }

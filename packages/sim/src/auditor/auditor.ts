@@ -3,12 +3,13 @@
  * replicas apply. The first node to apply an index defines the entry at that index. The checkers compare all replicas
  * and client responses with this model.
  */
+import { must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { FairnessCounts } from "../history/event.ts";
 import { labelOf } from "../workload/context.ts";
+import type { AttributeChanges } from "./attribute-reader.ts";
 import { AuditedCatalogue } from "./catalogue.ts";
 import {
-  type AttributeChanges,
   type AuditedCommand,
   type MoveCommand,
   readEntry,
@@ -16,11 +17,14 @@ import {
 } from "./entry-reader.ts";
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
-import { Fifo, Queue } from "./model.ts";
-import { MoveTasks, type Task } from "./move-tasks.ts";
+import type { SyncQueue } from "./group-commands.ts";
+import { Fifo, Queue, type Task } from "./model.ts";
+import { MoveTasks } from "./move-tasks.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
+import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { RequestTable } from "./request-table.ts";
 import { type Moment, Rules } from "./rules.ts";
+import { Transfers } from "./transfers.ts";
 
 /** The effect of one log entry according to the model. */
 export interface AuditedIndex {
@@ -62,6 +66,7 @@ const DEFAULTS: ReadonlyMap<string, number> = new Map([
   ["maximumMessageBytes", 1_048_576],
   ["receiveWaitMs", 0],
 ]);
+const GROUPS_LEVEL = 3;
 const NO_CHANGES: AttributeChanges = {
   numbers: new Map(),
   deadLetter: "keep",
@@ -89,6 +94,7 @@ type QueueCommand = Extract<
 export class Auditor {
   readonly rules: Rules = new Rules();
   readonly moves: MoveTasks = new MoveTasks(this.rules);
+  readonly #transfers = new Transfers(this.rules, this.moves);
   readonly #fifoRules = new FifoRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
@@ -103,9 +109,19 @@ export class Auditor {
   readonly #deleted = new Set<number>();
   /** How many queues have been created under each name so far. */
   readonly #generations = new Map<string, number>();
+  /** The label of each queue by id. Group 0 assigns the labels, and the data groups share its map. */
+  readonly #labels: Map<number, string>;
+  readonly #remote = new RemoteQueues(this.catalogue, (id, name) => this.#assignLabel(id, name));
   #isInitialised = false;
   #level = 1;
   #now = 0;
+
+  /** The auditor of a data group needs the auditor of group 0. */
+  constructor(group = 0, metadata?: Auditor) {
+    this.rules.group = group;
+    this.rules.hasDataGroups = group !== 0;
+    this.#labels = metadata === undefined ? new Map() : metadata.#labels;
+  }
 
   /** The highest index audited. */
   get index(): number {
@@ -185,9 +201,22 @@ export class Auditor {
   }
 
   #dispatch(command: AuditedCommand, at: Moment): AuditedOutcome {
+    const ofRemote = this.#remote.execute(command, at);
+    if (ofRemote !== undefined) return ofRemote;
     switch (command.kind) {
-      case "reserveQueue":
-        return this.catalogue.reserve(command.name);
+      case "reserveQueue": {
+        const id = this.catalogue.reserve(command.name);
+        if (id !== undefined && command.isRemote) this.#remote.reserve(id);
+        return done(id !== undefined);
+      }
+      case "syncQueue":
+        return this.#sync(command, at);
+      case "transfer":
+        this.#transfers.execute(command, at);
+        return done(true);
+      case "confirmSync":
+      case "noQueueChange":
+        return done(false);
       case "confirmQueue":
         return this.catalogue.confirm(command.queueId, at.index);
       case "markDeleting":
@@ -202,6 +231,7 @@ export class Auditor {
       case "raiseLevel": {
         const isRaised = command.level > this.#level;
         if (isRaised) this.#level = command.level;
+        if (this.#level >= GROUPS_LEVEL) this.rules.hasDataGroups = true;
         return done(isRaised);
       }
       case "openSession":
@@ -271,49 +301,77 @@ export class Auditor {
           results: leases.map((each) => rules.settle(queue, kind, each, at)),
         };
       }
-      case "setQueue": {
-        for (const [name, text] of command.expected) {
-          if (queue.texts.get(name) !== text) return rejected("not-as-expected");
-        }
-        for (const [name, text] of command.texts) queue.texts.set(name, text);
-        const delayBefore = queue.number("delayMs");
-        queue.attributes = changed(queue.attributes, command.attributes);
-        rules.touched.add(queue);
-        if (fifo !== undefined) {
-          this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
-        }
+      case "setQueue":
+      case "purgeQueue": {
+        const rejection = rejectionOfChange(queue, command, at);
+        if (rejection !== undefined) return rejected(rejection);
+        if (command.kind === "purgeQueue") return done(rules.purge(queue, "purged", at));
+        this.#update(queue, command.attributes, at);
         return done(true);
       }
       case "startMove":
       case "cancelMove":
         return this.moves.execute(queue, command, at);
-      case "purgeQueue":
-        if (command.intervalMs > 0) {
-          if (at.now - queue.purgedAt < command.intervalMs) return rejected("purged-recently");
-          queue.purgedAt = at.now;
-        }
-        return done(rules.purge(queue, "purged", at));
     }
+  }
+
+  #update(queue: Queue, changes: AttributeChanges, at: Moment): void {
+    const delayBefore = queue.number("delayMs");
+    queue.attributes = changed(queue.attributes, changes);
+    this.rules.touched.add(queue);
+    if (queue.fifo !== undefined) {
+      this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
+    }
+  }
+
+  /** Brings a data group's queue to a version from group 0. An older version changes nothing. */
+  #sync(command: SyncQueue & { readonly queueId: number }, at: Moment): AuditedOutcome {
+    const { queueId: id, version, wanted } = command;
+    if (this.#deleted.has(id))
+      return wanted === undefined ? done(false) : rejected("queue-deleted");
+    const known = this.rules.queues.get(id);
+    if (version <= (known?.synced?.version ?? 0)) return done(false);
+    if (wanted === undefined) {
+      this.#delete(id, at);
+      this.#deleted.add(id);
+      return done(true);
+    }
+    const { attributes, purges } = wanted;
+    const queue = known ?? this.#addQueue(id, attributes);
+    if (purges > (queue.synced?.purges ?? purges)) this.rules.purge(queue, "purged", at);
+    this.#update(queue, attributes, at);
+    queue.synced = { version, purges };
+    return done(true);
   }
 
   #create(command: Extract<AuditedCommand, { readonly kind: "createQueue" }>): AuditedOutcome {
     const { queueId: id } = command;
     if (this.rules.queues.has(id)) return done(false);
     if (this.#deleted.has(id)) return rejected("queue-deleted");
+    this.#assignLabel(id, command.name);
+    this.#addQueue(id, command.attributes);
+    return done(true);
+  }
+
+  #assignLabel(id: number, name: string): void {
+    const generation = (this.#generations.get(name) ?? 0) + 1;
+    this.#generations.set(name, generation);
+    this.#labels.set(id, labelOf({ name, generation }));
+  }
+
+  #addQueue(id: number, attributes: AttributeChanges): Queue {
     const initial = changed(
       { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined },
       NO_CHANGES,
     );
-    const { deduplicationScope: scope } = command.attributes;
+    const { deduplicationScope: scope } = attributes;
     const fifo = scope === undefined ? undefined : new Fifo(scope);
-    const generation = (this.#generations.get(command.name) ?? 0) + 1;
-    this.#generations.set(command.name, generation);
-    const name = labelOf({ name: command.name, generation });
-    const queue = new Queue(id, name, changed(initial, command.attributes), fifo);
+    const name = must(this.#labels.get(id), "a queue that group 0 has created");
+    const queue = new Queue(id, name, changed(initial, attributes), fifo);
     this.rules.queues.set(id, queue);
     this.queuesByName.set(name, queue);
     this.rules.touched.add(queue);
-    return done(true);
+    return queue;
   }
 
   #delete(id: number, at: Moment): AuditedOutcome {

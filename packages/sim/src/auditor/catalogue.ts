@@ -24,13 +24,14 @@ export class AuditedCatalogue {
   /** For each name, the indexes at which it started or stopped resolving to a usable queue, in ascending order. */
   readonly changes: Map<string, NameChange[]> = new Map();
 
-  reserve(name: string): AuditedOutcome {
-    if (this.#byName.has(name)) return done(false);
+  /** Returns the id of the new entry, or undefined if the name is taken. */
+  reserve(name: string): number | undefined {
+    if (this.#byName.has(name)) return undefined;
     const entry: CatalogueEntry = { id: this.#nextId, name, state: "reserved" };
     this.#nextId += 1;
     this.#byName.set(name, entry);
     this.#byId.set(entry.id, entry);
-    return done(true);
+    return entry.id;
   }
 
   confirm(id: number, index: number): AuditedOutcome {

@@ -4,36 +4,14 @@
  */
 import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
 import { countedKeyOf, requestKeyOf } from "../workload/request-ids.ts";
-
-/** The attribute changes in a command. Numeric attributes are keyed by name. */
-export interface AttributeChanges {
-  readonly numbers: ReadonlyMap<string, number>;
-  /** "keep" means that the command does not change the policy. */
-  readonly deadLetter: DeadLetterPolicy | "none" | "keep";
-  /** The deduplication scope of a FIFO queue; undefined if the command does not set it. */
-  readonly deduplicationScope: DeduplicationScope | undefined;
-  /** Undefined if the command does not set it. */
-  readonly fairness: FairnessSettings | undefined;
-}
-
-/** String attributes by name. An undefined value means that the attribute is unset. */
-export type TextsByName = ReadonlyMap<string, string | undefined>;
-
-/** Whether deduplication ids apply to the whole queue or to one message group. */
-export type DeduplicationScope = "queue" | "messageGroup";
-
-/** The thresholds above which a message group of a standard queue counts as noisy. */
-export interface FairnessSettings {
-  readonly inFlightMin: number;
-  readonly inFlightPercent: number;
-}
-
-/** The dead-letter queue of a queue, and the receive count at which messages move there. */
-export interface DeadLetterPolicy {
-  readonly queueId: number;
-  readonly group: number;
-  readonly maximumReceives: number;
-}
+import {
+  type AttributeChanges,
+  longMs,
+  readAttributes,
+  readTexts,
+  type TextsByName,
+} from "./attribute-reader.ts";
+import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {
@@ -129,7 +107,9 @@ export type AuditedCommand =
             readonly name: string;
             readonly attributes: AttributeChanges;
           }
-        | { readonly kind: "reserveQueue"; readonly name: string }
+        /** `isRemote` is true if the queue's messages will be in a data group. */
+        | { readonly kind: "reserveQueue"; readonly name: string; readonly isRemote: boolean }
+        | GroupCommand
         | {
             readonly kind: "setQueue";
             readonly attributes: AttributeChanges;
@@ -152,7 +132,7 @@ export interface AuditedEntry {
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 3;
+const ENTRY_VERSION_MAX = 4;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
@@ -162,16 +142,7 @@ const NO_GROUP = "00".repeat(KEY_BYTES);
 const HAS_TRACE = 1;
 const HAS_GROUP = 2;
 const HAS_DEDUPLICATION_ID = 4;
-/** The tag that precedes fairness settings, in the byte where a FIFO queue has its flags. */
-const FAIRNESS = 4;
 const PADDING = ".";
-const NUMBERS = [
-  "visibilityTimeoutMs",
-  "delayMs",
-  "retentionMs",
-  "maximumMessageBytes",
-  "receiveWaitMs",
-] as const;
 
 /** Decodes an entry, or returns a description of why it cannot be decoded. */
 export function readEntry(data: Uint8Array): AuditedEntry | string {
@@ -262,8 +233,7 @@ function readFields(
     case 10:
       return readChange(kind, common, reader);
     case 11:
-      reader.skip(2);
-      return { requestKey, counted, queueId, kind: "reserveQueue", name: reader.text() };
+      return { requestKey, counted, queueId, kind: "reserveQueue", ...readReservation(reader) };
     case 15:
       return { requestKey, counted, queueId, kind: "openSession" };
     case 16:
@@ -281,8 +251,10 @@ function readFields(
       return readMove(kind, common, reader);
     case 23:
       return { requestKey, counted, queueId, kind: "fail", leases: readFailures(reader) };
-    default:
-      return readPlain(kind, common, reader);
+    default: {
+      const ofGroups = readGroupCommand(kind, reader, () => readRecord(data, reader));
+      return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
+    }
   }
 }
 
@@ -299,6 +271,16 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
   readTexts(reader);
   const expected = reader.remaining > 0 ? readTexts(reader) : new Map();
   return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected };
+}
+
+function readReservation(reader: ByteReader): { name: string; isRemote: boolean } {
+  const group = reader.u16();
+  const name = reader.text();
+  readAttributes(reader);
+  readTexts(reader);
+  readTexts(reader);
+  // Any remaining bytes list the data groups among which group 0 chooses.
+  return { name, isRemote: group !== 0 || reader.remaining > 0 };
 }
 
 function readPlain(kind: number, common: Common, reader: ByteReader): AuditedCommand | string {
@@ -340,11 +322,6 @@ function readReceive(reader: ByteReader): AuditedReceive {
 function readDuration(reader: ByteReader): number | undefined {
   const word = reader.u32();
   return word === QUEUE_DEFAULT ? undefined : longMs(word);
-}
-
-/** Decodes a duration: milliseconds, or seconds if the highest bit is set. */
-function longMs(word: number): number {
-  return word < 0x8000_0000 ? word : (word - 0x8000_0000) * 1_000;
 }
 
 function readMessages(data: Uint8Array, reader: ByteReader, hasGroups: boolean): AuditedSend[] {
@@ -422,43 +399,4 @@ function readLeases(reader: ByteReader, timed: boolean): AuditedLease[] {
     leases.push({ sequence, token, ms: revives ? word - REVIVES : word, revives });
   }
   return leases;
-}
-
-function readAttributes(reader: ByteReader): AttributeChanges {
-  const mask = reader.u8();
-  const numbers = new Map<string, number>();
-  NUMBERS.forEach((name, bit) => {
-    if ((mask & (1 << bit)) !== 0) numbers.set(name, longMs(reader.u32()));
-  });
-  const deadLetter = readPolicy(mask, reader);
-  const isOfOneKind = (mask & (4 << NUMBERS.length)) !== 0;
-  const bits = isOfOneKind ? reader.u8() : undefined;
-  if (bits === FAIRNESS) {
-    const fairness = { inFlightMin: reader.u32(), inFlightPercent: reader.u8() };
-    return { numbers, deadLetter, deduplicationScope: undefined, fairness };
-  }
-  const deduplicationScope = bits === undefined ? undefined : scopeOf(bits);
-  return { numbers, deadLetter, deduplicationScope, fairness: undefined };
-}
-
-function readTexts(reader: ByteReader): TextsByName {
-  const texts = new Map<string, string | undefined>();
-  const count = reader.u16();
-  for (let i = 0; i < count && reader.ok; i++) {
-    const name = reader.text();
-    texts.set(name, reader.u8() === 1 ? reader.text() : undefined);
-  }
-  return texts;
-}
-
-function readPolicy(mask: number, reader: ByteReader): AttributeChanges["deadLetter"] {
-  if ((mask & (2 << NUMBERS.length)) !== 0) return "none";
-  if ((mask & (1 << NUMBERS.length)) === 0) return "keep";
-  const queueId = reader.u48();
-  const group = reader.u16();
-  return { queueId, group, maximumReceives: reader.u16() };
-}
-
-function scopeOf(bits: number): DeduplicationScope {
-  return (bits & 1) === 0 ? "queue" : "messageGroup";
 }

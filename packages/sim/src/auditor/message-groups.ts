@@ -7,7 +7,7 @@ export interface Grouped {
   readonly sequence: number;
   /** The name of the message group. */
   readonly group: string;
-  readonly state: "ready" | "delayed" | "leased" | "gone";
+  readonly state: "ready" | "delayed" | "leased" | "outbox" | "gone";
 }
 
 /** Keeps the messages of each group in order and serves groups round-robin. */
@@ -22,6 +22,15 @@ export class MessageGroups<M extends Grouped> {
     if (group === undefined)
       this.#groups.set(message.group, new Map([[message.sequence, message]]));
     else group.set(message.sequence, message);
+  }
+
+  /** Adds a message that was in the group before, at its original position. */
+  rejoin(message: M): void {
+    const { group: name } = message;
+    const members = [...(this.#groups.get(name)?.values() ?? []), message];
+    members.sort((a, b) => a.sequence - b.sequence);
+    this.#groups.set(name, new Map(members.map((each) => [each.sequence, each])));
+    if (members[0] === message) this.#rotation.delete(name);
   }
 
   leave(message: M): void {

@@ -4,11 +4,11 @@
  */
 import { Heap } from "@kqueuey/base";
 import type { FairnessCounts, MessageId } from "../history/event.ts";
-import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./entry-reader.ts";
+import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./attribute-reader.ts";
 import { MessageGroups } from "./message-groups.ts";
 
-/** The state of a message in its queue. "gone" is final. */
-export type MessageState = "ready" | "delayed" | "leased" | "gone";
+/** The state of a message in its queue. In "outbox" it is on its way to another Raft group. "gone" is final. */
+export type MessageState = "ready" | "delayed" | "leased" | "outbox" | "gone";
 
 /** The reason why a message left its queue. */
 export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lettered" | "moved";
@@ -71,8 +71,63 @@ export interface Message {
   /** True if a retried FIFO receive attempt returned this lease again. The grant can then no longer be undone. */
   isRegranted: boolean;
   fate: Fate | undefined;
-  /** Index of the log entry that removed the message from the queue. */
+  /** Indexes of the log entries that added the message to the queue and removed it. */
+  readonly arrivedAt: number;
   leftAt: number;
+  /** Each time that the message entered this queue's outbox. */
+  readonly departures: Departure[];
+  isFromOtherGroup: boolean;
+}
+
+/** One stay of a message in its queue's outbox. */
+export interface Departure {
+  readonly message: Message;
+  /** Id of the queue in the other Raft group. */
+  readonly target: number;
+  /** The move task that took the message, or undefined for a dead letter. */
+  readonly task: Task | undefined;
+  /** The source queue and the receive count with which the message must arrive. */
+  readonly history: { readonly source: number; readonly count: number };
+  /** Index of the log entry that put the message in the outbox. */
+  readonly index: number;
+  /** Cluster times at which the message entered the outbox, and at which it returned to its queue. */
+  readonly fromMs: number;
+  untilMs: number;
+  state: "waiting" | "shipped" | "stored" | "returned";
+}
+
+/** The status of a task, followed by the reason if it failed. */
+export type TaskStatus =
+  | "running"
+  | "completed"
+  | "cancelled"
+  | "failed no-source"
+  | "failed queue-gone"
+  | "failed too-long";
+
+/** A step of a task that ran long after it was due, in cluster time. */
+export interface LateStep {
+  readonly dueAt: number;
+  readonly takenAt: number;
+}
+
+/** The model of one move task. */
+export interface Task {
+  readonly id: string;
+  readonly source: Queue;
+  /** 0 means that each message returns to its source queue. */
+  readonly destination: number;
+  readonly rate: number;
+  /** The task moves only messages with sequence numbers below this. */
+  readonly horizon: number;
+  readonly toMove: number;
+  readonly startedAt: number;
+  moved: number;
+  status: TaskStatus;
+  steppedAt: number;
+  /** The token-bucket balance, in thousandths of a message. */
+  credit: number;
+  readonly late: LateStep[];
 }
 
 /** The number of messages of a queue in each state. */
@@ -136,6 +191,10 @@ export class Queue {
   nextSequence = 1;
   /** Cluster time of the last purge that specified a minimum interval. */
   purgedAt: number = Number.NEGATIVE_INFINITY;
+  /** The dead-letter queue in another Raft group that turned out not to exist, or 0. */
+  goneTarget = 0;
+  /** In a data group, the version of the queue that the group has, and the number of purges up to that version. */
+  synced: { readonly version: number; readonly purges: number } | undefined;
   readonly texts: Map<string, string | undefined> = new Map();
   readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
   /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */

@@ -4,7 +4,7 @@
  */
 
 import type { MoveCommand } from "./entry-reader.ts";
-import type { Message, Queue } from "./model.ts";
+import type { Departure, Message, Queue, Task, TaskStatus } from "./model.ts";
 import { type AuditedOutcome, rejected } from "./outcome.ts";
 import { isSameKind, type Moment, type Rules } from "./rules.ts";
 
@@ -16,40 +16,6 @@ const STEP_MS = 100;
 /** A task that was paused may catch up by moving faster, but only by this many ms worth of messages. */
 const SAVED_MS_MAX = 200;
 const DURATION_MS_MAX = 36 * 3_600_000;
-
-/** The status of a task, followed by the reason if it failed. */
-export type TaskStatus =
-  | "running"
-  | "completed"
-  | "cancelled"
-  | "failed no-source"
-  | "failed queue-gone"
-  | "failed too-long";
-
-/** A step of a task that ran long after it was due, in cluster time. */
-export interface LateStep {
-  readonly dueAt: number;
-  readonly takenAt: number;
-}
-
-/** The model of one move task. */
-export interface Task {
-  readonly id: string;
-  readonly source: Queue;
-  /** 0 means that each message returns to its source queue. */
-  readonly destination: number;
-  readonly rate: number;
-  /** The task moves only messages with sequence numbers below this. */
-  readonly horizon: number;
-  readonly toMove: number;
-  readonly startedAt: number;
-  moved: number;
-  status: TaskStatus;
-  steppedAt: number;
-  /** The token-bucket balance, in thousandths of a message. */
-  credit: number;
-  readonly late: LateStep[];
-}
 
 /** A step that is later than this is recorded as late. */
 export const LATE_MS = 5_000;
@@ -79,8 +45,7 @@ export class MoveTasks {
     const same = tasks.find(({ id }) => id === command.taskId);
     if (command.kind === "cancelMove") {
       if (same?.status !== "running") return rejected("task-not-found");
-      same.status = "cancelled";
-      this.touched.add(same);
+      this.end(same, "cancelled", at);
       return { kind: "task", moved: same.moved };
     }
     if (same !== undefined) return { kind: "task", moved: same.moved };
@@ -106,6 +71,27 @@ export class MoveTasks {
     return { kind: "task", moved: 0 };
   }
 
+  /** Ends a running task. The messages that tasks have put in the outbox return, unless they are shipped. */
+  end(task: Task, status: TaskStatus, at: Moment): void {
+    task.status = status;
+    this.touched.add(task);
+    for (const departure of this.#inTransit(task.source)) {
+      if (departure.state === "waiting") this.#rules.returnFromOutbox(departure, at);
+    }
+  }
+
+  /** Counts a message that another Raft group has stored, even if its task has ended since. */
+  countArrival(task: Task): void {
+    if (this.tasks.get(task.source)?.includes(task) !== true) return;
+    task.moved += 1;
+    this.touched.add(task);
+  }
+
+  /** Whether the queue is the source of a running task. */
+  isRunningOn(source: Queue): boolean {
+    return this.tasks.get(source)?.some(isRunning) === true;
+  }
+
   /** Drops the tasks of a deleted queue. */
   forget(source: Queue): void {
     this.tasks.delete(source);
@@ -123,27 +109,49 @@ export class MoveTasks {
       const earned = (at.now - task.steppedAt) * task.rate;
       task.credit = Math.min(task.credit + earned, Math.max(1_000, task.rate * SAVED_MS_MAX));
       task.steppedAt = at.now;
-      if (at.now - task.startedAt > DURATION_MS_MAX) task.status = "failed too-long";
-      while (isRunning(task)) {
-        const message = this.#rules.oldestReady(task.source);
-        if (message === undefined || message.sequence >= task.horizon) task.status = "completed";
-        else if (left === 0 || task.credit < 1_000) break;
-        else if (this.#move(task, message, at)) left -= 1;
-      }
+      if (at.now - task.startedAt > DURATION_MS_MAX) this.end(task, "failed too-long", at);
+      else left = this.#step(task, left, at);
     }
   }
 
-  #move(task: Task, message: Message, at: Moment): boolean {
-    const to = task.destination === 0 ? message.source : task.destination;
-    const target = this.#rules.queues.get(to);
-    if (target === undefined || !isSameKind(target, task.source)) {
-      task.status = to === 0 ? "failed no-source" : "failed queue-gone";
-      return false;
+  /** Moves at most `steps` messages, and returns how many steps are left. */
+  #step(task: Task, steps: number, at: Moment): number {
+    for (let left = steps; ; left--) {
+      const message = this.#rules.oldestReady(task.source);
+      const isComplete = message === undefined || message.sequence >= task.horizon;
+      if (!isComplete && (left === 0 || task.credit < 1_000)) return left;
+      const status = isComplete ? "completed" : this.#move(task, message, at);
+      if (status === "running") continue;
+      // The task waits for another step while some of its queue's moves are in transit.
+      if (this.#inTransit(task.source).length > 0) task.credit = Math.min(task.credit, 999);
+      else this.end(task, status, at);
+      return left;
     }
-    this.#rules.moveTo(message, target, at);
+  }
+
+  /** Moves the message or puts it in the outbox. Otherwise returns the status with which the task must end. */
+  #move(task: Task, message: Message, at: Moment): TaskStatus {
+    const to = task.destination === 0 ? message.source : task.destination;
+    if (to === 0) return "failed no-source";
+    const target = this.#rules.queues.get(to);
+    if (target === undefined && this.#rules.hasDataGroups) {
+      this.#rules.putInOutbox(message, { target: to, task }, at);
+    } else if (target !== undefined && isSameKind(target, task.source)) {
+      this.#rules.moveTo(message, target, at);
+      task.moved += 1;
+    } else {
+      return "failed queue-gone";
+    }
     task.credit -= 1_000;
-    task.moved += 1;
-    return true;
+    return "running";
+  }
+
+  /** Returns the queue's moves that wait in its outbox or are shipped, including shipped ones that were purged. */
+  #inTransit(source: Queue): Departure[] {
+    return this.#rules.departures.filter(({ message, task, state }) => {
+      if (message.queue !== source || task === undefined) return false;
+      return state === "shipped" || (state === "waiting" && message.state === "outbox");
+    });
   }
 
   #running(): Task[] {

@@ -5,8 +5,10 @@
 import { assert, Heap } from "@kqueuey/base";
 import type { MessageId, Settled } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
-import type { AuditedLease, AuditedSend, DeadLetterPolicy, SettleKind } from "./entry-reader.ts";
+import type { DeadLetterPolicy } from "./attribute-reader.ts";
+import type { AuditedLease, AuditedSend, SettleKind } from "./entry-reader.ts";
 import {
+  type Departure,
   endLease,
   type Grant,
   isRedelivered,
@@ -70,6 +72,12 @@ function timerBefore(a: Timer, b: Timer): boolean {
 
 /** Holds all queues of the model and applies the rules common to every queue type. */
 export class Rules {
+  /** The Raft group that the model describes. */
+  group = 0;
+  /** Whether a queue that is missing here may exist in another Raft group. */
+  hasDataGroups = false;
+  /** Every time that a message entered an outbox, in order. */
+  readonly departures: Departure[] = [];
   readonly queues: Map<number, Queue> = new Map();
   /** Every message ever stored, in order. A message that moved appears once for each queue. */
   readonly messages: Message[] = [];
@@ -109,6 +117,7 @@ export class Rules {
       entry,
       offset,
       arrivedAtMs: at.now,
+      arrivedAt: at.index,
       leftAtMs: Number.POSITIVE_INFINITY,
       enqueuedSecond,
       source,
@@ -125,6 +134,8 @@ export class Rules {
       isRegranted: false,
       fate: undefined,
       leftAt: 0,
+      departures: [],
+      isFromOtherGroup: false,
     };
     queue.nextSequence += 1;
     queue.live.set(message.sequence, message);
@@ -202,7 +213,7 @@ export class Rules {
 
   settle(queue: Queue, kind: SettleKind, lease: AuditedLease, at: Moment): Settled {
     const message = queue.live.get(lease.sequence);
-    if (message === undefined) return "gone";
+    if (message === undefined || message.state === "outbox") return "gone";
     if (message.token === 0 || message.token !== lease.token) return "stale";
     this.touched.add(queue);
     switch (kind) {
@@ -289,6 +300,8 @@ export class Rules {
   #policyOf(queue: Queue): DeadLetterPolicy | undefined {
     const policy = queue.attributes.deadLetter;
     if (policy === undefined || policy.queueId === queue.id) return undefined;
+    if (policy.group !== this.group)
+      return policy.queueId === queue.goneTarget ? undefined : policy;
     const target = this.queues.get(policy.queueId);
     return target !== undefined && isSameKind(target, queue) ? policy : undefined;
   }
@@ -306,9 +319,13 @@ export class Rules {
     return policy !== undefined && message.count - message.countOnArrival >= policy.maximumReceives;
   }
 
-  /** Dead-letters the message: it leaves one queue and enters the other in the same entry. */
+  /** Dead-letters the message: within a Raft group, it leaves one queue and enters the other in the same entry. */
   deadLetter(message: Message, at: Moment): void {
     const policy = this.#policyOf(message.queue);
+    if (policy !== undefined && policy.group !== this.group) {
+      this.putInOutbox(message, { target: policy.queueId, task: undefined }, at);
+      return;
+    }
     const target = policy === undefined ? undefined : this.queues.get(policy.queueId);
     assert(target !== undefined, "a dead letter must have a target queue");
     leave(message, "dead-lettered", at);
@@ -317,6 +334,31 @@ export class Rules {
     // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
+  }
+
+  /** Takes a message out of circulation until a queue in another Raft group has stored or refused it. */
+  putInOutbox(message: Message, to: Pick<Departure, "target" | "task">, at: Moment): void {
+    const { queue, count } = message;
+    if (message.state === "leased") endLease(message, "dead-lettered", at.now);
+    setState(message, "outbox");
+    queue.fifo?.groups.leave(message);
+    const history = to.task === undefined ? { source: queue.id, count } : { source: 0, count: 0 };
+    const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
+    const departure: Departure = { message, history, state: "waiting", ...to, ...times };
+    message.departures.push(departure);
+    this.departures.push(departure);
+    this.touched.add(queue);
+  }
+
+  /** Makes a message from the outbox ready again, at its original position. */
+  returnFromOutbox(departure: Departure, at: Moment): void {
+    const { message } = departure;
+    departure.state = "returned";
+    departure.untilMs = at.now;
+    message.token = 0;
+    message.queue.fifo?.groups.rejoin(message);
+    setState(message, "ready");
+    this.touched.add(message.queue);
   }
 
   /** Returns the oldest message that could be received. */
@@ -381,7 +423,7 @@ export class Rules {
       if (queue === undefined) continue;
       const kept = Math.ceil(queue.number("retentionMs") / 1_000);
       for (const message of [...queue.live.values()]) {
-        if (message.enqueuedSecond >= second - kept) continue;
+        if (message.enqueuedSecond >= second - kept || message.state === "outbox") continue;
         if (left === 0) return 0;
         left -= 1;
         this.touched.add(queue);

@@ -2,6 +2,7 @@
  * A campaign runs many plans (descriptions of one simulation run each) in parallel on worker threads. It reports
  * failures as they occur, and at the end shrinks the first failure of each kind to a minimal plan.
  */
+import { withDataGroups } from "../groups/group-plan.ts";
 import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
@@ -152,23 +153,29 @@ export class Campaign {
 export function* trialsOfSeeds(
   first: number,
   count: number | undefined,
-  options: {
-    readonly untilMs: number;
-    readonly faultyMs: number | undefined;
-    readonly twice: boolean;
-  },
+  options: SeedOptions & { readonly untilMs: number },
 ): Generator<Trial, undefined> {
   for (let seed = first; count === undefined || seed < first + count; seed++) {
     if (performance.now() >= options.untilMs) return undefined;
-    yield trialOfSeed(seed, options.faultyMs, options.twice);
+    yield trialOfSeed(seed, options);
   }
   return undefined;
 }
 
-function trialOfSeed(seed: number, faultyMs: number | undefined, twice: boolean): Trial {
-  const plan = faultyMs === undefined ? sizedPlanOf(seed) : planOf(seed, { faultyMs });
+type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups">;
+
+function planOfSeed(seed: number, { faultyMs, groups }: SeedOptions): Plan {
+  if (faultyMs === undefined) return sizedPlanOf(seed, groups);
+  const plan = planOf(seed, { faultyMs });
+  return groups ? withDataGroups(plan, faultyMs) : plan;
+}
+
+function trialOfSeed(seed: number, options: SeedOptions): Trial {
+  const { faultyMs, twice, groups } = options;
+  const plan = planOfSeed(seed, options);
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
+  if (groups) words.push("--groups");
   if (twice) words.push("--twice");
   return { name: `seed ${seed}`, plan, replay: words.join(" ") };
 }

@@ -8,6 +8,8 @@ export interface CampaignOptions {
   readonly source: Source;
   /** Length of the fault phase of generated plans, in virtual ms. If undefined, each seed draws its own. */
   readonly faultyMs: number | undefined;
+  /** Whether generated plans have data groups. */
+  readonly groups: boolean;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -61,6 +63,7 @@ with fault injection and checkers.
   --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
   --regressions      run the plans in packages/sim/seeds/regressions.json
   --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
+  --groups           simulate clusters with data groups (feature level 3)
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -89,6 +92,7 @@ export function parseOptions(
   return {
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
+    groups: flags.groups,
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -106,6 +110,7 @@ interface Flags {
   readonly plan?: string | undefined;
   readonly regressions: boolean;
   readonly virtual?: string | undefined;
+  readonly groups: boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -127,6 +132,7 @@ function parseFlags(args: readonly string[]): Flags {
         plan: { type: "string" },
         regressions: { type: "boolean", default: false },
         virtual: { type: "string" },
+        groups: { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },

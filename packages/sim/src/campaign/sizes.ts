@@ -3,6 +3,7 @@
  * about four seconds of faults and a hundred messages, which costs half as much as a full-length run. Occasional long
  * or busy runs cover bugs that need time or volume.
  */
+import { withDataGroups } from "../groups/group-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
@@ -17,9 +18,11 @@ const RATE_MAX = 40;
 const RESPONSE_MS = 15;
 
 /** Generates the plan of a seed, with a size that is also drawn from the seed. */
-export function sizedPlanOf(seed: number): Plan {
+export function sizedPlanOf(seed: number, hasGroups = false): Plan {
   const random = stream(seed, "size");
-  const plan = planOf(seed, { faultyMs: random.pick(FAULTY_MS) });
+  const faultyMs = random.pick(FAULTY_MS);
+  const ordinary = planOf(seed, { faultyMs });
+  const plan = hasGroups ? withDataGroups(ordinary, faultyMs) : ordinary;
   const isBusy = random.chance(1, 6);
   return isBusy ? plan : { ...plan, workload: throttle(plan.workload) };
 }

@@ -27,10 +27,10 @@ export class AuditedDeadLetters implements Checker {
 
   ended(end: RunEnd): void {
     const moved = new Map<MessageId, Message>();
-    // A message that a move task redrove may be dead-lettered again.
+    // A message that a move task redrove, here or in another Raft group, may be dead-lettered again.
     const redriven = new Set<MessageId>();
     for (const message of this.#auditor.rules.messages) {
-      if (message.fate === "moved") {
+      if (message.fate === "moved" || message.isFromOtherGroup) {
         moved.delete(message.id);
         redriven.add(message.id);
       }

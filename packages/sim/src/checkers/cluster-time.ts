@@ -33,12 +33,18 @@ export class ClusterTime implements Checker {
   /** The same offset for the newest entry. */
   #last: { readonly ms: number; readonly atMs: number } | undefined;
   #keepsTime: boolean;
+  /**
+   * Reads the leader's clock. A data group may be founded during a fault, which delays its first entry. That entry's
+   * timestamp is then too old to be the reference for later ones, so the leader's clock is used instead.
+   */
+  readonly #leaderTime: (() => number | undefined) | undefined;
   /** When the first entry of the run was applied. */
   #beganMs: number | undefined;
 
   /** `keepsTime` is true if no fault touches the wall clocks or disks, which carry cluster time across an outage. */
-  constructor(keepsTime: boolean) {
+  constructor(keepsTime: boolean, leaderTime?: () => number | undefined) {
     this.#keepsTime = keepsTime;
+    this.#leaderTime = leaderTime;
   }
 
   get violations(): readonly Violation[] {
@@ -54,7 +60,8 @@ export class ClusterTime implements Checker {
     this.#index = entry.index;
     const header = entry.kind === "commands" ? readEntryHeader(entry.data) : undefined;
     if (header === undefined) return;
-    const ms = header.clusterTimeMs - this.#nowMs;
+    const startMs = this.#offset === undefined ? this.#leaderTime?.() : undefined;
+    const ms = (startMs ?? header.clusterTimeMs) - this.#nowMs;
     this.#detectOutage();
     this.#last = { ms, atMs: this.#nowMs };
     const known = this.#offset;

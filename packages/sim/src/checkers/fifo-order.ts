@@ -69,7 +69,10 @@ function stillBefore(
   for (let at = positions.get(message) ?? 0; (clearFrom[at] ?? 0) > grantedAt; at--) {
     const before = messages[at - 1];
     if (before === undefined) return undefined;
-    if (before.leftAtMs > grantedAt && !given.has(before)) return before;
+    const isInOutbox = before.departures.some(
+      ({ fromMs, untilMs }) => fromMs <= grantedAt && grantedAt <= untilMs,
+    );
+    if (before.leftAtMs > grantedAt && !isInOutbox && !given.has(before)) return before;
   }
   return undefined;
 }

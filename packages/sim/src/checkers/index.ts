@@ -1,12 +1,14 @@
 /** The list of all checkers of a simulated run. */
-import { Auditor } from "../auditor/auditor.ts";
+import type { Auditor } from "../auditor/auditor.ts";
 import { AuditedDeadLetters } from "./audited-dead-letters.ts";
 import { AuditedDelays } from "./audited-delays.ts";
 import { AuditedMoves } from "./audited-moves.ts";
+import { BackupInstant } from "./backup-instant.ts";
 import { HISTORY_CHECKS } from "./check-history.ts";
 import type { Checker } from "./checker.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Counters } from "./counters.ts";
+import { CrossGroupMessages } from "./cross-group-messages.ts";
 import { FifoOrder } from "./fifo-order.ts";
 import { GroupLock } from "./group-lock.ts";
 import { HistoryChecker } from "./history-checker.ts";
@@ -16,13 +18,17 @@ import { liveLease } from "./live-lease.ts";
 import { LogMatching } from "./log-matching.ts";
 import { Membership } from "./membership.ts";
 import { MessageFate } from "./message-fate.ts";
+import { NeededReplicas } from "./needed-replicas.ts";
 import { NoDisruption } from "./no-disruption.ts";
+import type { ObservedGroups } from "./observed-groups.ts";
 import { OneLeaderPerTerm } from "./one-leader-per-term.ts";
 import { OneLeaseAtATime } from "./one-lease-at-a-time.ts";
 import { Probation } from "./probation.ts";
+import { PurgeOnce } from "./purge-once.ts";
 import { QuietFirst } from "./quiet-first.ts";
 import { ReceiveAttempts } from "./receive-attempts.ts";
 import { Responses } from "./responses.ts";
+import { SafeRestart } from "./safe-restart.ts";
 import { StateEquality } from "./state-equality.ts";
 import { StatusSampler } from "./status-sampler.ts";
 
@@ -30,17 +36,18 @@ import { StatusSampler } from "./status-sampler.ts";
 export interface CheckerOptions {
   /** True if no fault changes a wall clock or destroys data on a disk. */
   readonly keepsTime: boolean;
+  /** Returns the cluster time of a data group's leader. */
+  readonly leaderTime?: () => number | undefined;
 }
 
-/** Creates a fresh set of checkers. They are notified of each event in this order. */
-export function allCheckers({ keepsTime }: CheckerOptions): Checker[] {
-  const auditor = new Auditor();
+/** Creates the checkers of one Raft group. They are notified of each event in this order. */
+export function checkersOfGroup(auditor: Auditor, options: CheckerOptions): Checker[] {
   return [
     // This checker must be first: it feeds the auditor, whose model the others compare with.
     new LogMatching(auditor),
     new OneLeaderPerTerm(),
     new NoDisruption(),
-    new ClusterTime(keepsTime),
+    new ClusterTime(options.keepsTime, options.leaderTime),
     new StateEquality(),
     new Counters(auditor),
     new StatusSampler(new Probation(), auditor),
@@ -57,7 +64,21 @@ export function allCheckers({ keepsTime }: CheckerOptions): Checker[] {
     new QuietFirst(auditor),
     new ReceiveAttempts(auditor),
     new LinearizableReads(auditor),
-    new HistoryChecker(liveLease),
-    ...HISTORY_CHECKS.map((check) => new HistoryChecker(check)),
+  ];
+}
+
+/** Creates the checkers that read the history of all calls, whichever group they were sent to. */
+export function historyCheckers(): Checker[] {
+  return [liveLease, ...HISTORY_CHECKS].map((check) => new HistoryChecker(check));
+}
+
+/** Creates the checkers that only a cluster with data groups needs. */
+export function crossGroupCheckers(groups: ObservedGroups): Checker[] {
+  return [
+    new CrossGroupMessages(groups),
+    new NeededReplicas(groups),
+    new SafeRestart(groups),
+    new PurgeOnce(groups),
+    new BackupInstant(groups),
   ];
 }

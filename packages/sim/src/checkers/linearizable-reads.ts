@@ -4,6 +4,7 @@
  * must equal the reference model's state at some index in that range.
  */
 
+import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Attributes, Queue } from "../auditor/model.ts";
 import type {
@@ -57,7 +58,7 @@ export class LinearizableReads implements Checker {
       for (const name of listed) this.#checkName(call, name, true);
       for (const name of this.#auditor.catalogue.changes.keys()) {
         const isOmitted = name.startsWith(operation.prefix) && !listed.has(name);
-        if (isOmitted) this.#checkName(call, name, false);
+        if (isOmitted && !name.startsWith(SETTING_PREFIX)) this.#checkName(call, name, false);
       }
     } else if (operation.kind === "describe" && response.kind === "described") {
       this.#checkState(call, operation.queue, response);

@@ -66,6 +66,8 @@ export class MessageFate implements Checker {
 
   #checkRecords(records: ReadonlyMap<MessageId, readonly Message[]>): void {
     for (const stored of records.values()) {
+      // One group's model cannot account for a message that crosses groups. `cross-group-messages` follows it.
+      if (stored.some((each) => each.isFromOtherGroup || each.departures.length > 0)) continue;
       const here = stored.filter((each) => each.fate !== "dead-lettered" && each.fate !== "moved");
       if (here.length === 1) continue;
       const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.state}`);

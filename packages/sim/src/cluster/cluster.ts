@@ -4,14 +4,16 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
-import type { Membership } from "@kqueuey/raft";
-import type { NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
-import { FEATURES, LEVEL_2, LINEAGE } from "@kqueuey/replica";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { Entry, Membership } from "@kqueuey/raft";
+import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
+import { FEATURES, FEATURES_WITH_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
 import type { Checker, NodeView } from "../checkers/checker.ts";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
 import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
+import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
 import { type EngineEndpoint, NodeProcess } from "./node-process.ts";
 
@@ -35,11 +37,21 @@ export interface ClusterOptions {
   readonly namesMembers?: boolean;
   /** One per node. The default is `TRUE_CLOCK`. */
   readonly clocks?: readonly ClockPlan[];
-  /** The checkers that are notified of events. */
+  /** The checkers that are notified of the events of group 0. */
   readonly observers?: readonly Checker[];
+  /** If set, the nodes support data groups. */
+  readonly groups?: DataGroupOptions;
 }
 
-/** Raft group 0, currently the only group. */
+/** The configuration of a cluster with data groups. */
+export interface DataGroupOptions {
+  /** Returns the settings that a node needs for data groups, such as its zone. */
+  configOf(id: NodeId): Partial<NodeConfig>;
+  /** Creates the checkers of a data group. It is called once for each group. */
+  observersOf(group: GroupId): readonly Checker[];
+}
+
+/** Raft group 0, which holds the metadata. In a cluster without data groups it also holds all messages. */
 export const GROUP: GroupId = groupId(0);
 
 interface SimNode {
@@ -50,8 +62,8 @@ interface SimNode {
   /** The number of processes started on the node so far. */
   processes: number;
   view: NodeView | undefined;
-  /** The membership that the node used when its last process ended. */
-  lastMembership: Membership | undefined;
+  /** The membership that each of the node's replicas used when its last process ended. */
+  readonly lastMemberships: Map<GroupId, Membership | undefined>;
   /** The disk's count of injected errors when the current process started. */
   injectedBefore: number;
 }
@@ -65,6 +77,12 @@ export interface FatalExit {
   readonly injected: number;
 }
 
+/** A backup that succeeded: when it began, in true time, and the log index of each group's snapshot. */
+export interface TakenBackup {
+  readonly beganMs: number;
+  readonly indexes: ReadonlyMap<GroupId, number>;
+}
+
 /** Owns the nodes, disks and network of a simulation and exposes the operations that faults use. */
 export class SimCluster {
   readonly world: World = new World();
@@ -72,6 +90,7 @@ export class SimCluster {
   readonly random: Prng;
   /** Fatal errors that no injected fault explains. */
   readonly fatalExits: FatalExit[] = [];
+  readonly backups: TakenBackup[] = [];
   /** Called when a node stops by itself. Returns true if an injected fault explains it. */
   onFatalExit: ((exit: FatalExit) => boolean) | undefined;
   /** One line per event, for reading and for comparing runs. */
@@ -86,6 +105,10 @@ export class SimCluster {
   readonly #retired = new Set<NodeId>();
   /** Nodes that pose as an older version by advertising neither feature level 2 nor their lineage. */
   readonly older: Set<NodeId> = new Set();
+  /** Nodes that pose as a version without data groups, in a cluster whose other nodes support them. */
+  readonly withoutGroups: Set<NodeId> = new Set();
+  readonly #dataGroups = new Map<GroupId, DataGroupObservers>();
+  #layout: Layout | undefined;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -112,7 +135,7 @@ export class SimCluster {
       process: undefined,
       processes: 0,
       view: undefined,
-      lastMembership: undefined,
+      lastMemberships: new Map(),
       injectedBefore: 0,
     });
   }
@@ -212,15 +235,18 @@ export class SimCluster {
     this.log(id, `wipe ${folder}`);
     const node = this.#node(id);
     node.disk.wipe(folder);
-    if (folder === "") node.lastMembership = undefined;
+    if (folder === "") node.lastMemberships.clear();
   }
 
   /**
    * Returns the membership that the node uses or will use after a restart; undefined if it has none or is in probation.
    */
-  membershipOf(id: NodeId): Membership | undefined {
-    const status = this.replica(id)?.raft.status();
-    if (status === undefined) return this.#node(id).lastMembership;
+  membershipOf(id: NodeId, group: GroupId = GROUP): Membership | undefined {
+    const status = this.replica(id, group)?.raft.status();
+    if (status === undefined) {
+      const isDropped = group !== GROUP && this.process(id)?.engine.phase === "running";
+      return isDropped ? undefined : this.#node(id).lastMemberships.get(group);
+    }
     return status.probation ? undefined : status.membership;
   }
 
@@ -237,15 +263,31 @@ export class SimCluster {
     return this.#node(id).process?.endpoint;
   }
 
-  replica(id: NodeId): Replica | undefined {
-    return this.#node(id).process?.engine.replica(GROUP);
+  replica(id: NodeId, group: GroupId = GROUP): Replica | undefined {
+    return this.#node(id).process?.engine.replica(group);
   }
 
-  /** Returns the running nodes as observers see them. */
-  views(): NodeView[] {
+  /** Whether the nodes support data groups. */
+  get hasGroups(): boolean {
+    return this.#options.groups !== undefined;
+  }
+
+  /** The newest layout that any node has applied. Undefined while the cluster has no data groups. */
+  get layout(): Layout | undefined {
+    return this.#layout;
+  }
+
+  /** Group 0 and the data groups that are active in the newest layout. */
+  get activeGroups(): GroupId[] {
+    const active = this.#layout?.groups.filter(({ state }) => state === "active") ?? [];
+    return [GROUP, ...active.map(({ id }) => id)];
+  }
+
+  /** Returns the running replicas of a group as observers see them. */
+  views(group: GroupId = GROUP): NodeView[] {
     const views: NodeView[] = [];
     for (const node of this.#nodes.values()) {
-      const view = viewOf(node);
+      const view = group === GROUP ? viewOf(node) : this.#dataViewOf(node, group);
       if (view !== undefined) views.push(view);
     }
     return views;
@@ -263,14 +305,20 @@ export class SimCluster {
   }
 
   /** Returns the leader with the highest term, if there is one. */
-  leader(): NodeId | undefined {
+  leader(group: GroupId = GROUP): NodeId | undefined {
     let best: { readonly id: NodeId; readonly term: number } | undefined;
     for (const [id, node] of this.#nodes) {
-      const role = node.process?.engine.replica(GROUP)?.role;
+      const role = node.process?.engine.replica(group)?.role;
       if (role?.role !== "leader" || (best !== undefined && best.term > role.term)) continue;
       best = { id, term: role.term };
     }
     return best?.id;
+  }
+
+  /** Returns the replica of the leader with the highest term, if there is one. */
+  leadingReplica(group: GroupId = GROUP): Replica | undefined {
+    const leader = this.leader(group);
+    return leader === undefined ? undefined : this.replica(leader, group);
   }
 
   /** Runs until a node is leader and has applied the entry that initialises the cluster (and sets its secret). */
@@ -324,6 +372,8 @@ export class SimCluster {
       requestTimeoutMs: options.requestTimeoutMs ?? 5_000,
       callsMax: 10_000,
       clientUrl: () => `sim://${id}`,
+      ...(this.hasGroups && !this.withoutGroups.has(id) && { features: FEATURES_WITH_GROUPS }),
+      ...options.groups?.configOf(id),
     };
   }
 
@@ -333,15 +383,47 @@ export class SimCluster {
       fatal: (reason) => this.#onFatal(node, reason),
       openRejected: (rejection) => this.#onFatal(node, `rejected: ${rejection.kind}`),
       log: (_level, event, fields) => this.log(id, `${event} ${JSON.stringify(fields)}`),
-      roleChanged: (_group, state) =>
-        this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}`),
-      applied: (_group, entry, machine) => {
-        for (const observer of this.#appliers) observer.applied?.(node, entry, machine);
+      roleChanged: (group, state) => {
+        const where = group === GROUP ? "" : ` in group ${group}`;
+        this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}${where}`);
       },
+      applied: (group, entry, machine) => this.#notifyApplied(node, group, entry, machine),
     };
   }
 
+  #notifyApplied(node: SimNode, group: GroupId, entry: Entry, machine: QueueMachine): void {
+    if (group !== GROUP) {
+      const view = must(this.#dataViewOf(node, group), "the replica that applied an entry");
+      this.#observersOf(group).applied(view, entry, machine);
+      return;
+    }
+    if ((machine.layout?.version ?? 0) > (this.#layout?.version ?? 0)) {
+      this.#layout = node.process?.engine.layout;
+      this.log(node.id, describeLayout(must(this.#layout, "a valid layout")));
+    }
+    for (const observer of this.#appliers) observer.applied?.(node, entry, machine);
+  }
+
+  #observersOf(group: GroupId): DataGroupObservers {
+    let observers = this.#dataGroups.get(group);
+    if (observers === undefined) {
+      observers = new DataGroupObservers(group, this.#options.groups?.observersOf(group) ?? []);
+      this.#dataGroups.set(group, observers);
+    }
+    return observers;
+  }
+
+  #dataViewOf(node: SimNode, group: GroupId): NodeView | undefined {
+    const replica = node.process?.engine.replica(group);
+    return replica === undefined ? undefined : this.#observersOf(group).viewOf(node.id, replica);
+  }
+
   #notifyStepped(node: SimNode): void {
+    for (const replica of node.process?.engine.replicas() ?? []) {
+      if (replica.group === GROUP) continue;
+      const observers = this.#observersOf(replica.group);
+      observers.stepped(observers.viewOf(node.id, replica), this.world.nowMs);
+    }
     if (this.#steppers.length === 0) return;
     const view = viewOf(node);
     if (view === undefined) return;
@@ -359,13 +441,24 @@ export class SimCluster {
 
   /** Ends the node's process. After a power loss, its peers do not see their connections close. */
   #end(node: SimNode, kind: CrashKind): void {
-    node.lastMembership = this.membershipOf(node.id);
+    for (const group of [GROUP, ...this.#dataGroups.keys()]) {
+      node.lastMemberships.set(group, this.membershipOf(node.id, group));
+    }
     node.process?.end();
     node.process = undefined;
     node.view = undefined;
     this.network.detach(node.id, kind === "power");
     node.disk.crash(kind);
   }
+}
+
+/** Describes a layout for the trace, for example "layout 7: 1=[1 2 4 -3] 2=[2 founding]". */
+function describeLayout({ version, groups }: Layout): string {
+  const placements = groups.map(({ id, nodes, leaving, state }) => {
+    const words = [...nodes, ...leaving.map((node) => `-${node}`)];
+    return `${id}=[${words.join(" ")}${state === "active" ? "" : ` ${state}`}]`;
+  });
+  return `layout ${version}: ${placements.join(" ")}`;
 }
 
 function viewOf(node: SimNode): NodeView | undefined {

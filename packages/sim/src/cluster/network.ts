@@ -10,6 +10,7 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "../random-streams.ts";
 import type { World } from "../world.ts";
+import { groupOfFrame } from "./frame-group.ts";
 
 /** The delay and error rates of all links. */
 export interface NetworkFaults {
@@ -49,6 +50,8 @@ interface Link {
   readonly random: ReturnType<typeof stream>;
   /** The number of active cuts. The link carries frames only while this is 0. */
   cuts: number;
+  /** The Raft groups whose frames the link drops, once for each active cut. */
+  cutGroups: readonly number[];
   slowMs: number;
   /** The arrival time of the last frame on each channel. */
   mainArrivalMs: number;
@@ -130,6 +133,20 @@ export class SimNetwork {
     };
   }
 
+  /** Drops the frames of one Raft group between a node and each node in `others`, in both directions. */
+  isolateInGroup(group: number, id: NodeId, others: readonly NodeId[]): () => void {
+    const links = others
+      .filter((other) => other !== id)
+      .flatMap((other) => [this.#link(id, other), this.#link(other, id)]);
+    for (const link of links) link.cutGroups = [...link.cutGroups, group];
+    return () => {
+      for (const link of links.splice(0)) {
+        const at = link.cutGroups.indexOf(group);
+        link.cutGroups = link.cutGroups.filter((_, each) => each !== at);
+      }
+    };
+  }
+
   /** Adds delay to one direction between two nodes, until the returned function is called. */
   slow(from: NodeId, to: NodeId, byMs: number): () => void {
     const link = this.#link(from, to);
@@ -145,6 +162,7 @@ export class SimNetwork {
   heal(): void {
     for (const link of this.#links.values()) {
       link.cuts = 0;
+      link.cutGroups = [];
       link.slowMs = 0;
     }
   }
@@ -169,6 +187,7 @@ export class SimNetwork {
     const { lossPer10k, duplicatePer10k } = this.faults;
     if (lossPer10k > 0 && link.random.chance(lossPer10k, 10_000)) return true;
     const packet = { channel, bytes: joined(frame), target, epoch: connection.epoch };
+    if (link.cutGroups.some((group) => group === groupOfFrame(packet.bytes))) return true;
     this.#deliver(link, connection, packet);
     if (duplicatePer10k > 0 && link.random.chance(duplicatePer10k, 10_000)) {
       this.#deliver(link, connection, packet);
@@ -236,7 +255,8 @@ export class SimNetwork {
     let link = this.#links.get(at);
     if (link === undefined) {
       const random = stream(this.#seed, `link ${from} ${to}`);
-      link = { from, to, random, cuts: 0, slowMs: 0, mainArrivalMs: 0, bulkArrivalMs: 0 };
+      const idle = { cuts: 0, cutGroups: [], slowMs: 0, mainArrivalMs: 0, bulkArrivalMs: 0 };
+      link = { from, to, random, ...idle };
       this.#links.set(at, link);
     }
     return link;

@@ -144,6 +144,8 @@ export interface Invoked {
   readonly repeats?: number;
   /** The request id that every retry of the call carries. */
   readonly requestKey?: string;
+  /** The Raft group to which the call was sent, if it is a data group. */
+  readonly raftGroup?: number;
 }
 
 /** The end of a call. A call without this event is still in flight. */

@@ -7,6 +7,7 @@ export interface CallFacts {
   readonly atMs: number;
   readonly repeats?: number;
   readonly requestKey?: string;
+  readonly raftGroup?: number;
 }
 
 /** The metadata of a completion. */
@@ -48,6 +49,16 @@ export class History {
   /** Records the completion of a call. */
   complete(call: number, response: ClientResponse, facts: CompletionFacts): void {
     this.#events.push({ kind: "completed", call, response, ...facts });
+  }
+
+  /** Returns the history of the calls that were sent to one Raft group. */
+  ofGroup(group: number): History {
+    const calls = new Set<number>();
+    for (const event of this.#events) {
+      if (event.kind === "invoked" && (event.raftGroup ?? 0) === group) calls.add(event.call);
+    }
+    if (calls.size === this.#calls) return this;
+    return new History(this.#events.filter(({ call }) => calls.has(call)));
   }
 
   /** Returns the calls in invocation order. */

@@ -2,9 +2,9 @@
  * The state that all fault injectors share: the cluster, the fault budget and the pending undo actions. Each fault
  * registers how and when it heals, and the end of the fault phase heals everything at once.
  */
-import type { NodeId } from "@kqueuey/base";
+import type { GroupId, NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
-import type { SimCluster } from "../cluster/cluster.ts";
+import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
 import { Budget, type VoterSet } from "./budget.ts";
 import type { Victim } from "./fault.ts";
@@ -19,6 +19,11 @@ export class NemesisContext {
   isFinished = false;
   /** True during a power outage, when no node can be started. */
   isPowerOff = false;
+  /**
+   * The node that has lost data in a cluster with data groups. The planner may make it a voter of any group before the
+   * operator wipes its disk, so it counts against the budget of every group.
+   */
+  mayJoinAnyGroup: NodeId | undefined;
   /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
   /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
@@ -27,7 +32,18 @@ export class NemesisContext {
   constructor(cluster: SimCluster, baselineNetwork: NetworkFaults) {
     this.cluster = cluster;
     this.baselineNetwork = baselineNetwork;
-    this.budget = new Budget(() => knownVoterSets(cluster));
+    this.budget = new Budget(() => this.#voterSets());
+  }
+
+  #voterSets(): readonly VoterSet[] {
+    const { cluster, mayJoinAnyGroup: id } = this;
+    const sets = cluster.activeGroups.flatMap((group) => knownVoterSets(cluster, group));
+    if (id === undefined) return sets;
+    const without = sets.filter(({ voters, joining }) => ![...voters, ...joining].includes(id));
+    return [
+      ...sets,
+      ...without.map(({ voters, joining }) => ({ voters, joining: [...joining, id] })),
+    ];
   }
 
   log(id: NodeId | undefined, what: string): void {
@@ -63,11 +79,12 @@ export class NemesisContext {
     for (const undo of [...this.#undos]) undo();
   }
 
-  /** Resolves a victim to a node. `salt` selects among the followers. */
+  /** Resolves a victim to a node. `salt` selects among the followers, and among the leaders of the groups. */
   resolve(victim: Victim, salt: number): NodeId | undefined {
     const { ids } = this.cluster;
     if (typeof victim === "number") return ids.find((id) => id === victim);
-    const leader = this.cluster.leader();
+    const groups = this.cluster.activeGroups;
+    const leader = this.cluster.leader(groups[salt % groups.length]);
     if (victim === "leader") return leader;
     const followers = ids.filter((id) => id !== leader);
     return followers[salt % followers.length];
@@ -81,7 +98,7 @@ export class NemesisContext {
   }
 
   restart(id: NodeId): void {
-    if (this.isPowerOff || this.cluster.isUp(id)) return;
+    if (this.isPowerOff || this.cluster.isUp(id) || !this.cluster.ids.includes(id)) return;
     this.cluster.start(id);
     this.onStart?.(id);
   }
@@ -94,37 +111,46 @@ export class NemesisContext {
   }
 
   /** Returns the leader's Raft status, or undefined if there is no leader or some node has a higher term. */
-  leaderStatus(): RaftStatus | undefined {
+  leaderStatus(group: GroupId = GROUP): RaftStatus | undefined {
     const { cluster } = this;
-    const leader = cluster.leader();
-    const status = leader === undefined ? undefined : cluster.replica(leader)?.raft.status();
+    const status = cluster.leadingReplica(group)?.raft.status();
     if (status === undefined) return undefined;
-    const isDeposed = cluster.ids.some((id) => (cluster.replica(id)?.role.term ?? 0) > status.term);
-    return isDeposed ? undefined : status;
+    const termOf = (id: NodeId): number => cluster.replica(id, group)?.role.term ?? 0;
+    return cluster.ids.some((id) => termOf(id) > status.term) ? undefined : status;
   }
 
   /**
-   * Whether the leader counts the node as a caught-up member, or the node is not a member at all. The node's own status
-   * is not sufficient, because a node with a wiped disk no longer knows the membership.
+   * Whether, in every group, the leader counts the node as a caught-up member or the node is not a member at all. The
+   * node's own status is not sufficient, because a node with a wiped disk no longer knows the membership.
    */
   isAdmitted(id: NodeId): boolean {
-    const own = this.cluster.replica(id)?.raft.status();
-    const theirs = this.leaderStatus();
-    if (own === undefined || theirs === undefined || !theirs.membershipCommitted) return false;
+    if (this.cluster.replica(id) === undefined) return false;
+    return this.cluster.activeGroups.every((group) => this.#isAdmittedTo(group, id));
+  }
+
+  #isAdmittedTo(group: GroupId, id: NodeId): boolean {
+    const own = this.cluster.replica(id, group)?.raft.status();
+    const theirs = this.leaderStatus(group);
+    if (theirs === undefined || !theirs.membershipCommitted) return false;
     const { members, outgoing } = theirs.membership;
     if (outgoing.length > 0) return false;
     const member = members.find((each) => each.id === id);
     if (member === undefined) return true;
+    if (own === undefined) return false;
     const counted = member.role !== "joining" && member.incarnation === own.incarnation;
     return counted && !own.probation && own.durable >= theirs.commit;
   }
 }
 
-/** Returns the voter sets of every membership that some node uses or will use after a restart. */
-function knownVoterSets(cluster: SimCluster): readonly VoterSet[] {
-  const all: VoterSet[] = [];
+/**
+ * Returns the voter sets of every membership of the group that some node uses or will use after a restart. The nodes of
+ * a data group's placement are another set, because its leader makes them the voters without asking the nemesis.
+ */
+function knownVoterSets(cluster: SimCluster, group: GroupId): readonly VoterSet[] {
+  const placement = cluster.layout?.groups.find(({ id }) => id === group);
+  const all: VoterSet[] = placement === undefined ? [] : [{ voters: placement.nodes, joining: [] }];
   for (const id of cluster.ids) {
-    const membership = cluster.membershipOf(id);
+    const membership = cluster.membershipOf(id, group);
     if (membership === undefined) continue;
     const { members, outgoing } = membership;
     const inRole = (role: "voter" | "joining"): NodeId[] =>

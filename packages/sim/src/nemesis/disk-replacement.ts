@@ -1,5 +1,5 @@
 /** Replaces disks with older images of themselves or with empty disks, on one node or on each node in sequence. */
-import { type NodeId, nodeId } from "@kqueuey/base";
+import { type GroupId, type NodeId, nodeId } from "@kqueuey/base";
 import type { Membership } from "@kqueuey/raft";
 import type { DiskImage } from "../disk/disk.ts";
 import type { NemesisContext } from "./context.ts";
@@ -41,8 +41,11 @@ export class DiskReplacer {
     const { cluster, budget } = this.#context;
     const status = cluster.ids.includes(id) ? cluster.replica(id)?.raft.status() : undefined;
     if (status === undefined || status.probation || budget.isFailed(id)) return undefined;
-    const { lastIndex, incarnation, membership } = status;
-    return { image: cluster.image(id), lastIndex, incarnation, voters: votersOf(membership) };
+    const replicas = [...(cluster.process(id)?.engine.replicas() ?? [])].map(({ group, raft }) => {
+      const { lastIndex, incarnation, membership } = raft.status();
+      return { group, lastIndex, incarnation, voters: votersOf(membership) };
+    });
+    return { image: cluster.image(id), replicas };
   }
 
   rollBack(fault: OldDisk): boolean {
@@ -80,7 +83,8 @@ export class DiskReplacer {
     if (!budget.allows([id])) return false;
     const isEmpty = fault.kind === "rolling-disk-replacement" && fault.disk === "empty";
     const old = this.#images.get(fault)?.get(id);
-    if (!isEmpty && (old === undefined || !this.#isDetectablyStale(id, old))) return false;
+    const isDetectable = old?.replicas.every((each) => this.#isDetectablyStale(id, each)) === true;
+    if (!isEmpty && !isDetectable) return false;
     if (!this.#recoveries.recordIncarnation(id)) return false;
     cluster.crash(id, "power");
     if (isEmpty || old === undefined) {
@@ -95,13 +99,13 @@ export class DiskReplacer {
   }
 
   /**
-   * Whether the cluster can detect the image as stale. A majority of the voters, not counting the node itself, must
+   * Whether a group can detect its replica as stale. A majority of the voters, not counting the node itself, must
    * know that the node once had newer data, so that every quorum contains such a witness. This must hold for the
    * current voters and for the voters in the image, which the restored node will contact. Otherwise the image is
    * indistinguishable from the current disk.
    */
-  #isDetectablyStale(id: NodeId, old: Image): boolean {
-    const leader = this.#context.leaderStatus();
+  #isDetectablyStale(id: NodeId, old: ReplicaImage): boolean {
+    const leader = this.#context.leaderStatus(old.group);
     if (leader === undefined || leader.id === id) return false;
     return [votersOf(leader.membership), old.voters].every((voters) => {
       const witnesses = voters.filter((each) => each !== id && this.#isWitness(each, id, old));
@@ -110,8 +114,8 @@ export class DiskReplacer {
   }
 
   /** Whether `node` has applied a record showing that `id` acknowledged more than the image contains. */
-  #isWitness(node: NodeId, id: NodeId, old: Image): boolean {
-    const records = this.#context.cluster.replica(node)?.raft.recordedMatches() ?? [];
+  #isWitness(node: NodeId, id: NodeId, old: ReplicaImage): boolean {
+    const records = this.#context.cluster.replica(node, old.group)?.raft.recordedMatches() ?? [];
     const record = records.find((each) => each.node === id);
     if (record === undefined) return false;
     // Acknowledgements from an earlier incarnation say nothing about this one.
@@ -122,9 +126,15 @@ export class DiskReplacer {
 
 interface Image {
   readonly image: DiskImage;
+  readonly replicas: readonly ReplicaImage[];
+}
+
+/** The state of one replica in a disk image. */
+interface ReplicaImage {
+  readonly group: GroupId;
   readonly lastIndex: number;
   readonly incarnation: number;
-  /** The cluster's voters at the time when this copy of the disk was taken. */
+  /** The group's voters at the time when this copy of the disk was taken. */
   readonly voters: readonly NodeId[];
 }
 

@@ -306,6 +306,62 @@ export interface ManyStarts {
   readonly durationMs: number;
 }
 
+/**
+ * The frames of one Raft group are dropped between the victim and all other nodes, or between all nodes. The other
+ * groups are not affected.
+ */
+export interface CutGroup {
+  readonly kind: "cut-group";
+  readonly atMs: number;
+  /** A position in the list of active groups, which wraps around. Position 0 is group 0. */
+  readonly group: number;
+  readonly side: "leader" | "follower" | "all";
+  readonly durationMs: number;
+}
+
+/** A new node starts with an empty disk, and the operator adds it to the cluster. */
+export interface Join {
+  readonly kind: "join";
+  readonly atMs: number;
+}
+
+/** The operator removes a node for good. With `isDead`, the node has already failed and never returns. */
+export interface Leave {
+  readonly kind: "leave";
+  readonly atMs: number;
+  readonly victim: Victim;
+  readonly isDead: boolean;
+}
+
+/** If a data group is founded within `durationMs`, its founder crashes before its `effect`th request from then on. */
+export interface FounderCrash {
+  readonly kind: "founder-crash";
+  readonly atMs: number;
+  readonly effect: number;
+  readonly power: boolean;
+  readonly durationMs: number;
+}
+
+/**
+ * The nodes restart one after another, each as soon as all nodes report ready. They come back as the version with data
+ * groups, and the operator then raises the feature level if it is lower.
+ */
+export interface Upgrade {
+  readonly kind: "upgrade";
+  readonly atMs: number;
+}
+
+/** The node captures all groups for a backup, and gives up after `durationMs`. */
+export interface Backup {
+  readonly kind: "backup";
+  readonly atMs: number;
+  readonly victim: Victim;
+  readonly durationMs: number;
+}
+
+/** The faults and operator actions that only clusters with data groups have. */
+export type GroupFault = CutGroup | Join | Leave | FounderCrash | Upgrade | Backup;
+
 /** Any fault that a plan can contain. */
 export type Fault =
   | Crash
@@ -337,4 +393,5 @@ export type Fault =
   | FullDisks
   | SlowDisks
   | SlowReads
-  | ManyStarts;
+  | ManyStarts
+  | GroupFault;

@@ -10,7 +10,8 @@ const POLL_INTERVAL_MS = 150;
 /** Requests a leadership transfer. */
 export function transfer(context: NemesisContext, fault: Transfer): boolean {
   const to = context.resolve(fault.to, fault.atMs);
-  const raft = leadingRaft(context);
+  const groups = context.cluster.activeGroups;
+  const raft = context.cluster.leadingReplica(groups[fault.atMs % groups.length])?.raft;
   if (to === undefined || raft === undefined) return false;
   const result = raft.transferLeadership(to);
   context.log(to, `leadership transfer: ${result.ok ? "requested" : result.reason}`);
@@ -152,6 +153,5 @@ function describe(change: readonly MemberChange[]): string {
 }
 
 function leadingRaft(context: NemesisContext): Raft | undefined {
-  const leader = context.cluster.leader();
-  return leader === undefined ? undefined : context.cluster.replica(leader)?.raft;
+  return context.cluster.leadingReplica()?.raft;
 }

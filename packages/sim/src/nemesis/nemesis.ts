@@ -20,7 +20,9 @@ import {
   slowReads,
   wipe,
 } from "./disks.ts";
-import type { Fault } from "./fault.ts";
+import type { CutGroup, Fault, GroupFault } from "./fault.ts";
+import { crashFounder, cutGroup, takeBackup } from "./group-faults.ts";
+import { GroupOperator } from "./group-operator.ts";
 import {
   breakConnections,
   bridge,
@@ -44,6 +46,7 @@ export class Nemesis {
   readonly #recoveries: RecoveryTracker;
   readonly #diskReplacer: DiskReplacer;
   readonly #operator: Operator;
+  readonly #groupOperator: GroupOperator;
   readonly #startupCrashes: StartupCrashInjector;
   /** Nodes whose wall clock was stepped recently. */
   readonly #steppedClocks = new Set<NodeId>();
@@ -54,6 +57,7 @@ export class Nemesis {
     this.#recoveries = new RecoveryTracker(this.#context);
     this.#diskReplacer = new DiskReplacer(this.#context, this.#recoveries);
     this.#operator = new Operator(this.#context);
+    this.#groupOperator = new GroupOperator(this.#context);
     this.#startupCrashes = new StartupCrashInjector(this.#context);
     cluster.onFatalExit = (exit) => this.#recoveries.explain(exit);
   }
@@ -85,7 +89,8 @@ export class Nemesis {
     this.#context.log(undefined, "healing");
     this.#context.healAll();
     cluster.network.heal();
-    this.#operator.restore();
+    // With data groups, the planner chooses the voters.
+    if (!cluster.hasGroups) this.#operator.restore();
     for (const id of cluster.ids) {
       cluster.resume(id);
       if (!budget.isFailed(id)) this.#context.restart(id);
@@ -106,9 +111,15 @@ export class Nemesis {
     this.#down.clear();
   }
 
-  /** True when no node awaits readmission or is otherwise faulty. */
+  /** True when no node awaits readmission or is otherwise faulty, and the operator has finished. */
   get isHealed(): boolean {
-    return this.#recoveries.count === 0 && this.#context.budget.failed === 0;
+    const { budget } = this.#context;
+    return this.#recoveries.count === 0 && budget.failed === 0 && this.#groupOperator.isIdle;
+  }
+
+  /** Whether the node has lost data and has not been readmitted yet. */
+  hasLostData(id: NodeId): boolean {
+    return this.#recoveries.has(id);
   }
 
   /** The number of nodes that lost data and have not been readmitted yet. */
@@ -120,6 +131,15 @@ export class Nemesis {
 
   /** Injects a fault. Returns false if the budget forbids it or it has no victim. */
   #apply(fault: Fault): boolean {
+    if (fault.kind === "founder-crash") return crashFounder(this.#context, fault);
+    if (fault.kind === "backup") return takeBackup(this.#context, fault);
+    if (fault.kind === "join" || fault.kind === "leave" || fault.kind === "upgrade") {
+      return this.#groupOperator.begin(fault);
+    }
+    return this.#inject(fault);
+  }
+
+  #inject(fault: Exclude<Fault, Exclude<GroupFault, CutGroup>>): boolean {
     const context = this.#context;
     switch (fault.kind) {
       case "crash":
@@ -182,6 +202,8 @@ export class Nemesis {
         return slowReads(context, fault);
       case "many-starts":
         return manyStarts(context, fault);
+      case "cut-group":
+        return cutGroup(context, fault);
     }
   }
 

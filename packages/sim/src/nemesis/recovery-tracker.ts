@@ -56,6 +56,11 @@ export class RecoveryTracker {
     return this.#recoveries.size;
   }
 
+  /** Whether the node has lost data and has not been readmitted yet. */
+  has(id: NodeId): boolean {
+    return this.#recoveries.has(id);
+  }
+
   /** Starts tracking a node. It keeps running if the loss is latent; otherwise it is restarted after `downMs`. */
   track(id: NodeId, loss: DataLoss, downMs: number): void {
     const { cluster, budget } = this.#context;
@@ -70,6 +75,7 @@ export class RecoveryTracker {
       suspected: false,
     };
     this.#recoveries.set(id, recovery);
+    if (cluster.hasGroups) this.#context.mayJoinAnyGroup = id;
     if (recovery.phase === "latent") this.#schedulePoll(recovery);
     else {
       this.#context.healLater(downMs, () => {
@@ -83,12 +89,25 @@ export class RecoveryTracker {
    * Records the node's incarnation, and must be called before the fault. Returns false while the node is starting, in
    * which case the caller must skip the fault. The incarnation is unknown at that time, so the node would appear to be
    * readmitted as soon as it came up.
+   *
+   * With data groups, only one node may have lost data at a time, because the planner may put any two nodes into the
+   * same group.
    */
   recordIncarnation(id: NodeId): boolean {
+    if (this.#context.cluster.hasGroups && !this.#mayLoseData(id)) return false;
     const status = this.#context.cluster.replica(id)?.raft.status();
     if (status === undefined) return false;
     this.#incarnations.set(id, status.incarnation);
     return true;
+  }
+
+  #mayLoseData(id: NodeId): boolean {
+    const context = this.#context;
+    if (this.count > 0) return false;
+    context.mayJoinAnyGroup = id;
+    const isAllowed = context.budget.allows([id]);
+    context.mayJoinAnyGroup = undefined;
+    return isAllowed;
   }
 
   /** Starts tracking a node whose disk was wiped. */
@@ -136,6 +155,7 @@ export class RecoveryTracker {
     if (this.#isRecovered(recovery)) {
       this.#context.log(id, "readmitted");
       this.#recoveries.delete(id);
+      this.#context.mayJoinAnyGroup = undefined;
       recovery.release();
       return true;
     }

@@ -1,7 +1,6 @@
 /** A simulated client that changes attributes, purges queues, and creates and deletes temporary queues. */
-import type { QueueAttributeChanges, QueueId } from "@kqueuey/queue";
+import type { QueueAttributeChanges } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import { GROUP } from "../cluster/cluster.ts";
 import type { CataloguedName, KnownQueue } from "./commands.ts";
 import {
   deleteSteps,
@@ -91,7 +90,8 @@ export class Administrator {
     const policy = planned === undefined ? undefined : queues[planned.deadLetterQueue];
     if (planned !== undefined && planned.maximumReceives > 0 && policy !== undefined) {
       const maximumReceives = random.between(1, 4);
-      return { ...changes, deadLetter: { queueId: policy.id, group: GROUP, maximumReceives } };
+      const deadLetter = { queueId: policy.id, group: policy.group, maximumReceives };
+      return { ...changes, deadLetter };
     }
     if (queue.fifo !== undefined && random.chance(1, 2)) {
       return { ...changes, delayMs: random.pick(DELAYS_MS) };
@@ -117,8 +117,10 @@ export class Administrator {
     const label = labelOf(catalogued);
     const kind = this.#drawKind();
     const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind) };
-    createQueue(context, this.#client, { name, label, attributes }, (id?: QueueId) => {
-      if (id !== undefined) context.temporary.push({ name: label, id, catalogued, ...kind });
+    const candidates = context.drawCandidates();
+    createQueue(context, this.#client, { name, label, attributes, candidates }, (created) => {
+      if (created !== undefined)
+        context.temporary.push({ name: label, ...created, catalogued, ...kind });
       done();
     });
   }

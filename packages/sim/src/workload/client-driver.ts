@@ -3,7 +3,7 @@
  * response, and records every call in the history. It passes received messages on only if enough of their lease is
  * left. If no client takes the messages, it undoes the grant (their delivery), so that they become available again.
  */
-import { ByteWriter, type NodeId, type Prng } from "@kqueuey/base";
+import { ByteWriter, type GroupId, type NodeId, type Prng } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { encodeUndelivered, fencingToken, NO_REQUEST_ID, sequence } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
@@ -18,6 +18,8 @@ export interface CallSpec {
   readonly client: number;
   readonly operation: Operation;
   readonly request: EngineRequest;
+  /** The Raft group that executes the request. The default is group 0. */
+  readonly group?: GroupId;
   readonly requestKey?: string;
   /** The earlier call that this one repeats. */
   readonly repeats?: number;
@@ -37,6 +39,7 @@ type Done = (result: CallResult) => void;
 
 interface PendingCall {
   readonly spec: CallSpec;
+  readonly group: GroupId;
   readonly call: number;
   readonly done: Done;
   attempts: number;
@@ -68,7 +71,9 @@ export class ClientDriver {
   /** Makes a call and returns its number. `done` is called once, with an unknown outcome if the client disconnects. */
   submit(spec: CallSpec, done: Done): number {
     const { world } = this.#cluster;
+    const { group = GROUP } = spec;
     const call = this.#history.invoke(spec.operation, {
+      ...(group === GROUP ? {} : { raftGroup: group }),
       client: spec.client,
       atMs: world.nowMs,
       ...(spec.requestKey === undefined ? {} : { requestKey: spec.requestKey }),
@@ -77,6 +82,7 @@ export class ClientDriver {
     this.busy += 1;
     const pending: PendingCall = {
       spec,
+      group,
       call,
       done,
       attempts: 0,
@@ -107,9 +113,9 @@ export class ClientDriver {
     pending.attempts += 1;
     const { request } = pending.spec;
     let isCurrent = true;
-    const handle = engine.call(GROUP, request, (reply) => {
+    const handle = engine.call(pending.group, request, (reply) => {
       if (!isCurrent || pending.isDone) {
-        this.#onLateReply(node, reply);
+        this.#onLateReply(node, pending.group, reply);
         return;
       }
       isCurrent = false;
@@ -129,9 +135,9 @@ export class ClientDriver {
   }
 
   /** Undoes a grant that arrives after the client has disconnected or retried elsewhere, for example after a pause. */
-  #onLateReply(node: NodeId, reply: EngineReply): void {
+  #onLateReply(node: NodeId, group: GroupId, reply: EngineReply): void {
     if (reply.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
-    this.#undoGrant(node, reply.grant);
+    this.#undoGrant(node, group, reply.grant);
   }
 
   #onReply(pending: PendingCall, node: NodeId, reply: EngineReply): void {
@@ -139,9 +145,9 @@ export class ClientDriver {
       this.#retry(pending);
       return;
     }
-    if (reply.kind === "granted" && !this.#isFresh(node, reply.grant)) {
+    if (reply.kind === "granted" && !this.#isFresh(node, pending.group, reply.grant)) {
       // A replayed grant may already be held by the client of an earlier attempt, so it must not be undone.
-      if (!reply.grant.replayed) this.#undoGrant(node, reply.grant);
+      if (!reply.grant.replayed) this.#undoGrant(node, pending.group, reply.grant);
       this.#end(pending, {
         response: { kind: "granted", messages: [] },
         reply: undefined,
@@ -170,28 +176,22 @@ export class ClientDriver {
   ): void {
     pending.isDone = true;
     this.busy -= 1;
-    const clusterTimeMs = this.#clusterTime();
+    const leader = this.#cluster.leader(pending.group);
+    const clusterTimeMs = leader && this.#cluster.engine(leader)?.clusterNow(pending.group);
     this.#history.complete(pending.call, end.response, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
-      ...(end.node === undefined ? {} : { isFromLeader: end.node === this.#cluster.leader() }),
+      ...(end.node === undefined ? {} : { isFromLeader: end.node === leader }),
     });
     pending.done({ call: pending.call, response: end.response, reply: end.reply });
   }
 
-  /** Returns cluster time by the clock of the leader with the highest term. */
-  #clusterTime(): number | undefined {
-    const leader = this.#cluster.leader();
-    if (leader === undefined) return undefined;
-    return this.#cluster.engine(leader)?.clusterNow(GROUP);
+  #isFresh(node: NodeId, group: GroupId, grant: GrantedOutcome): boolean {
+    return isFreshGrant(grant, this.#cluster.engine(node)?.clusterNow(group));
   }
 
-  #isFresh(node: NodeId, grant: GrantedOutcome): boolean {
-    return isFreshGrant(grant, this.#cluster.engine(node)?.clusterNow(GROUP));
-  }
-
-  #undoGrant(node: NodeId, grant: GrantedOutcome): void {
+  #undoGrant(node: NodeId, group: GroupId, grant: GrantedOutcome): void {
     const leases = Array.from({ length: grant.count }, (_, i) => ({
       sequence: sequence(grant.sequences[i] ?? 0),
       token: fencingToken(grant.tokens[i] ?? 0),
@@ -199,7 +199,7 @@ export class ClientDriver {
     const writer = new ByteWriter(64 + leases.length * 12);
     encodeUndelivered(writer, { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases });
     const request = { kind: "command", command: writer.take() } as const;
-    this.#cluster.engine(node)?.call(GROUP, request, () => undefined);
+    this.#cluster.engine(node)?.call(group, request, () => undefined);
   }
 }
 

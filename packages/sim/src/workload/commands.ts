@@ -1,5 +1,5 @@
 /** Builds the requests of simulated clients, each as an operation for the history and as an encoded engine request. */
-import { ByteWriter, encodeUtf8, wallTime } from "@kqueuey/base";
+import { ByteWriter, encodeUtf8, type GroupId, wallTime } from "@kqueuey/base";
 import type { BodyRecord, QueueAttributeChanges, QueueAttributes, QueueId } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
@@ -49,6 +49,8 @@ export interface CataloguedName {
 export interface KnownQueue {
   readonly name: string;
   readonly id: QueueId;
+  /** The Raft group that holds the queue's messages. Administrative commands go to group 0 instead. */
+  readonly group: GroupId;
   /** The catalogue name of a temporary queue, which may differ from the label in `name`. */
   readonly catalogued?: CataloguedName;
   /** Set for a FIFO queue. */
@@ -104,7 +106,7 @@ export function sendRequest(
   });
   const recorded = messages.map(({ bytes: _, ...message }) => message);
   const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
-  return { operation, request, requestKey: id.key };
+  return { operation, request, group: queue.group, requestKey: id.key };
 }
 
 function recordOf(message: { readonly body: string; readonly bytes: number }): BodyRecord {
@@ -151,7 +153,7 @@ export function sendFifoRequest(
     deduplicationId: inGroup ? `${group} ${deduplicationId}` : deduplicationId,
   }));
   const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
-  return { operation, request, requestKey: id.key };
+  return { operation, request, group: queue.group, requestKey: id.key };
 }
 
 /** Hashes a name into a 16-byte key. */
@@ -189,6 +191,7 @@ export function receiveRequest(
   return {
     operation: { kind: "receive", queue: queue.name, ...options },
     request: { kind: "receive", command: writer.take(), waitMs: options.waitMs },
+    group: queue.group,
     requestKey: id.key,
   };
 }
@@ -243,7 +246,7 @@ export function settleRequest(
     ms === undefined ? { body, token } : { body, token, ms },
   );
   const operation: Operation = { kind: "settle", action, queue: queue.name, receipts };
-  return { operation, request, requestKey: id.key };
+  return { operation, request, group: queue.group, requestKey: id.key };
 }
 
 /** Builds an update of queue attributes. */
@@ -321,6 +324,7 @@ export function startMoveRequest(
     request: commandOf((writer) => {
       encodeStartMove(writer, { ...fields, destination: destination?.id });
     }),
+    group: queue.group,
     requestKey: id.key,
   };
 }
@@ -336,6 +340,7 @@ export function cancelMoveRequest(
     request: commandOf((writer) => {
       encodeCancelMove(writer, { requestId: id.id, queueId: queue.id, taskId });
     }),
+    group: queue.group,
     requestKey: id.key,
   };
 }
@@ -345,6 +350,7 @@ export function describeRequest(queue: KnownQueue): Request {
   return {
     operation: { kind: "describe", queue: queue.name },
     request: { kind: "describe", queueId: queue.id },
+    group: queue.group,
   };
 }
 
@@ -379,11 +385,15 @@ export interface NewQueue {
   readonly attributes: QueueAttributes;
   /** The name of its dead-letter queue. */
   readonly deadLetterQueue?: string | undefined;
+  /** The data groups among which group 0 chooses. If there are none, the queue stays in group 0. */
+  readonly candidates?: readonly GroupId[];
+  /** The queue's string attributes. */
+  readonly extra?: ReadonlyMap<string, string>;
 }
 
 /** Builds the first of three idempotent steps that create a queue: reserving its name. */
 export function reserveStep(queue: NewQueue, id: NamedRequestId): Request {
-  const fields = { ...queue, extra: new Map(), tags: new Map() };
+  const fields = { extra: new Map(), tags: new Map(), ...queue };
   return {
     operation: createOperation(queue),
     request: commandOf((writer) =>
@@ -398,8 +408,8 @@ export function createStep(
   queue: NewQueue & { readonly id: QueueId; readonly placement: number },
   id: NamedRequestId,
 ): Request {
-  const { name, attributes, placement } = queue;
-  const fields = { name, attributes, placement, extra: new Map(), tags: new Map() };
+  const { name, attributes, placement, extra = new Map() } = queue;
+  const fields = { name, attributes, placement, extra, tags: new Map() };
   return {
     operation: createOperation(queue),
     request: commandOf((writer) =>

@@ -2,7 +2,7 @@
  * The state that the simulated clients of a run share: the workload plan, the transport, the known queues and the phase
  * of the run.
  */
-import type { Prng } from "@kqueuey/base";
+import type { GroupId, Prng } from "@kqueuey/base";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { CallResult, ClientDriver } from "./client-driver.ts";
 import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
@@ -95,6 +95,16 @@ export class WorkloadContext {
       if (this.isWellBehaved) return;
       this.driver.submit({ client: client.number, ...request, repeats: call }, () => undefined);
     });
+  }
+
+  /**
+   * Returns the groups among which group 0 chooses for a new queue. Often it is a single random group, so that related
+   * queues are not always kept together. It is empty while the cluster has no data groups.
+   */
+  drawCandidates(): GroupId[] {
+    const groups = this.cluster.activeGroups.slice(1);
+    if (groups.length === 0 || this.#random.chance(1, 4)) return groups;
+    return [this.#random.pick(groups)];
   }
 
   /** Returns the deduplication ids sent to a FIFO queue. Senders add to the list and reuse its ids. */

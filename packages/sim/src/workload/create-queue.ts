@@ -2,24 +2,31 @@
  * Creates a queue in three idempotent steps (reserve the name, create the queue, activate the name), as the broker of a
  * real node does.
  */
+import type { GroupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import { confirmStep, createStep, type NewQueue, reserveStep } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { QueuePlan } from "./plan.ts";
 
-/** Calls `done` with the queue's id, or with undefined if it is unknown whether the queue was created. */
+/** A queue that was created, and the Raft group that holds its messages. */
+export interface CreatedQueue {
+  readonly id: QueueId;
+  readonly group: GroupId;
+}
+
+/** Calls `done` with the queue, or with undefined if it is unknown whether the queue was created. */
 export function createQueue(
-  context: WorkloadContext,
+  context: Pick<WorkloadContext, "submit">,
   client: Client,
   queue: NewQueue,
-  done: (id: QueueId | undefined) => void,
+  done: (created: CreatedQueue | undefined) => void,
 ): void {
   context.submit(client, reserveStep(queue, client.ids.next()), ({ reply }) => {
     if (reply?.kind !== "outcome" || reply.outcome.kind !== "reserved") {
       done(undefined);
       return;
     }
-    const { queueId: id, placement } = reply.outcome;
+    const { queueId: id, placement, group } = reply.outcome;
     context.submit(
       client,
       createStep({ ...queue, id, placement }, client.ids.next()),
@@ -29,7 +36,7 @@ export function createQueue(
           return;
         }
         context.submit(client, confirmStep({ ...queue, id }, client.ids.next()), (confirmed) => {
-          done(confirmed.response.kind === "done" ? id : undefined);
+          done(confirmed.response.kind === "done" ? { id, group } : undefined);
         });
       },
     );

@@ -1,7 +1,7 @@
 /**
  * Creates all clients of a run from its plan. The clients call the cluster and record what they observe in the history.
  */
-import { assert, must, type Prng } from "@kqueuey/base";
+import { assert, type GroupId, must, type Prng } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
@@ -10,7 +10,7 @@ import { Administrator } from "./administrator.ts";
 import { ClientDriver } from "./client-driver.ts";
 import { sessionRequest } from "./commands.ts";
 import { type Client, WorkloadContext } from "./context.ts";
-import { createQueue, kindOf } from "./create-queue.ts";
+import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
 import { Mover } from "./mover.ts";
 import type { QueuePlan, WorkloadPlan } from "./plan.ts";
 import { Reader } from "./reader.ts";
@@ -51,19 +51,25 @@ export class Workload {
       const planned = must(plan.queues[index], "a queue of the plan");
       const { fifo, fair } = planned;
       const attributes = this.#attributesOf(planned);
-      let id: QueueId | undefined;
+      let created: CreatedQueue | undefined;
       let isDone = false;
       const deadLetterQueue =
         attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
-      const newQueue = { name: planned.name, attributes, deadLetterQueue };
-      createQueue(this.#context, client, newQueue, (createdId) => {
-        id = createdId;
+      const candidates = this.#context.drawCandidates();
+      const newQueue = { name: planned.name, attributes, deadLetterQueue, candidates };
+      createQueue(this.#context, client, newQueue, (result) => {
+        created = result;
         isDone = true;
       });
       cluster.world.runUntil(() => isDone, CREATION_LIMIT_MS);
-      assert(id !== undefined, "the queue was not created within the time limit");
+      assert(created !== undefined, "the queue was not created within the time limit");
       const kind = fifo === undefined ? {} : { fifo };
-      queues[index] = { name: planned.name, id, ...kind, ...(fair === undefined ? {} : { fair }) };
+      queues[index] = {
+        name: planned.name,
+        ...created,
+        ...kind,
+        ...(fair === undefined ? {} : { fair }),
+      };
     }
   }
 
@@ -72,7 +78,7 @@ export class Workload {
     const target = this.#context.queues[planned.deadLetterQueue];
     const deadLetter =
       maximumReceives > 0 && target !== undefined
-        ? { queueId: target.id, group: GROUP, maximumReceives }
+        ? { queueId: target.id, group: target.group, maximumReceives }
         : undefined;
     const times = { visibilityTimeoutMs, delayMs, retentionMs };
     return { ...DEFAULT_ATTRIBUTES, ...times, ...kindOf(planned), deadLetter };
@@ -133,28 +139,31 @@ export class Workload {
     return this.#context.busy === 0;
   }
 
-  /** Whether all queues in use are empty. */
-  isEmpty(machine: QueueMachine): boolean {
+  /** Whether the queues in use that belong to the machine's group are empty. */
+  isEmpty(machine: QueueMachine, group: GroupId = GROUP): boolean {
     const { queues, temporary } = this.#context;
     const seen = this.#seen;
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
-    const isEmpty = [...queues, ...temporary].every(({ id }) => {
-      const view = machine.describe(id);
-      return view !== undefined && view.available + view.inFlight + view.delayed === 0;
+    const isEmpty = [...queues, ...temporary].every((queue) => {
+      if (queue.group !== group) return true;
+      const view = machine.describe(queue.id);
+      return (
+        view !== undefined && view.available + view.inFlight + view.delayed + view.outbox === 0
+      );
     });
     this.#seen = { machine, index: machine.appliedIndex, isEmpty };
     return isEmpty;
   }
 
   /** Describes the remaining work, for the report of a liveness violation. */
-  describePending(machine: QueueMachine | undefined): string {
-    const { queues, temporary } = this.#context;
-    const rest = [...queues, ...temporary].map(({ id, name }) => {
-      const view = machine?.describe(id);
-      return `${name}: ${view?.available}/${view?.inFlight}/${view?.delayed}`;
+  describePending(): string {
+    const { queues, temporary, cluster } = this.#context;
+    const rest = [...queues, ...temporary].map(({ id, name, group }) => {
+      const view = cluster.leadingReplica(group)?.machine.describe(id);
+      return `${name}: ${view?.available}/${view?.inFlight}/${view?.delayed}/${view?.outbox}`;
     });
-    return `clients idle: ${this.quiet}, available/in flight/delayed ${rest.join(", ")}`;
+    return `clients idle: ${this.quiet}, available/in flight/delayed/outbox ${rest.join(", ")}`;
   }
 
   /** The number of successful tombstones so far. */

@@ -1,7 +1,9 @@
 /** Verifies that docs/internals/checkers.md mentions every checker and that each checker's file is named after it. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { allCheckers } from "../../src/checkers/index.ts";
+import { Auditor } from "../../src/auditor/auditor.ts";
+import { checkersOfGroup, crossGroupCheckers, historyCheckers } from "../../src/checkers/index.ts";
+import { SimCluster } from "../../src/cluster/cluster.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
@@ -11,7 +13,12 @@ function read(path: string): string {
 
 describe("checker documentation", () => {
   const page = read("docs/internals/checkers.md");
-  const names = allCheckers({ keepsTime: true }).map((checker) => checker.name);
+  const cluster = new SimCluster({ seed: 1, nodes: 3 });
+  const names = [
+    ...checkersOfGroup(new Auditor(), { keepsTime: true }),
+    ...historyCheckers(),
+    ...crossGroupCheckers({ cluster, audits: new Map(), hasLostData: () => false }),
+  ].map((checker) => checker.name);
 
   test.each(names)("the checker %s is documented and has a file of the same name", (name) => {
     expect(page).toContain(`\`${name}\``);

@@ -1,0 +1,160 @@
+/** Decodes the commands of feature level 3 for the auditor, independently of the state machine's decoders. */
+import { type ByteReader, toHex } from "@kqueuey/base";
+import type { AttributeChanges } from "./attribute-reader.ts";
+import { readAttributes, readTexts } from "./attribute-reader.ts";
+
+/** Copies a version of a queue from group 0 to the queue's data group. */
+export interface SyncQueue {
+  readonly kind: "syncQueue";
+  readonly version: number;
+  /** Undefined deletes the queue. `purges` counts all purges of the queue so far. */
+  readonly wanted: { readonly attributes: AttributeChanges; readonly purges: number } | undefined;
+}
+
+/** A message in an outbox, and the queue to which it is addressed. */
+export interface OutboxItem {
+  readonly queue: number;
+  readonly sequence: number;
+  readonly target: number;
+}
+
+/** The text, size and position of a body record in an entry. */
+export interface LocatedBody {
+  readonly body: string;
+  readonly bytes: number;
+  readonly offset: number;
+}
+
+/** A message as it arrives from another Raft group. */
+export interface Envelope extends LocatedBody {
+  readonly target: number;
+  readonly isFifo: boolean;
+  readonly originQueue: number;
+  readonly originSequence: number;
+  /** The source queue of a dead letter, or 0. */
+  readonly source: number;
+  readonly count: number;
+  readonly ageMs: number;
+  /** The hash of the message group id in hex, or "" if the message has no group. */
+  readonly group: string;
+  readonly failure: string;
+}
+
+/** Identifies a shipment by the other group and its number between the two groups. */
+interface ShipmentId {
+  readonly group: number;
+  readonly number: number;
+}
+
+/** One step of a transfer between two Raft groups. */
+export type TransferCommand =
+  | (ShipmentId & { readonly step: "ship"; readonly items: readonly OutboxItem[] })
+  | (ShipmentId & { readonly step: "deliver"; readonly envelopes: readonly Envelope[] })
+  | (ShipmentId & { readonly step: "settle"; readonly results: Uint8Array })
+  | {
+      readonly step: "recall";
+      readonly isDiscarded: boolean;
+      readonly items: readonly OutboxItem[];
+    };
+
+/** The fields of a decoded command. */
+export type GroupCommand =
+  | SyncQueue
+  | (TransferCommand & { readonly kind: "transfer" })
+  | { readonly kind: "confirmSync"; readonly version: number }
+  /** A new layout, or the start or end of a backup's hold. */
+  | { readonly kind: "noQueueChange" };
+
+const IS_FIFO = 2;
+const HAS_GROUP = 4;
+const KEY_BYTES = 16;
+
+/** Returns undefined if the kind does not belong to feature level 3. `readBody` reads a body record from `reader`. */
+export function readGroupCommand(
+  kind: number,
+  reader: ByteReader,
+  readBody: () => LocatedBody,
+): GroupCommand | undefined {
+  switch (kind) {
+    case 25:
+    case 32:
+    case 33:
+      return { kind: "noQueueChange" };
+    case 26:
+      return readSync(reader);
+    case 27:
+      return { kind: "confirmSync", version: reader.u48() };
+    case 28:
+      return {
+        kind: "transfer",
+        step: "ship",
+        ...readShipmentId(reader),
+        items: readItems(reader),
+      };
+    case 29: {
+      const id = readShipmentId(reader);
+      return {
+        kind: "transfer",
+        step: "deliver",
+        ...id,
+        envelopes: readEnvelopes(reader, readBody),
+      };
+    }
+    case 30: {
+      const id = readShipmentId(reader);
+      return { kind: "transfer", step: "settle", ...id, results: reader.raw(reader.u16()) };
+    }
+    case 31: {
+      const isDiscarded = reader.u8() === 1;
+      return { kind: "transfer", step: "recall", isDiscarded, items: readItems(reader) };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function readShipmentId(reader: ByteReader): ShipmentId {
+  return { group: reader.u16(), number: reader.u48() };
+}
+
+function readItems(reader: ByteReader): OutboxItem[] {
+  return Array.from({ length: reader.u16() }, () => ({
+    queue: reader.u48(),
+    sequence: reader.u48(),
+    target: reader.u48(),
+  }));
+}
+
+/** Skips the positions of the shipment whose message was omitted. */
+function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelope[] {
+  const envelopes: Envelope[] = [];
+  for (let left = reader.u16(); left > 0 && reader.ok; left--) {
+    const flags = reader.u8();
+    if (flags === 0) continue;
+    const [target, originQueue, originSequence] = [reader.u48(), reader.u48(), reader.u48()];
+    const [source, count] = [reader.u48(), reader.u32()];
+    // Skip the time of the first receive, which no rule depends on.
+    reader.skip(6);
+    const ageMs = reader.u48();
+    const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
+    const route = { target, originQueue, originSequence, source, isFifo: (flags & IS_FIFO) !== 0 };
+    envelopes.push({ ...route, count, ageMs, group, failure: reader.text(), ...readBody() });
+  }
+  return envelopes;
+}
+
+function readSync(reader: ByteReader): SyncQueue {
+  const version = reader.u48();
+  // The model remembers every deleted queue, so it skips the bound on the ids that may still be created.
+  reader.skip(6);
+  if (reader.u8() === 0) return { kind: "syncQueue", version, wanted: undefined };
+  reader.skip(4);
+  reader.text();
+  const attributes = readAttributes(reader);
+  readTexts(reader);
+  readTexts(reader);
+  // Skip the times of creation, modification and pausing.
+  reader.skip(12);
+  if (reader.u8() === 1) reader.skip(6);
+  return { kind: "syncQueue", version, wanted: { attributes, purges: reader.u48() } };
+}

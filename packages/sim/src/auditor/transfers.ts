@@ -1,0 +1,119 @@
+/**
+ * The reference implementation of transfers between Raft groups. The source group ships messages from its outboxes, the
+ * target group stores each shipment once, and the source group then acts on the target's result for each message.
+ */
+import { messageIdOf } from "../workload/response.ts";
+import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
+import { type Departure, leave, setState } from "./model.ts";
+import type { MoveTasks } from "./move-tasks.ts";
+import type { Moment, Rules } from "./rules.ts";
+
+/** The target's results for a message. The model's FIFO queues never reach their limit, which is the fourth result. */
+const STORED = 0;
+const OMITTED = 1;
+const NO_QUEUE = 2;
+
+interface Shipment {
+  readonly number: number;
+  /** Empty once the results are logged. */
+  readonly departures: readonly Departure[];
+}
+
+/** Applies the transfer commands of one group, in which it is both a source and a target. */
+export class Transfers {
+  readonly #rules: Rules;
+  readonly #moves: MoveTasks;
+  /** The last shipment to each group. */
+  readonly #outgoing = new Map<number, Shipment>();
+  /** The number of the last shipment from each group. */
+  readonly #incoming = new Map<number, number>();
+
+  constructor(rules: Rules, moves: MoveTasks) {
+    this.#rules = rules;
+    this.#moves = moves;
+  }
+
+  execute(command: TransferCommand, at: Moment): void {
+    switch (command.step) {
+      case "ship":
+        this.#ship(command);
+        return;
+      case "deliver":
+        if (command.number <= (this.#incoming.get(command.group) ?? 0)) return;
+        this.#incoming.set(command.group, command.number);
+        for (const envelope of command.envelopes) this.#store(envelope, at);
+        return;
+      case "settle":
+        this.#settleShipment(command, at);
+        return;
+      case "recall":
+        for (const departure of this.#waiting(command.items)) {
+          this.#settle(departure, command.isDiscarded ? STORED : NO_QUEUE, at);
+        }
+        return;
+    }
+  }
+
+  #ship({ group, number, items }: Extract<TransferCommand, { readonly step: "ship" }>): void {
+    const last = this.#outgoing.get(group) ?? { number: 0, departures: [] };
+    if (last.departures.length > 0 || number !== last.number + 1) return;
+    const departures = this.#waiting(items);
+    for (const departure of departures) departure.state = "shipped";
+    if (departures.length > 0) this.#outgoing.set(group, { number, departures });
+  }
+
+  #waiting(items: readonly OutboxItem[]): Departure[] {
+    return items.flatMap(({ queue, sequence, target }) => {
+      const departure = this.#rules.queues.get(queue)?.live.get(sequence)?.departures.at(-1);
+      return departure?.state === "waiting" && departure.target === target ? [departure] : [];
+    });
+  }
+
+  #store(envelope: Envelope, at: Moment): void {
+    const queue = this.#rules.queues.get(envelope.target);
+    if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
+    const arrival = {
+      ...envelope,
+      id: messageIdOf(envelope.originQueue, envelope.originSequence),
+      entry: at.index,
+      // In a FIFO queue, retention restarts on arrival.
+      enqueuedSecond: Math.floor((at.now - (envelope.isFifo ? 0 : envelope.ageMs)) / 1_000),
+      delayedUntil: 0,
+    };
+    const message = this.#rules.append(queue, arrival, at);
+    message.isFromOtherGroup = true;
+    setState(message, "ready");
+  }
+
+  #settleShipment(
+    { group, number, results }: Extract<TransferCommand, { readonly step: "settle" }>,
+    at: Moment,
+  ): void {
+    const shipment = this.#outgoing.get(group);
+    if (shipment?.number !== number || shipment.departures.length !== results.length) return;
+    this.#outgoing.set(group, { number, departures: [] });
+    shipment.departures.forEach((departure, i) => {
+      this.#settle(departure, results[i] ?? OMITTED, at);
+    });
+  }
+
+  #settle(departure: Departure, result: number, at: Moment): void {
+    const { message, target, task } = departure;
+    const isPurged = message.state === "gone";
+    departure.state = result === STORED ? "stored" : "waiting";
+    if (result === STORED) {
+      if (task !== undefined) this.#moves.countArrival(task);
+      if (!isPurged) leave(message, task === undefined ? "dead-lettered" : "moved", at);
+      this.#rules.touched.add(message.queue);
+      return;
+    }
+    const keepsWaiting =
+      result === OMITTED && (task === undefined || this.#moves.isRunningOn(message.queue));
+    if (isPurged || keepsWaiting) return;
+    this.#rules.returnFromOutbox(departure, at);
+    if (task === undefined) message.queue.goneTarget = target;
+    else if (result !== OMITTED && task.status === "running") {
+      this.#moves.end(task, "failed queue-gone", at);
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The checkers of a run. Each Raft group has its own auditor and its own checkers, which see that group's replicas and
+ * the calls that were sent to it. The remaining checkers see the whole history, and with data groups the whole cluster.
+ */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import { Auditor } from "../auditor/auditor.ts";
+import type { Checker, Violation } from "../checkers/checker.ts";
+import {
+  type CheckerOptions,
+  checkersOfGroup,
+  crossGroupCheckers,
+  historyCheckers,
+} from "../checkers/index.ts";
+import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
+import { GROUP, type SimCluster } from "../cluster/cluster.ts";
+import type { History } from "../history/history.ts";
+import { ViolationTracer } from "../report/violation-tracer.ts";
+
+/** The collaborators of {@link GroupAudits}. They are first called after the cluster has started. */
+export interface GroupAuditsDeps {
+  cluster(): SimCluster;
+  hasLostData(id: NodeId): boolean;
+}
+
+/** Creates the checkers of each group, and collects their violations at the end of the run. */
+export class GroupAudits implements ObservedGroups {
+  readonly audits: Map<GroupId, GroupAudit> = new Map();
+  readonly #options: CheckerOptions;
+  readonly #deps: GroupAuditsDeps;
+  readonly #byGroup = new Map<GroupId, readonly Checker[]>();
+  readonly #global: readonly Checker[];
+
+  constructor(options: CheckerOptions & { readonly hasGroups: boolean }, deps: GroupAuditsDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#global = [...historyCheckers(), ...(options.hasGroups ? crossGroupCheckers(this) : [])];
+  }
+
+  get cluster(): SimCluster {
+    return this.#deps.cluster();
+  }
+
+  hasLostData(id: NodeId): boolean {
+    return this.#deps.hasLostData(id);
+  }
+
+  /** Creates the observers of a group, starting with group 0. Those of group 0 include the global checkers. */
+  observersOf(group: GroupId): Checker[] {
+    const auditor = new Auditor(group, this.audits.get(GROUP)?.auditor);
+    const log = new AppliedLog(() => this.cluster.world.nowMs);
+    this.audits.set(group, { auditor, log });
+    const clock = group === GROUP ? {} : { leaderTime: () => this.#leaderTime(group) };
+    const own = checkersOfGroup(auditor, { ...this.#options, ...clock });
+    this.#byGroup.set(group, own);
+    const checkers = group === GROUP ? [...own, ...this.#global] : own;
+    const tracer = new ViolationTracer(checkers, (id, what) => this.cluster.log(id, what));
+    return [...checkers, log, tracer];
+  }
+
+  #leaderTime(group: GroupId): number | undefined {
+    const leader = this.cluster.leader(group);
+    return leader === undefined ? undefined : this.cluster.engine(leader)?.clusterNow(group);
+  }
+
+  /** Ends the run for every checker, and returns their violations. */
+  end(drained: boolean, history: History): Violation[] {
+    const violations: Violation[] = [];
+    for (const [group, checkers] of this.#byGroup) {
+      const end = { drained, nodes: this.cluster.views(group), history: history.ofGroup(group) };
+      const where = group === GROUP ? "" : `group ${group}: `;
+      for (const checker of checkers) {
+        checker.ended?.(end);
+        violations.push(
+          ...checker.violations.map((each) => ({ ...each, what: where + each.what })),
+        );
+      }
+    }
+    for (const checker of this.#global) {
+      checker.ended?.({ drained, nodes: this.cluster.views(), history });
+      violations.push(...checker.violations);
+    }
+    return violations;
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Simulates an operator who adds, removes and upgrades the nodes of a cluster with data groups. The operator changes
+ * only group 0's membership and settings, and the planner moves the replicas. A procedure that has begun is completed
+ * even after the fault phase.
+ */
+import { ByteWriter, type NodeId } from "@kqueuey/base";
+import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { LEAVING } from "@kqueuey/replica";
+import { GROUP } from "../cluster/cluster.ts";
+import { createSetting } from "../workload/create-setting.ts";
+import type { NemesisContext } from "./context.ts";
+import type { Join, Leave, Upgrade } from "./fault.ts";
+
+const POLL_INTERVAL_MS = 50;
+/** How long a node is down during an upgrade, in ms. */
+const RESTART_MS = 50;
+const NODES_MIN = 3;
+
+/** One step of a procedure. It is called repeatedly until it returns true. */
+type Step = () => boolean;
+
+/** Runs the operator's procedures. */
+export class GroupOperator {
+  readonly #context: NemesisContext;
+  readonly #joining = new Set<NodeId>();
+  readonly #leaving = new Set<NodeId>();
+  #running = 0;
+
+  constructor(context: NemesisContext) {
+    this.#context = context;
+  }
+
+  /** True if no procedure is in progress. */
+  get isIdle(): boolean {
+    return this.#running === 0;
+  }
+
+  /** Begins a procedure. Returns false if it was skipped. */
+  begin(fault: Join | Leave | Upgrade): boolean {
+    const steps = this.#stepsOf(fault);
+    if (steps === undefined) return false;
+    this.#running += 1;
+    const poll = (): void => {
+      while (steps[0]?.() === true) steps.shift();
+      if (steps.length === 0) this.#running -= 1;
+      else this.#context.later(POLL_INTERVAL_MS, poll);
+    };
+    poll();
+    return true;
+  }
+
+  #stepsOf(fault: Join | Leave | Upgrade): Step[] | undefined {
+    switch (fault.kind) {
+      case "join":
+        return this.#join();
+      case "leave":
+        return this.#leave(fault);
+      case "upgrade":
+        return [
+          ...this.#context.cluster.ids.map((id) => () => this.#restartWhenReady(id)),
+          () => this.#raiseLevel(),
+        ];
+    }
+  }
+
+  #join(): Step[] {
+    const context = this.#context;
+    const id = context.cluster.addMachine();
+    this.#joining.add(id);
+    context.restart(id);
+    return [() => this.#add(id), () => this.#joining.delete(id)];
+  }
+
+  #add(id: NodeId): boolean {
+    const { cluster } = this.#context;
+    if (this.#isMember(id) === true) return true;
+    const kind = this.#hasGroups ? "add-learner" : "add";
+    if (cluster.leadingReplica()?.raft.changeMembership([{ kind, id }]).ok === true) {
+      cluster.log(id, "the operator adds the node");
+    }
+    return false;
+  }
+
+  #leave(fault: Leave): Step[] | undefined {
+    const context = this.#context;
+    const { cluster, budget } = context;
+    const id = context.victim(fault);
+    const staying = cluster.ids.filter(
+      (each) => !this.#leaving.has(each) && !this.#joining.has(each),
+    );
+    if (id === undefined || !staying.includes(id) || staying.length <= NODES_MIN) return undefined;
+    if (!this.#hasGroups) return undefined;
+    this.#leaving.add(id);
+    const retire = (): boolean => {
+      if (budget.isFailed(id)) return false;
+      cluster.crash(id, "power");
+      cluster.retire(id);
+      return true;
+    };
+    const release = fault.isDead && retire() ? budget.hold(id) : undefined;
+    let isMarked = false;
+    createSetting(cluster, LEAVING + id, () => {
+      isMarked = true;
+    });
+    const finish = (): boolean => {
+      release?.();
+      return retire();
+    };
+    return [() => isMarked && !this.#isPlaced(id), () => this.#remove(id), finish];
+  }
+
+  #isPlaced(id: NodeId): boolean {
+    const groups = this.#context.cluster.layout?.groups ?? [];
+    return groups.some(({ nodes, leaving }) => nodes.includes(id) || leaving.includes(id));
+  }
+
+  #remove(id: NodeId): boolean {
+    const { cluster, budget } = this.#context;
+    const isMember = this.#isMember(id);
+    const raft = cluster.leadingReplica()?.raft;
+    if (isMember !== true || raft === undefined) return isMember === false;
+    const voters = raft.membership.membership.members
+      .filter((member) => member.role === "voter" && member.id !== id)
+      .map((member) => member.id);
+    if (budget.wouldHold(voters) && raft.changeMembership([{ kind: "remove", id }]).ok) {
+      cluster.log(id, "the operator removes the node");
+    }
+    return false;
+  }
+
+  /** Returns undefined while group 0 has no leader or its membership is changing. */
+  #isMember(id: NodeId): boolean | undefined {
+    const status = this.#context.leaderStatus();
+    if (status?.membershipCommitted !== true || status.membership.outgoing.length > 0) {
+      return undefined;
+    }
+    return status.membership.members.some((member) => member.id === id);
+  }
+
+  #restartWhenReady(id: NodeId): boolean {
+    const context = this.#context;
+    const { cluster } = context;
+    if (!cluster.ids.includes(id)) return true;
+    if (context.victim({ victim: id, atMs: 0 }) === undefined) return false;
+    if (!cluster.ids.every((each) => context.isReady(each))) return false;
+    cluster.crash(id, "process");
+    cluster.withoutGroups.delete(id);
+    context.fail(id, RESTART_MS, () => context.restart(id));
+    return true;
+  }
+
+  #raiseLevel(): boolean {
+    const { cluster } = this.#context;
+    const leader = cluster.leader();
+    if (this.#hasGroups || leader === undefined) return this.#hasGroups;
+    const writer = new ByteWriter(32);
+    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: GROUPS_LEVEL });
+    const request = { kind: "command", command: writer.take() } as const;
+    cluster.engine(leader)?.call(GROUP, request, () => undefined);
+    return false;
+  }
+
+  get #hasGroups(): boolean {
+    return this.#context.cluster.layout !== undefined;
+  }
+}
