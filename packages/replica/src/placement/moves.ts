@@ -14,6 +14,7 @@ import {
   isStalled,
   isUp,
   isVoter,
+  type NodeView,
 } from "./cluster-view.ts";
 import type { GroupPlacement, Layout } from "./layout.ts";
 import { countReplicas, groupSize, type NodeCounts } from "./load.ts";
@@ -48,29 +49,44 @@ export function nextRepair(layout: Layout, view: ClusterView): MoveStep | undefi
 /** Returns the move that best spreads a group over zones or, if there is none, that best evens out the replicas. */
 export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | undefined {
   const replicas = countReplicas(layout);
-  const targets = [...view.nodes.values()].filter(
-    (each) => acceptsReplicas(each) && !each.isDrained,
-  );
+  const targets = [...view.nodes.values()]
+    .filter((node) => acceptsReplicas(node) && !node.isDrained)
+    .sort((one, other) => replicas(one.id) - replicas(other.id));
   const options: { readonly step: MoveStep; readonly cost: readonly number[] }[] = [];
   for (const { id: group, nodes } of layout.groups) {
     if (!nodes.every((node) => isUp(view.nodes.get(node)))) continue;
     for (const from of nodes) {
       const others = nodes.filter((node) => node !== from);
-      const crowding = countInZone(view, others, from);
-      const zones = others.map((node) => view.nodes.get(node)?.zone);
-      for (const { id: to, zone } of targets) {
-        if (nodes.includes(to)) continue;
-        let zoneChange = -crowding;
-        for (const other of zones) if (other === zone) zoneChange += 1;
-        const loadChange = replicas(to) + 1 - replicas(from);
-        if (zoneChange > 0 || (zoneChange === 0 && loadChange >= 0)) continue;
-        const reason = zoneChange < 0 ? "zones" : "balance";
-        const cost = [zoneChange, loadChange, Number(from === nodes[0])];
-        options.push({ step: { kind: "move", group, from, to, reason }, cost });
-      }
+      const to = leastCrowded(view, targets, { from, others });
+      if (to === undefined) continue;
+      const zoneChange = countInZone(view, others, to) - countInZone(view, others, from);
+      const loadChange = replicas(to) + 1 - replicas(from);
+      if (zoneChange > 0 || (zoneChange === 0 && loadChange >= 0)) continue;
+      const reason = zoneChange < 0 ? "zones" : "balance";
+      const cost = [zoneChange, loadChange, Number(from === nodes[0])];
+      options.push({ step: { kind: "move", group, from, to, reason }, cost });
     }
   }
   return cheapest(options, ({ cost }) => cost)?.step;
+}
+
+/** Returns the first target outside the group whose zone holds the fewest of the group's other replicas. */
+function leastCrowded(
+  view: ClusterView,
+  targets: readonly NodeView[],
+  { from, others }: { readonly from: NodeId; readonly others: readonly NodeId[] },
+): NodeId | undefined {
+  const zones = others.map((node) => view.nodes.get(node)?.zone);
+  let best: NodeId | undefined;
+  let fewest = Number.POSITIVE_INFINITY;
+  for (const { id, zone } of targets) {
+    if (id === from || others.includes(id)) continue;
+    let count = 0;
+    for (const other of zones) if (other === zone) count += 1;
+    if (count === 0) return id;
+    if (count < fewest) [best, fewest] = [id, count];
+  }
+  return best;
 }
 
 function receivingNodes(view: ClusterView, placement: GroupPlacement): readonly NodeId[] {
