@@ -1,7 +1,7 @@
 /**
  * The planner's rule for preferred leaders. A node with too many groups may share none of them with a node that has too
- * few, so the rule searches for the shortest chain of groups between two such nodes and changes its last link. Each step
- * either evens out the counts or shortens that chain, so the steps end.
+ * few, so the rule searches for the shortest chain of groups between two such nodes and changes its last link. Each
+ * step either evens out the counts or shortens that chain, so the steps end.
  */
 import type { NodeId } from "@kqueuey/base";
 import { type ClusterView, cheapest, isLost } from "./cluster-view.ts";

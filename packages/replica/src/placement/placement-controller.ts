@@ -124,9 +124,11 @@ export class PlacementController {
   }
 }
 
-function initialLayout({ raft, isNewCluster }: Replica): Layout {
+/** A restart makes a node forget that its cluster is new, so a cluster without queues counts as new too. */
+function initialLayout({ raft, machine, isNewCluster }: Replica): Layout {
   const voters = raft.membership.membership.members.filter(({ role }) => role !== "learner");
-  return firstLayout(voters.length, isNewCluster);
+  const hasQueues = machine.list({ prefix: "", after: "", limit: 1 }).length > 0;
+  return firstLayout(voters.length, isNewCluster || !hasQueues);
 }
 
 function logFields(step: LayoutStep): Readonly<Record<string, string | number>> {

@@ -1,0 +1,55 @@
+/** Tests the first layout of a cluster that reaches feature level 3 after its nodes have restarted. */
+import { ByteWriter, must } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeRaiseLevel,
+  encodeReserveQueue,
+  NO_REQUEST_ID,
+} from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { EngineCluster, GROUP } from "../../test/engine-cluster.ts";
+import { FEATURES, FEATURES_WITH_GROUPS } from "../wire/features.ts";
+
+test.each([
+  ["with a queue keeps its four copies", true, 4],
+  ["without queues gets the replication factor of a new cluster", false, 3],
+])("an upgraded cluster of four nodes %s", (_, hasQueue, replicas) => {
+  const config = { features: FEATURES };
+  const cluster = new EngineCluster(4, config);
+  const node = must(cluster.nodes[0], "the first node");
+  const startAll = (): void => {
+    for (const each of cluster.nodes) cluster.kill(each);
+    for (const each of cluster.nodes) cluster.start(each);
+    const isReady = (): boolean =>
+      cluster.nodes.every(({ engine }) => engine.unreadyReason() === undefined);
+    expect(cluster.pass(10_000, isReady)).toBe(true);
+  };
+  startAll();
+  const writer = new ByteWriter();
+  if (hasQueue) {
+    const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    encodeReserveQueue(writer, {
+      requestId: NO_REQUEST_ID,
+      name: "orders",
+      group: GROUP,
+      ...settings,
+    });
+    cluster.call(node, { kind: "command", command: writer.take() });
+    // The leader completes the creation.
+    const machine = node.engine.replica(GROUP)?.machine;
+    cluster.pass(10_000, () => machine?.findQueue("orders")?.state === "active");
+  }
+  config.features = FEATURES_WITH_GROUPS;
+  startAll();
+  expect(node.engine.layout).toBeUndefined();
+
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 3 });
+  cluster.call(node, { kind: "command", command: writer.take() });
+  const active = (): number[] =>
+    (node.engine.layout?.groups ?? [])
+      .filter(({ state }) => state === "active")
+      .map(({ nodes }) => nodes.length);
+  cluster.pass(10_000, () => active().length === 4);
+  expect(active()).toEqual(new Array(4).fill(replicas));
+  expect(cluster.leader?.take('info placement.changed {"step":"found"')).toHaveLength(4);
+});
