@@ -3,12 +3,11 @@
  * and invited nodes do not apply to the new cluster. Every restored node deletes them on its first start.
  */
 import { join } from "node:path";
-import { REMOVED } from "@kqueuey/replica";
+import { DRAINED, REMOVED } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
-import { DRAINED } from "./drain-controller.ts";
 import { INVITATIONS } from "./invitations.ts";
 
 const MARKER_FILE = "restored";

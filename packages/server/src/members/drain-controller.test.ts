@@ -1,8 +1,10 @@
 /** Tests that drained nodes give up leadership. */
+
 import { monotonic } from "@kqueuey/base";
+import { DRAINED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { DRAINED, DrainController } from "./drain-controller.ts";
+import { DrainController } from "./drain-controller.ts";
 
 /** Drains the given nodes and returns the leader after each of ten seconds, with one check per node and second. */
 async function leadersWhile(...drained: readonly number[]): Promise<readonly number[]> {

@@ -2,13 +2,10 @@
  * Enforces an operator's drain on this node: a drained node gives up leadership and fails its readiness check, so that
  * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
  */
-import type { NodeEngine, NodeReport } from "@kqueuey/replica";
+import { DRAINED, type NodeEngine, type NodeReport } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { UNREADY } from "../observe/conditions.ts";
-
-/** The prefix of the settings that mark a node id as drained. */
-export const DRAINED = "drained/";
 
 /** Returns true if the node is reachable and reports that it is ready. */
 export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {

@@ -6,13 +6,20 @@ import { ByteWriter, type MonotonicMs, type NodeId, nodeId } from "@kqueuey/base
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { MembershipChange, RaftStatus } from "@kqueuey/raft";
-import { highestLevel, type Layout, LEAVING, type NodeEngine, REMOVED } from "@kqueuey/replica";
+import {
+  DRAINED,
+  highestLevel,
+  type Layout,
+  LEAVING,
+  type NodeEngine,
+  REMOVED,
+} from "@kqueuey/replica";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { deleteZone, zoneOf } from "../broker/settings/zone-settings.ts";
-import { DRAINED, isServing } from "./drain-controller.ts";
+import { isServing } from "./drain-controller.ts";
 import {
   groupsOn,
   groupZoneRisk,
