@@ -12,6 +12,7 @@ import type { MemoryNode } from "../../testing/memory-node.ts";
 import type { Broker, NewMessage } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import { CATALOGUE } from "../queue-directory.ts";
+import { runningMoveSources } from "./queue-stats.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
@@ -156,6 +157,30 @@ test("a group without a quorum fails statistics and delays its own changes, but 
   cluster.advance(4_000);
   await bench.finish(broker.purgeQueue(purge, "stuck"));
   expect(await broker.describeQueue(call, "stuck")).toMatchObject({ available: 0 });
+});
+
+test("peek, explain and the list of running move tasks reach a dead-letter queue in another group", async () => {
+  const bench = new Bench();
+  await bench.create("failed");
+  const deadLetter = { queue: "failed", maximumReceives: 1 };
+  await bench.create("q", { ...PLAIN, attributes: { visibilityTimeoutMs: 100, deadLetter } });
+  expect(bench.groupOf("q")).not.toBe(bench.groupOf("failed"));
+  const { broker, engine } = bench.outsider("failed");
+  await broker.send(call, "q", messages(3));
+  const [received] = (await broker.receive(call, "q", RECEIVE)).messages;
+  const { messageId } = must(received, "a message");
+  bench.cluster.advance(1_000);
+  expect(await broker.explainMessage(call, "q", messageId)).toMatchObject({
+    reason: "dead_letter",
+    deadLetterQueue: "failed",
+  });
+  const peek = { state: "dead_letters", after: 0, limit: 1, bodyBytes: 10 } as const;
+  expect(await broker.peekMessages(call, "q", peek)).toMatchObject({
+    queue: "failed",
+    messages: [{ messageId, deadLetterSource: "q" }],
+  });
+  await broker.startMoveTask(call, "failed", { messagesPerSecond: 1 });
+  expect(await runningMoveSources(engine, "failed", call.signal)).toEqual(["failed"]);
 });
 
 test("an upgraded cluster keeps the ids and receipts of its old queues, and puts new ones in data groups", async () => {
