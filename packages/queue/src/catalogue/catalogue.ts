@@ -187,7 +187,7 @@ export class Catalogue {
     return found;
   }
 
-  /** Lists the entries whose creation or deletion is incomplete, sorted by id, except those that wait for a data group. */
+  /** Lists the incomplete creations and deletions, sorted by id, except those that wait for a data group. */
   unfinished(limit: number): CatalogueEntry[] {
     return sortedEntries(this.#unfinished)
       .filter(([, record]) => record.remote === undefined)

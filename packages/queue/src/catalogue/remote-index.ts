@@ -1,4 +1,4 @@
-/** Indexes of the catalogue's remote queues. They are derived from the records, and spare readers a scan of all queues. */
+/** Indexes of the catalogue's remote queues. They are derived from the records, and avoid scans of all queues. */
 import type { GroupId } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import type { RemoteQueue } from "./remote-queue.ts";

@@ -207,7 +207,7 @@ export interface SetQueueCommand extends QueueCommand {
   readonly tags: TextChanges;
   /** Makes the update conditional on these values of `extra`. An undefined value requires the entry to be absent. */
   readonly expected?: TextChanges | undefined;
-  /** Pauses or resumes a queue that is in a data group. The update is rejected if the queue is already in that state. */
+  /** Pauses or resumes a queue in a data group. The update is rejected if the queue is already in that state. */
   readonly isPaused?: boolean | undefined;
 }
 

@@ -36,8 +36,8 @@ export function candidateGroups(node: {
 }
 
 /**
- * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be placed
- * badly. It is never true in a cluster that stays below feature level 3.
+ * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be
+ * placed badly. It is never true in a cluster that stays below feature level 3.
  */
 export function areGroupsPending(node: {
   readonly layout: Layout | undefined;

@@ -60,8 +60,8 @@ export class Reconciler {
   }
 
   /**
-   * Replies to a command for a queue as soon as the queue's data group has every change up to now. This includes retries
-   * and rejections, whose outcome may describe a change that is still unconfirmed.
+   * Replies to a command for a queue as soon as the queue's data group has every change up to now. This includes
+   * retries and rejections, whose outcome may describe a change that is still unconfirmed.
    */
   reply(ticket: Ticket, queueId: QueueId, reply: EngineReply): void {
     const version = this.#deps.machine().remoteQueues.get(queueId)?.version ?? 0;

@@ -1,6 +1,6 @@
 /**
- * Lists the data groups that may hold a new queue. A queue stays in its group for life, so the first queues of a cluster
- * wait briefly for its groups to be founded. They would otherwise stay in group 0, which every node stores.
+ * Lists the data groups that may hold a new queue. A queue stays in its group for life, so the first queues of a
+ * cluster wait briefly for its groups to be founded. They would otherwise stay in group 0, which every node stores.
  */
 import type { GroupId } from "@kqueuey/base";
 import { areGroupsPending, candidateGroups, type NodeEngine } from "@kqueuey/replica";
