@@ -1,5 +1,5 @@
 /** Tests how nodes found, open and drop replicas of data groups, in particular from an outdated copy of the layout. */
-import { ByteWriter, groupId, must } from "@kqueuey/base";
+import { ByteWriter, groupId, logIndex, must } from "@kqueuey/base";
 import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
 import { MemoryDisk } from "@kqueuey/storage/testing";
@@ -225,6 +225,23 @@ describe("several groups on one node", () => {
     group.until("node 2 is running", () => two.engine.phase === "running");
     expect(asked).toContain(1);
     expect([group.status(2, GROUP)?.probation, group.status(2)?.probation]).toEqual([false, true]);
+  });
+
+  test("the leader of a data group reports once that a peer has applied entries that it lacks", () => {
+    const group = new HostedGroup(2, [1, 2]);
+    const { engine } = group.node(1);
+    const peer = group.node(2).id;
+    const report = must(engine.groups.reportOf(peer), "the peer's report");
+    const replicas = report.replicas.map((each) =>
+      each.group === group.id ? { ...each, applied: logIndex(1_000) } : each,
+    );
+    group.cluster.delivers = ({ bytes }) => decodeFrame(bytes)?.kind !== "groups";
+    group.cluster.pass(10);
+    engine.groups.record(peer, { ...report, replicas });
+    group.cluster.pass(1_500);
+    expect(group.node(1).take("error raft.entries_lost")).toEqual([
+      expect.stringContaining(`{"group":${group.id},"peer":2,"applied":1000,`),
+    ]);
   });
 
   test("replicas exchange frames only with the members of their group", () => {

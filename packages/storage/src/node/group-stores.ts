@@ -129,9 +129,14 @@ export class GroupStores {
         next(isRepeated ? undefined : failureOf(renamed, folder));
       });
     const dropLog = (next: StepDone): void => this.#dropLog(group, next);
-    const remove = (next: StepDone): void =>
-      disk.remove(folder, (removed) => next(failureOf(removed, folder)));
-    runSteps([rename, sync, dropLog, remove, sync], (failure) => {
+    const remove =
+      (path: string) =>
+      (next: StepDone): void =>
+        disk.remove(path, (removed) => next(failureOf(removed, path)));
+    // After a restart the folder has been renamed already. If the group was then being added again, a power loss may
+    // also have left its new, empty folder.
+    const first = this.#engines.has(group) ? rename : remove(groupFolder(group));
+    runSteps([first, sync, dropLog, remove(folder), sync], (failure) => {
       if (failure === undefined) this.#changing.delete(group);
       else if (failure.code === "no-space") {
         this.#interrupted.push(group);
