@@ -11,7 +11,11 @@ const BODIES = Array.from({ length: 20 }, (_, i) => `message ${i}`);
 
 /** A cluster with the FIFO queues `jobs.fifo`, its dead-letter queue `dead.fifo`, and `other.fifo`, in three groups. */
 class Bench {
-  readonly cluster = new MemoryCluster({ nodes: 4, groups: true });
+  readonly cluster = new MemoryCluster({
+    nodes: 4,
+    groups: true,
+    placement: { deadAfterMs: 5_000, handOverAfterMs: 30_000 },
+  });
 
   async createQueues(): Promise<void> {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
@@ -69,7 +73,8 @@ class Bench {
   }
 
   waitForTransfers(): void {
-    const replicas = () => this.cluster.nodes.flatMap(({ engine }) => [...engine.replicas()]);
+    const replicas = () =>
+      this.cluster.nodes.filter(({ isUp }) => isUp).flatMap(({ engine }) => [...engine.replicas()]);
     this.cluster.advanceUntil("all transfers have ended", () =>
       replicas().every(
         ({ machine }) => machine.transfers.isIdle && machine.runningMoveSources().length === 0,
@@ -136,4 +141,29 @@ test("a task whose destination in another group is deleted fails, names it, and 
   expect(await bench.lastTask("dead.fifo")).toMatchObject(failed);
   const left = await bench.receive("dead.fifo");
   expect(left.map(({ body }) => decodeUtf8(body))).toEqual(BODIES.slice(2));
+});
+
+test("a task between groups completes while a dead node's replicas move to another node", async () => {
+  const bench = new Bench();
+  const { cluster } = bench;
+  await bench.createQueues();
+  await bench.send("dead.fifo");
+  const options = { destination: "other.fifo", messagesPerSecond: 1 };
+  await bench.run((broker) => broker.startMoveTask(call, "dead.fifo", options));
+  cluster.advance(2_500);
+  const group = bench.groupOf("other.fifo");
+  const victim = cluster.leaderOf(group);
+  const witness = must(
+    cluster.nodes.find((node) => node !== victim),
+    "another node",
+  );
+  cluster.crash(victim);
+  cluster.advanceUntil("the replica has moved", () => {
+    const placement = witness.engine.layout?.groups.find(({ id }) => id === group);
+    return placement?.leaving.length === 0 && placement.nodes.every((id) => id !== victim.id);
+  });
+  expect(await bench.lastTask("dead.fifo")).toMatchObject({ status: "running" });
+  bench.waitForTransfers();
+  const arrived = await bench.receive("other.fifo");
+  expect(arrived.map(({ body }) => decodeUtf8(body))).toEqual(BODIES);
 });
