@@ -102,7 +102,7 @@ export function loadMachine(
   );
 }
 
-/** Returns the I/O for a replica's own files. A data group uses its store's disk, so that a drop ends all its writes. */
+/** Returns the I/O for a replica's own files. A data group uses its store's disk, so that a drop ends its writes. */
 export function filePortsOf(
   { group, disk }: Pick<GroupStore, "group" | "disk">,
   ports: AnchorPorts,
