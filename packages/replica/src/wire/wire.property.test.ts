@@ -277,7 +277,7 @@ describe("the wire formats", () => {
     }
   });
 
-  test("every control frame survives a round trip", () => {
+  test("every control frame survives a round trip, and its decoder survives corruption", () => {
     const frames: Exclude<Frame, { kind: "raft" }>[] = [
       {
         kind: "request",
@@ -322,7 +322,14 @@ describe("the wire formats", () => {
         },
       },
     ];
-    for (const frame of frames) expect(decodeFrame(join(controlFrame(frame)))).toEqual(frame);
+    for (const frame of frames) {
+      const whole = join(controlFrame(frame));
+      expect(decodeFrame(whole)).toEqual(frame);
+      for (let at = 0; at < whole.length; at++) {
+        const changed = whole.map((byte, index) => (index === at ? byte ^ 0xff : byte));
+        expect(() => [decodeFrame(whole.slice(0, at)), decodeFrame(changed)]).not.toThrow();
+      }
+    }
   });
 
   test("a frame with Raft messages of several groups survives a round trip", () => {
