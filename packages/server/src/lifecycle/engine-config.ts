@@ -1,10 +1,10 @@
 /** Derives the engine's configuration from the server configuration. */
 import { nodeId } from "@kqueuey/base";
-import { FEATURES, FEATURES_WITH_GROUPS, type NodeConfig } from "@kqueuey/replica";
+import type { NodeConfig } from "@kqueuey/replica";
 import { clusterIdBytes } from "../config/cluster-id.ts";
-import { TEST_GROUPS_VARIABLE } from "../config/load.ts";
 import { formatAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import { nodeFeatures } from "../members/node-features.ts";
 
 const MIB = 1_048_576;
 const CALLS_MAX = 100_000;
@@ -13,11 +13,6 @@ const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 /** The part of the engine's configuration that is only known at run time. */
 type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
   Required<Pick<NodeConfig, "conditions" | "joins" | "nodeInfo">>;
-
-/** Returns the features that this process advertises to its peers. */
-export function nodeFeatures(): readonly string[] {
-  return process.env[TEST_GROUPS_VARIABLE] === "1" ? FEATURES_WITH_GROUPS : FEATURES;
-}
 
 /** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {

@@ -12,7 +12,6 @@ import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../con
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
-import { nodeFeatures } from "../lifecycle/engine-config.ts";
 import { hasIdentity } from "./founding-check.ts";
 import {
   type HttpResponse,
@@ -23,6 +22,7 @@ import {
 } from "./join-http.ts";
 import { preflight } from "./join-preflight.ts";
 import type { JoinResponse } from "./members.ts";
+import { nodeFeatures } from "./node-features.ts";
 
 const FILE = "joined.json";
 /** How long to keep retrying, for example while the cluster elects a leader. */
