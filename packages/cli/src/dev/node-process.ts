@@ -1,6 +1,7 @@
 /** Runs one node of `kqueuey dev` as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync } from "node:fs";
+import { TEST_GROUPS_VARIABLE } from "@kqueuey/server";
 import type { PlannedNode } from "./plan.ts";
 
 /** How a child process exited: "exit code 1" or "signal SIGKILL". */
@@ -43,10 +44,15 @@ export function startNode(node: PlannedNode, mainPath: string): NodeProcess {
 /** The size of libuv's thread pool for file I/O, which can only be set when a process starts. */
 const FILE_THREADS = "12";
 
-/** Returns this process's environment without KQUEUEY_ variables: `dev` configures its nodes only by flags. */
+/**
+ * Returns this process's environment without KQUEUEY_ variables, because `dev` configures its nodes only by flags. The
+ * switch for data groups has no flag, so it is kept.
+ */
 function childEnvironment(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env);
-  const inherited = entries.filter(([name]) => !name.startsWith("KQUEUEY_"));
+  const inherited = entries.filter(
+    ([name]) => name === TEST_GROUPS_VARIABLE || !name.startsWith("KQUEUEY_"),
+  );
   return { UV_THREADPOOL_SIZE: FILE_THREADS, ...Object.fromEntries(inherited) };
 }
 
