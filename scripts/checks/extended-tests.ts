@@ -15,6 +15,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/site/",
   // These are slow, and most need root for network namespaces and disk images.
   "test/system/cluster/backup-groups.test.ts",
+  "test/system/cluster/scale-out.test.ts",
   "test/system/examples/",
   "test/system/faults/",
   "test/system/lab/",
