@@ -52,6 +52,11 @@ export function requireQuorumsWithout(
     const added = removed.healthy && hasSpare ? 1 : 0;
     const size = removed.healthy ? voters.length - 1 + added : voters.length;
     if (working + added >= majoritySize(size)) continue;
+    // During a move, the reports may list a replica that does not vote yet, or one that no longer does.
+    if (leaving.length > 0 && groups.leaderOf(group) !== undefined) {
+      const why = `group ${group} is moving a replica and may need node ${removed.id} for its quorum`;
+      throw new KQueueyError("UNAVAILABLE", `${why}: try again when the move is complete`);
+    }
     throw new KQueueyError(
       "UNSAFE",
       `without node ${removed.id}, the reachable voters of group ${group} are not a quorum, so its queues would be unavailable: first bring a node back or add one`,
