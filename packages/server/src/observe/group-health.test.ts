@@ -20,7 +20,7 @@ interface Situation {
   readonly copying?: readonly number[];
 }
 
-/** Evaluates a cluster of six nodes, of which the first five vote in group 0. Nodes that are down keep their reports. */
+/** Evaluates a cluster of six nodes, of which the first five vote in group 0. Failed nodes keep their reports. */
 function healthOf(situation: Situation): ReturnType<typeof clusterHealth> {
   const {
     down = [],

@@ -1,4 +1,4 @@
-/** The placement panel of the cluster page: which nodes hold and lead each data group, and which replicas are moving. */
+/** The placement panel of the cluster page: which nodes hold and lead each data group, and the moves in progress. */
 import {
   dataGroupsOf,
   describeGroup,

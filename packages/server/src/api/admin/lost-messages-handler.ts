@@ -1,6 +1,6 @@
 /**
- * HTTP endpoint `/lostz` for messages whose bodies no node has any more. GET lists lost messages, and POST discards some
- * of them. Request bodies must be JSON, which a browser does not send cross-origin without a preflight request.
+ * HTTP endpoint `/lostz` for messages whose bodies no node has any more. GET lists lost messages, and POST discards
+ * them. Request bodies must be JSON, which a browser does not send cross-origin without a preflight request.
  *
  * For group 0 a node uses its own replica, and `kqueuey cluster lost` calls every node. For a data group the node calls
  * the group's replicas itself. Those requests name the group in the query, and are never passed on again.
