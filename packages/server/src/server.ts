@@ -15,6 +15,7 @@ import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
+import { UNREADY } from "./broker/group-health.ts";
 import { CATALOGUE } from "./broker/queue-directory.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
 import { clientSchemeOf } from "./config/load.ts";
@@ -52,7 +53,6 @@ import {
   DESCRIPTOR_LIMIT_ADVICE,
   DISK_FULL,
   LOG_BLOCKED,
-  UNREADY,
 } from "./observe/conditions.ts";
 import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";

@@ -5,7 +5,6 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { parseNodeInfo } from "../host/node-info.ts";
-import { clusterHealth, knowledgeOf } from "../observe/group-health.ts";
 import type {
   Broker,
   CallContext,
@@ -23,6 +22,7 @@ import type {
   SendResult,
 } from "./broker.ts";
 import { callEngine, unexpectedReply } from "./engine-call.ts";
+import { clusterHealth, knowledgeOf } from "./group-health.ts";
 import { Inspector } from "./inspector.ts";
 import { ReceiptActions } from "./messages/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./messages/receiver.ts";

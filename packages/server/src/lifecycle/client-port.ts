@@ -39,6 +39,7 @@ import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
 import type { Broker } from "../broker/broker.ts";
 import { EngineBroker } from "../broker/engine-broker.ts";
+import { clusterHealth, knowledgeOf } from "../broker/group-health.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
@@ -66,7 +67,6 @@ import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-dire
 import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
-import { clusterHealth, knowledgeOf } from "../observe/group-health.ts";
 import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";

@@ -3,9 +3,9 @@
  * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
  */
 import { DRAINED, type NodeEngine, type NodeReport } from "@kqueuey/replica";
+import { UNREADY } from "../broker/group-health.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { UNREADY } from "../observe/conditions.ts";
 
 /** Returns true if the node is reachable and reports that it is ready. */
 export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {

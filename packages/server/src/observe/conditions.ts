@@ -38,9 +38,6 @@ export const DISK_FULL: LogFields = {
 export const DESCRIPTOR_LIMIT_ADVICE =
   "raise the open file limit: ulimit -n, or LimitNOFILE in systemd";
 
-/** The condition of a node that is not ready. It is not logged here, because the engine logs the reason itself. */
-export const UNREADY = "node.unready";
-
 /** The name of a tracked condition. */
 export type ConditionName = (typeof CONDITION_NAMES)[number];
 

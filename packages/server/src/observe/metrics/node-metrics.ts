@@ -2,11 +2,11 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
+import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/group-health.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { memoryLimits } from "../../host/memory.ts";
-import { CONDITION_NAMES, LOG_BLOCKED, UNREADY } from "../conditions.ts";
-import { clusterHealth, knowledgeOf } from "../group-health.ts";
+import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";

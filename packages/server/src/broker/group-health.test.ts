@@ -2,8 +2,8 @@
 import { clusterTime, groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
 import { expect, test } from "vitest";
-import { CallAborter } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { CallAborter } from "./call-signal.ts";
 import { clusterHealth, type GroupKnowledge } from "./group-health.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };

@@ -6,9 +6,11 @@
 import type { NodeId } from "@kqueuey/base";
 import { type Membership, majoritySize } from "@kqueuey/raft";
 import type { GroupPlacement, NodeEngine, NodeReport } from "@kqueuey/replica";
-import type { GroupStatus } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
-import { UNREADY } from "./conditions.ts";
+import type { GroupStatus } from "./broker.ts";
+import { CATALOGUE } from "./queue-directory.ts";
+
+/** The condition of a node that is not ready. The engine logs the reason. */
+export const UNREADY = "node.unready";
 
 /** What a node knows about the groups. */
 export interface GroupKnowledge {
