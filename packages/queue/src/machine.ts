@@ -180,7 +180,7 @@ export class QueueMachine {
     return this.#core.level;
   }
 
-  /** In group 0, the placement of all data groups. In a data group, its own. The object changes only with its version. */
+  /** In group 0, the placement of all data groups. In a data group, its own. It is immutable. */
   get layout(): StoredLayout | undefined {
     return this.#core.layout;
   }
