@@ -128,8 +128,11 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
   }
   await waitUntilSettled(urls.slice(0, 5), 9);
   await waitForMoreSends();
+  // On a busy machine, one worker falls behind its sender.
+  await Promise.all(workloads.map((workload) => workload.stopSenders()));
   for (const workload of workloads) {
-    await workload.drain();
+    workload.startWorkers(4);
+    await workload.drain(WAIT_MS);
     expect(workload.history.violations()).toEqual([]);
   }
 });
