@@ -53,6 +53,9 @@ const NATIVE = {
 
 const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*.test.ts` : path));
 
+/** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
+const LARGE = ["test/system/cluster/scale-out.test.ts"];
+
 /** Settings for tests with real processes. The timeouts catch hangs and must hold on a slow machine. */
 const SYSTEM = {
   testTimeout: 300_000,
@@ -126,7 +129,22 @@ export default defineConfig({
       },
       {
         ...dev,
-        test: { name: "extended", include: EXTENDED, exclude: ["**/node_modules/**"], ...SYSTEM },
+        test: {
+          name: "extended",
+          include: EXTENDED,
+          exclude: [...LARGE, "**/node_modules/**"],
+          ...SYSTEM,
+        },
+      },
+      {
+        ...dev,
+        test: {
+          name: "extended-large",
+          include: LARGE,
+          ...SYSTEM,
+          maxWorkers: 1,
+          sequence: { groupOrder: 2 },
+        },
       },
     ],
   },

@@ -74,7 +74,8 @@ export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
   const vitest = (name: string, ...kinds: readonly TestKind[]): Check => {
     const reportPath = join(folder, `${kinds.join("-")}.json`);
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
-    const projects = kinds.flatMap((kind) => ["--project", kind]);
+    // A kind of test may have several projects, whose names start with the kind.
+    const projects = kinds.flatMap((kind) => ["--project", `${kind}*`]);
     return { ...check(name, [bin.vitest, "run", ...reporters, ...projects]), kinds, reportPath };
   };
   const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
