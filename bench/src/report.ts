@@ -123,6 +123,7 @@ function rowLabel(metric: string): string | undefined {
   return `${label} (backlog of ${formatValue(Number(backlog))})`;
 }
 
-function formatValue(value: number): string {
+/** Formats a measured value, with decimals only if it is small. */
+export function formatValue(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 100 ? 2 : 0 });
 }

@@ -44,6 +44,25 @@ export function largestResidentMiB(pids: readonly number[]): number {
   );
 }
 
+/** Returns the cumulative CPU time of every thread of the processes in µs, by thread id. */
+export function threadCpuMicros(pids: readonly number[]): ReadonlyMap<string, number> {
+  const micros = new Map<string, number>();
+  for (const pid of pids) {
+    for (const thread of list(`/proc/${pid}/task`)) {
+      micros.set(thread, numberIn(`/proc/${pid}/task/${thread}/schedstat`, /^(\d+)/) / 1_000);
+    }
+  }
+  return micros;
+}
+
+/** Returns the disk space allocated to a file, or to the files in a folder. Files may be deleted during the call. */
+export function allocatedBytes(path: string): number {
+  const entry = statSync(path, { throwIfNoEntry: false });
+  if (entry === undefined) return 0;
+  if (!entry.isDirectory()) return entry.blocks * SECTOR_BYTES;
+  return list(path).reduce((sum, name) => sum + allocatedBytes(`${path}/${name}`), 0);
+}
+
 function cpuSecondsOf(pid: number): number {
   const text = read(`/proc/${pid}/stat`);
   // The process name is in parentheses and may contain any character, so parse from the last ")".
@@ -58,13 +77,17 @@ function withDescendants(pids: readonly number[]): number[] {
 }
 
 function childrenOf(pid: number): number[] {
+  return list(`/proc/${pid}/task`).flatMap((task) =>
+    read(`/proc/${pid}/task/${task}/children`)
+      .split(" ")
+      .filter((word) => word !== "")
+      .map(Number),
+  );
+}
+
+function list(folder: string): string[] {
   try {
-    return readdirSync(`/proc/${pid}/task`).flatMap((task) =>
-      read(`/proc/${pid}/task/${task}/children`)
-        .split(" ")
-        .filter((word) => word !== "")
-        .map(Number),
-    );
+    return readdirSync(folder);
   } catch {
     return [];
   }

@@ -1,0 +1,55 @@
+/** `npm run bench:scale`: compares one Raft group with many groups, on three and on nine nodes. */
+import { fileURLToPath } from "node:url";
+import { exitWithUsageError, readFlags } from "../../../scripts/flags.ts";
+import { compile } from "../compile-load.ts";
+import { waitForIdleDisk } from "../idle-disk.ts";
+import { describeMachine } from "../machine.ts";
+import { exitOnSignals } from "../systems/system.ts";
+import { ownCgroup } from "./cpu-quota.ts";
+import { type MeasureOptions, measure, type ScaleResult } from "./measure.ts";
+import { CONFIGURATIONS, FULL_SCHEDULE, SMOKE_SCHEDULE } from "./method.ts";
+import { formatReport } from "./report.ts";
+
+const HELP = `npm run bench:scale -- [flags]
+
+Compares one Raft group with many groups, on three and on nine nodes: throughput under an equal CPU quota per node, CPU
+time per message, and disk usage per node. It needs Linux and takes about six minutes.
+docs/internals/groups/scaling.md describes the method.
+
+  --cgroup FOLDER   the cgroup in which to create the nodes' cgroups (default: the cgroup of this process)
+  --smoke           shorten every phase, to check that the benchmark works; the results are meaningless`;
+
+/** A run that takes longer than this is assumed to hang. */
+const TIMEOUT_MS = 12 * 60_000;
+
+const { values: flags } = readFlags(HELP, {
+  options: { cgroup: { type: "string" }, smoke: { type: "boolean", default: false } },
+});
+if (process.platform !== "linux") exitWithUsageError("the scaling benchmark needs Linux");
+
+exitOnSignals();
+setTimeout(() => {
+  console.error(`The benchmark did not finish within ${TIMEOUT_MS / 60_000} minutes.`);
+  process.exit(1);
+}, TIMEOUT_MS);
+
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+const options: MeasureOptions = {
+  schedule: flags.smoke ? SMOKE_SCHEDULE : FULL_SCHEDULE,
+  loadProgram: await compile(
+    { entryPoints: [pathOf("./load.ts")] },
+    pathOf("../../dist/scale-load.mjs"),
+  ),
+  parentCgroup: flags.cgroup ?? ownCgroup(),
+};
+const { cpu, cores, system, node, commit } = describeMachine(pathOf("../../.."));
+console.log(`${cpu}, ${cores} cores, ${system}, Node ${node}, commit ${commit}`);
+const results: ScaleResult[] = [];
+for (const configuration of CONFIGURATIONS) {
+  if (results.length > 0 && !flags.smoke) await waitForIdleDisk();
+  console.log(`${Math.round(process.uptime())} s: measuring ${configuration.name}`);
+  results.push(await measure(configuration, options));
+}
+console.log(`\n${formatReport(results)}`);
+if (flags.smoke) console.log("\nThis was a smoke test. Its results are meaningless.");
+process.exit(0);
