@@ -193,7 +193,7 @@ describe("several groups on one node", () => {
     group.until("the first segment is reclaimed", () => walFiles(node)[0] !== first);
   });
 
-  test("a corrupt entry that no member can supply is given up without waiting for other nodes", () => {
+  test("a corrupt entry that no member can supply is declared lost without waiting for other nodes", () => {
     const group = new HostedGroup(3, [1, 2]);
     const { cluster } = group;
     const two = group.node(2);

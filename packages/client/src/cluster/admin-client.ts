@@ -37,7 +37,7 @@ type Fields<M extends AdminMethod> = MessageInitShape<Methods[M]["input"]>;
 
 const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
   listMembers: "none",
-  // A repetition leaves an invitation whose token nobody has, and that invitation expires.
+  // A retry can leave an unused invitation, which expires by itself.
   inviteMember: "repeatable",
   revokeInvitation: "repeatable",
   removeMember: "repeatable",

@@ -84,7 +84,7 @@ export class SnapshotSupplier {
     const current = this.#supplies.get(group);
     if (current !== undefined) {
       if (current.attempt === attempt || current.coordinator !== coordinator) return;
-      // A node coordinates one attempt at a time, so its earlier one is over.
+      // A node coordinates one attempt at a time, so a new attempt means that the previous one has ended.
       this.#end(current);
     }
     const replica = this.#deps.replica(group);

@@ -265,7 +265,7 @@ export class RequestAdmission {
 
   /**
    * Returns true if a first attempt has a known request id, which is a collision with another caller. The caller is
-   * told to use another id. The id of a deduplication key is meant to be shared.
+   * asked to use another id. Deduplication keys are exempt, because different calls share them.
    */
   #collides(
     ticket: Ticket,

@@ -24,7 +24,7 @@ export interface PeerRepairDeps {
   readonly random: Random;
   /** Returns the group's other members, or all other nodes while its members are unknown. */
   peers(group: GroupId): readonly NodeId[];
-  /** Returns true if the group was given up before it held any queue, so that nobody needs its data. */
+  /** Returns true if the group was abandoned before it held any queue, so that its data is not needed. */
   isAbandoned(group: GroupId): boolean;
   /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
   understands(peer: NodeId): boolean | undefined;

@@ -51,7 +51,7 @@ export class SafeRestart implements Checker {
       this.#groups.cluster.leadingReplica(group)?.raft.membership.membership ?? applied;
     const membership = votersOf(latest).length > votersOf(applied).length ? latest : applied;
     for (const voters of [votersOf(membership), membership.outgoing]) {
-      // No node can report on a voter that has failed for good. The operator's tools warn about it instead.
+      // No node can report on a voter that has failed permanently. The operator's tools warn about it instead.
       if (voters.length === 0 || voters.some(({ id }) => !ids.includes(id))) continue;
       const able = voters.filter((voter) => this.#canVote(group, voter)).map(({ id }) => id);
       if (able.length - 1 > voters.length / 2) continue;

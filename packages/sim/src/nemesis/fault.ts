@@ -325,7 +325,7 @@ export interface Join {
   readonly atMs: number;
 }
 
-/** The operator removes a node for good. With `isDead`, the node has already failed and never returns. */
+/** The operator removes a node permanently. With `isDead`, the node has already failed and never returns. */
 export interface Leave {
   readonly kind: "leave";
   readonly atMs: number;
