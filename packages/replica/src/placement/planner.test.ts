@@ -18,7 +18,7 @@ function movesOf(steps: readonly Step[]): MoveStep[] {
   return steps.filter((step) => step.kind === "move");
 }
 
-/** Returns four settled nodes in which group 1, on nodes 1, 2 and 3, is about to move a replica from node 3 to node 4. */
+/** Returns four settled nodes. Group 1, on nodes 1, 2 and 3, is about to move a replica from node 3 to node 4. */
 function movingModel(): PlacementModel {
   const model = settledModel("abcd");
   const move = { group: groupId(1), from: nodeId(3), to: nodeId(4), reason: "balance" } as const;
