@@ -47,7 +47,7 @@ export type { RequestHandle } from "./routing/router.ts";
 export {
   ADMIN_RELAY,
   FEATURES,
-  FEATURES_WITH_GROUPS,
+  FEATURES_WITHOUT_GROUPS,
   highestLevel,
   LEVEL_2,
   LINEAGE,

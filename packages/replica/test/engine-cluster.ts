@@ -27,6 +27,7 @@ import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { NodeConfig } from "../src/api/node-config.ts";
 import type { Channel } from "../src/api/ports.ts";
 import { NodeEngine } from "../src/node.ts";
+import { FEATURES_WITHOUT_GROUPS } from "../src/wire/features.ts";
 
 export const GROUP = groupId(0);
 export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);
@@ -178,6 +179,8 @@ export class EngineCluster {
       requestTimeoutMs: 5_000,
       callsMax: 100,
       clientUrl: () => `client://${node.id}`,
+      // Most engine tests examine a single group.
+      features: FEATURES_WITHOUT_GROUPS,
       ...this.#config,
     };
     const ports = {

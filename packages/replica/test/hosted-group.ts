@@ -7,7 +7,7 @@ import { encodeSetLayout } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import { encodeLayout, type GroupPlacement, type Layout } from "../src/placement/layout.ts";
-import { FEATURES_WITH_GROUPS } from "../src/wire/features.ts";
+import { FEATURES } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
 import {
   createOf,
@@ -28,7 +28,7 @@ export class HostedGroup {
 
   /** Starts `size` nodes and founds a group with one queue on `nodes`, the first of which is the founder. */
   constructor(size: number, nodes: readonly number[]) {
-    this.cluster = new EngineCluster(size, { features: FEATURES_WITH_GROUPS });
+    this.cluster = new EngineCluster(size, { features: FEATURES });
     for (const node of this.cluster.nodes) this.cluster.start(node);
     this.untilReady();
     this.id = groupId(this.layout.nextGroup);

@@ -20,7 +20,7 @@ export {
 export { backUpTo } from "./backup/repository-writer.ts";
 export { restoreBackup } from "./backup/restore.ts";
 export type { ConfigOrigin, ConfigSources, LoadedConfig } from "./config/load.ts";
-export { checkSharedHost, loadConfig, TEST_GROUPS_VARIABLE } from "./config/load.ts";
+export { checkSharedHost, loadConfig } from "./config/load.ts";
 export type { Address, PeerConfig } from "./config/parse.ts";
 export { formatAddress } from "./config/parse.ts";
 export { configToFlags, describeConfig, printConfig } from "./config/print.ts";

@@ -7,7 +7,6 @@ import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 
-const env = () => ({ KQUEUEY_TEST_GROUPS: "1" });
 const QUEUES = ["a", "b", "c", "d"];
 const JOBS = Array.from({ length: 40 }, (_, number) => `job ${number}`);
 /** Enough data for each group's snapshot to have several chunks. */
@@ -36,7 +35,7 @@ async function drain(client: Client): Promise<ReadonlySet<string>> {
 
 test("a backup through one address has every job of every group, and restores to fewer nodes", async () => {
   // Each of the four groups has three replicas, so every node must fetch one snapshot from a peer.
-  const source = await startCluster({ nodes: 4, env });
+  const source = await startCluster({ nodes: 4 });
   const at = ["--endpoint", source.url(1)];
   await until(
     async () => {
@@ -85,7 +84,7 @@ test("a backup through one address has every job of every group, and restores to
     [repository, 1],
     [recovered, 1],
   ] as const) {
-    const target = await prepareCluster({ nodes, env });
+    const target = await prepareCluster({ nodes });
     for (const { id } of target.nodes)
       await run(["restore", location, ...identityFlags(target, id)]);
     const { directory } = target.node(1);

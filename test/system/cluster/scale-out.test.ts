@@ -9,7 +9,6 @@ import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
-const ENV = { KQUEUEY_TEST_GROUPS: "1" };
 /** Nine processes may share two cores, and a leader steps down if it is delayed for half the election timeout. */
 const FLAGS = ["--wal-segment-bytes", "16MiB", "--election-timeout-ms", "8000"];
 const WAIT_MS = 300_000;
@@ -57,7 +56,7 @@ async function prepareNodes() {
       ...["--storage-directory", join(layout.folder, `node-${id}`), "--zone", zoneOf(id)],
       ...(id <= founders.length ? identity : flags),
     ];
-    programs.set(id, new Program(["serve", ...FLAGS, ...own], { env: ENV }));
+    programs.set(id, new Program(["serve", ...FLAGS, ...own]));
   };
   return { urls: layout.endpoints, programs, start };
 }

@@ -1,7 +1,6 @@
 /** Runs one node of `kqueuey dev` as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync } from "node:fs";
-import { TEST_GROUPS_VARIABLE } from "@kqueuey/server";
 import type { PlannedNode } from "./plan.ts";
 
 /** How a child process exited: "exit code 1" or "signal SIGKILL". */
@@ -50,9 +49,7 @@ const FILE_THREADS = "12";
  */
 function childEnvironment(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env);
-  const inherited = entries.filter(
-    ([name]) => name === TEST_GROUPS_VARIABLE || !name.startsWith("KQUEUEY_"),
-  );
+  const inherited = entries.filter(([name]) => !name.startsWith("KQUEUEY_"));
   return { UV_THREADPOOL_SIZE: FILE_THREADS, ...Object.fromEntries(inherited) };
 }
 

@@ -8,13 +8,13 @@ import {
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { EngineCluster, GROUP } from "../../test/engine-cluster.ts";
-import { FEATURES, FEATURES_WITH_GROUPS } from "../wire/features.ts";
+import { FEATURES, FEATURES_WITHOUT_GROUPS } from "../wire/features.ts";
 
 test.each([
   ["with a queue keeps its four copies", true, 4],
   ["without queues gets the replication factor of a new cluster", false, 3],
 ])("an upgraded cluster of four nodes %s", (_, hasQueue, replicas) => {
-  const config = { features: FEATURES };
+  const config = { features: FEATURES_WITHOUT_GROUPS };
   const cluster = new EngineCluster(4, config);
   const node = must(cluster.nodes[0], "the first node");
   const startAll = (): void => {
@@ -39,7 +39,7 @@ test.each([
     const machine = node.engine.replica(GROUP)?.machine;
     cluster.pass(10_000, () => machine?.findQueue("orders")?.state === "active");
   }
-  config.features = FEATURES_WITH_GROUPS;
+  config.features = FEATURES;
   startAll();
   expect(node.engine.layout).toBeUndefined();
 

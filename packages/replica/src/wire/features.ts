@@ -61,10 +61,13 @@ export const FEATURES: readonly string[] = [
   DEDUP_SYNC,
   WIDE_WINDOW,
   LINEAGE,
+  LEVEL_3,
 ];
 
-/** The features with level 3, which is not released. Only tests advertise it. */
-export const FEATURES_WITH_GROUPS: readonly string[] = [...FEATURES, LEVEL_3];
+/** The features without level 3. Tests use them to found a cluster that keeps all its queues in group 0. */
+export const FEATURES_WITHOUT_GROUPS: readonly string[] = FEATURES.filter(
+  (name) => name !== LEVEL_3,
+);
 
 /** Returns the highest feature level for which `supports` accepts the feature name. */
 export function highestLevel(supports: (feature: string) => boolean): number {

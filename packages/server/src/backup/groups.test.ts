@@ -102,7 +102,7 @@ class User {
 }
 
 function started(nodes = 3): User {
-  return new User(new MemoryCluster({ nodes, groups: true }));
+  return new User(new MemoryCluster({ nodes }));
 }
 
 async function restored({ cluster }: User, file: Buffer, { nodes = 1, afterMs = 60_000 } = {}) {

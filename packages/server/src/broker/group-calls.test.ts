@@ -13,7 +13,7 @@ const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
 
 async function setUp() {
-  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const cluster = new MemoryCluster({ nodes: 4 });
   await cluster.broker.createQueue(call, "q", PLAIN);
   cluster.advance(200);
   const { group } = must(new QueueDirectory(cluster.node.engine).findLocal("q"), "the queue");

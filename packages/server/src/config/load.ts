@@ -49,13 +49,9 @@ const CLIENT_VARIABLES = [
   "KQUEUEY_CONTEXTS",
 ];
 
-/** Makes a node advertise the unreleased feature level 3 if it is "1". It is for tests only. */
-export const TEST_GROUPS_VARIABLE = "KQUEUEY_TEST_GROUPS";
-
 /** Returns whether a variable with the KQUEUEY_ prefix is not meant as node configuration. */
 function isForeignVariable(name: string, value: string): boolean {
   if (CLIENT_VARIABLES.includes(name) || name === FILE_VARIABLE) return true;
-  if (name === TEST_GROUPS_VARIABLE) return true;
   // Kubernetes sets KQUEUEY_CLIENT_PORT to a URL. A plain number was set by a user and is reported as an unknown
   // variable.
   if (name.endsWith("_PORT") && /^(tcp|udp|sctp):/.test(value)) return true;

@@ -4,7 +4,6 @@ import type { NodeConfig } from "@kqueuey/replica";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { formatAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import { nodeFeatures } from "../members/node-features.ts";
 
 const MIB = 1_048_576;
 const CALLS_MAX = 100_000;
@@ -24,7 +23,6 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       id: nodeId(peer.id),
       address: formatAddress(peer.peerAddress),
     })),
-    features: nodeFeatures(),
     bootstrap: config.bootstrap,
     raft: {
       electionTimeoutMinMs: config.electionTimeoutMs,

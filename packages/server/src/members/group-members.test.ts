@@ -41,7 +41,7 @@ async function finishRemoval(cluster: MemoryCluster, id: number): Promise<void> 
 test.each(["follower", "leader"] as const)(
   "a healthy %s is removed only after its replicas have moved",
   async (role) => {
-    const cluster = new MemoryCluster({ nodes: 4, groups: true });
+    const cluster = new MemoryCluster({ nodes: 4 });
     const { id } = cluster[role];
     const members = membersOf(cluster);
     await expect(members.remove(id)).rejects.toThrow("it still has replicas of 3 groups");
@@ -54,7 +54,7 @@ test.each(["follower", "leader"] as const)(
 );
 
 test("a node that a data group needs for its quorum cannot be removed, although group 0 does not need it", async () => {
-  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const cluster = new MemoryCluster({ nodes: 4 });
   const added = cluster.addNode();
   cluster.advanceUntil("the new node votes and has replicas", () => {
     const role = membersOf(cluster).list()[added.id - 1]?.role;
@@ -71,7 +71,7 @@ test("a node that a data group needs for its quorum cannot be removed, although 
 });
 
 test("a node joins as a learner, and only if it supports the cluster's level", async () => {
-  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const cluster = new MemoryCluster({ nodes: 4 });
   const members = membersOf(cluster);
   const { id } = cluster.follower;
   await members.remove(id).catch(() => undefined);
@@ -95,7 +95,7 @@ test("a node joins as a learner, and only if it supports the cluster's level", a
 });
 
 test("the zone risk names a data group whose voters share a zone, although group 0's do not", async () => {
-  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const cluster = new MemoryCluster({ nodes: 4 });
   const added = cluster.addNode();
   cluster.advanceUntil("the new node votes", () => {
     return membersOf(cluster).list()[added.id - 1]?.role === "voter";

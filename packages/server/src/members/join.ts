@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { highestLevel } from "@kqueuey/replica";
+import { FEATURES, highestLevel } from "@kqueuey/replica";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -22,7 +22,6 @@ import {
 } from "./join-http.ts";
 import { preflight } from "./join-preflight.ts";
 import type { JoinResponse } from "./members.ts";
-import { nodeFeatures } from "./node-features.ts";
 
 const FILE = "joined.json";
 /** How long to keep retrying, for example while the cluster elects a leader. */
@@ -101,7 +100,7 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     peerListen: formatAddress(config.peerListen),
   };
   write(path, draft);
-  const level = highestLevel((feature) => nodeFeatures().includes(feature));
+  const level = highestLevel((feature) => FEATURES.includes(feature));
   const welcome = await requestJoin(config.join, {
     body: JSON.stringify({
       token,

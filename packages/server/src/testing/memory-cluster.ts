@@ -17,7 +17,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { NodeConfig, NodeEngine, ServedCall } from "@kqueuey/replica";
-import { FEATURES_WITH_GROUPS } from "@kqueuey/replica";
+import { FEATURES_WITHOUT_GROUPS } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -28,7 +28,7 @@ import { MemoryTime } from "./memory-time.ts";
 export interface MemoryClusterOptions {
   /** The number of nodes. Defaults to 1. */
   readonly nodes?: number;
-  /** Whether the cluster has data groups, which need the unreleased feature level 3. */
+  /** Set to false for a cluster at feature level 2, which keeps all its queues in group 0. */
   readonly groups?: boolean;
   /** Shortens the planner's waits. */
   readonly placement?: NodeConfig["placement"];
@@ -86,7 +86,7 @@ export class MemoryCluster {
       assert(this.time.nowMs < ELECTION_MS_MAX, "the nodes elected a leader");
       this.step(ELECTION_MS_MAX, FIRST_STEP_MS);
     }
-    if (options.groups === true)
+    if (options.groups !== false)
       this.advanceUntil("all groups are active", () => this.#hasGroups());
   }
 
@@ -226,7 +226,7 @@ export class MemoryCluster {
     this.#nodes.push(node);
     node.engine.open(this.#monotonicMs(), this.#wallMs());
     this.#connect(node, others);
-    const kind = this.#options.groups === true ? "add-learner" : "add";
+    const kind = this.#options.groups !== false ? "add-learner" : "add";
     this.advanceUntil(`node ${id} has joined`, () => {
       // The leader rejects the change while another one is in progress, and once the node is a member.
       const engine = this.nodes.find((each) => each.leads)?.engine;
@@ -303,7 +303,7 @@ export class MemoryCluster {
         joins,
         clientUrl: () => clientUrl(number),
         ...(placement !== undefined && { placement }),
-        ...(options.groups === true && { features: FEATURES_WITH_GROUPS }),
+        ...(options.groups === false && { features: FEATURES_WITHOUT_GROUPS }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),
       }),
       disk: options.disks?.[number - 1],

@@ -36,7 +36,7 @@ describe("a new cluster with data groups", () => {
     [5, 5, 5],
     [9, 5, 5],
   ])("of %i nodes has replication factor %i and one group per node", (nodes, replicas, size) => {
-    const cluster = new MemoryCluster({ nodes, groups: true });
+    const cluster = new MemoryCluster({ nodes });
     const { engine } = cluster.leader;
     const groups = engine.layout?.groups ?? [];
     expect(engine.layout?.replicas).toBe(replicas);
@@ -56,7 +56,7 @@ describe("a new cluster with data groups", () => {
 
 describe("the planner on real engines", () => {
   it("grows one node to six in three zones, and replaces a node that stays down", async () => {
-    const cluster = new MemoryCluster({ groups: true, placement: PLACEMENT });
+    const cluster = new MemoryCluster({ placement: PLACEMENT });
     for (let id = 1; id <= 6; id++) await cluster.leader.settings.put(ZONES + id, `zone-${id % 3}`);
     for (let id = 2; id <= 6; id++) cluster.addNode();
     settle(cluster);
@@ -78,7 +78,7 @@ describe("the planner on real engines", () => {
   });
 
   it("empties a leaving node, even if that node leads group 0", async () => {
-    const cluster = new MemoryCluster({ nodes: 4, groups: true, placement: PLACEMENT });
+    const cluster = new MemoryCluster({ nodes: 4, placement: PLACEMENT });
     const { id, settings } = cluster.leader;
     await settings.put(LEAVING + id, "yes");
     settle(cluster);
@@ -87,7 +87,7 @@ describe("the planner on real engines", () => {
   });
 
   it("fails over in the placement's order, and returns leadership after a restart or a drain", async () => {
-    const cluster = new MemoryCluster({ nodes: 3, groups: true, placement: PLACEMENT });
+    const cluster = new MemoryCluster({ nodes: 3, placement: PLACEMENT });
     const node = cluster.leaderOf(2);
     expect(node.engine.layout?.groups[1]?.nodes).toEqual([2, 3, 1]);
     cluster.advance(500);
@@ -104,7 +104,7 @@ describe("the planner on real engines", () => {
   });
 
   it("takes concurrent settings from any node, and moves nothing while it is stopped", () => {
-    const cluster = new MemoryCluster({ nodes: 4, groups: true, placement: PLACEMENT });
+    const cluster = new MemoryCluster({ nodes: 4, placement: PLACEMENT });
     const { engine } = cluster.follower;
     const results: (string | undefined)[] = [];
     for (const settings of [{ replicas: 2 }, { isStopped: true }, { replicas: 4 }]) {

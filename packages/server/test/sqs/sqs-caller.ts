@@ -23,8 +23,6 @@ export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 interface CallerOptions extends Pick<SqsDeps, "authenticate"> {
   /** The number of nodes. Calls go to them in round-robin order. */
   readonly nodes?: number;
-  /** Whether the queues are in data groups. */
-  readonly groups?: boolean;
 }
 
 export class SqsCaller {
@@ -35,8 +33,8 @@ export class SqsCaller {
   #calls = 0;
 
   constructor(options: CallerOptions = {}, settings: Partial<SqsSettings> = {}) {
-    const { nodes = 1, groups = false, ...deps } = options;
-    this.clock = new MemoryCluster({ nodes, groups });
+    const { nodes = 1, ...deps } = options;
+    this.clock = new MemoryCluster({ nodes });
     this.#apis = this.clock.nodes.map(({ broker }) =>
       createSqsApi(
         {

@@ -7,7 +7,7 @@ import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
-import { FEATURES, FEATURES_WITH_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
+import { FEATURES, FEATURES_WITHOUT_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
 import type { Checker, NodeView } from "../checkers/checker.ts";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
@@ -346,8 +346,9 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
+      features: this.hasGroups && !this.withoutGroups.has(id) ? FEATURES : FEATURES_WITHOUT_GROUPS,
       ...(this.older.has(id) && {
-        features: FEATURES.filter((name) => name !== LEVEL_2 && name !== LINEAGE),
+        features: FEATURES_WITHOUT_GROUPS.filter((name) => name !== LEVEL_2 && name !== LINEAGE),
       }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
@@ -372,7 +373,6 @@ export class SimCluster {
       requestTimeoutMs: options.requestTimeoutMs ?? 5_000,
       callsMax: 10_000,
       clientUrl: () => `sim://${id}`,
-      ...(this.hasGroups && !this.withoutGroups.has(id) && { features: FEATURES_WITH_GROUPS }),
       ...options.groups?.configOf(id),
     };
   }

@@ -215,7 +215,7 @@ test("a queue that expiry has emptied reports its expired messages, although it 
 });
 
 test("with data groups, the nodes together export every queue and every message once", async () => {
-  const cluster = new MemoryCluster({ nodes: 4, groups: true });
+  const cluster = new MemoryCluster({ nodes: 4 });
   const { broker } = cluster;
   await broker.createQueue(call, "dead", NO_SETTINGS);
   const attributes = { deadLetter: { queue: "dead", maximumReceives: 1 } };

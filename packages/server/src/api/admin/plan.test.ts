@@ -10,7 +10,7 @@ test("a cluster without data groups has no plan, and rejects a change", async ()
 });
 
 test("a stopped planner lists the steps that a new replication factor needs", async () => {
-  const { engine } = new MemoryCluster({ nodes: 5, groups: true }).leader;
+  const { engine } = new MemoryCluster({ nodes: 5 }).leader;
   expect(await changePlan(engine, { stopped: true })).toMatchObject({ stopped: true });
   const replicas = engine.layout?.replicas === 5 ? 3 : 5;
   const description = expect.stringMatching(/replica of group \d+ (on|from) node \d+, to /);

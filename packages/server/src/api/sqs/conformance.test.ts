@@ -25,7 +25,7 @@ const ACROSS_GROUPS =
 describe("SQS conformance on 4 nodes with data groups", () => {
   const rows = ROWS.filter(([action]) => ACROSS_GROUPS.test(action));
   test.each(rows)("%s: %s", async (_action, _behaviour, row) => {
-    const sqs = new SqsCaller({ nodes: 4, groups: true });
+    const sqs = new SqsCaller({ nodes: 4 });
     await row.test(sqs);
     expect(sqs.faults).toEqual([]);
   });

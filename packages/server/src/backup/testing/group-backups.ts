@@ -55,7 +55,7 @@ export async function restoreCluster(
     restoreOnto(target, Readable.from([file]), () => undefined),
   );
   await runDisks(disks, Promise.all(restores));
-  return new MemoryCluster({ nodes, groups: true, disks, startMs });
+  return new MemoryCluster({ nodes, disks, startMs });
 }
 
 /** Crashes a node and reads its disk. */

@@ -4,7 +4,7 @@
  */
 import { ByteWriter, encodeUtf8, groupId, must } from "@kqueuey/base";
 import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
-import { FEATURES_WITH_GROUPS } from "@kqueuey/replica";
+import { FEATURES } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { QueuePolicies } from "../../auth/policy/queue-policies.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -26,7 +26,7 @@ function messages(count: number): NewMessage[] {
 class Bench {
   readonly cluster: MemoryCluster;
 
-  constructor(cluster = new MemoryCluster({ nodes: 4, groups: true, requestTimeoutMs: 5_000 })) {
+  constructor(cluster = new MemoryCluster({ nodes: 4, requestTimeoutMs: 5_000 })) {
     this.cluster = cluster;
   }
 
@@ -134,7 +134,7 @@ test("statistics are sorted, paged and totalled across groups, with their expiry
 });
 
 test("a group without a quorum fails statistics and delays its own changes, but no others", async () => {
-  const bench = new Bench(new MemoryCluster({ nodes: 3, groups: true, requestTimeoutMs: 2_000 }));
+  const bench = new Bench(new MemoryCluster({ nodes: 3, requestTimeoutMs: 2_000 }));
   const { cluster } = bench;
   for (const name of ["stuck", "fine"]) await bench.create(name);
   const { broker } = cluster.leader;
@@ -184,7 +184,7 @@ test("peek, explain and the list of running move tasks reach a dead-letter queue
 });
 
 test("an upgraded cluster keeps the ids and receipts of its old queues, and puts new ones in data groups", async () => {
-  const bench = new Bench(new MemoryCluster({ nodes: 3 }));
+  const bench = new Bench(new MemoryCluster({ nodes: 3, groups: false }));
   const { cluster } = bench;
   await bench.create("old", { ...PLAIN, attributes: { visibilityTimeoutMs: 600_000 } });
   const [, second] = await cluster.broker.send(call, "old", messages(2));
@@ -192,7 +192,7 @@ test("an upgraded cluster keeps the ids and receipts of its old queues, and puts
     .messages;
   for (const node of cluster.nodes) {
     cluster.crash(node);
-    cluster.restart(node, { features: FEATURES_WITH_GROUPS });
+    cluster.restart(node, { features: FEATURES });
     cluster.advance(2_000);
   }
   const writer = new ByteWriter();

@@ -13,7 +13,6 @@ const BODIES = Array.from({ length: 20 }, (_, i) => `message ${i}`);
 class Bench {
   readonly cluster = new MemoryCluster({
     nodes: 4,
-    groups: true,
     placement: { deadAfterMs: 5_000, handOverAfterMs: 30_000 },
   });
 
