@@ -30,9 +30,9 @@ async function waitForMoreSends(workload: Workload): Promise<void> {
 describe("SIGKILL under load", () => {
   test("after the leader is killed, the cluster fails over and no message is lost or resurrected", async () => {
     const { cluster, workload } = await startLoad("leader");
-    const oldLeader = await cluster.leader();
+    const oldLeader = await cluster.leader({ queue: "leader" });
     await cluster.kill(oldLeader);
-    await cluster.leader({ except: oldLeader });
+    await cluster.leader({ queue: "leader", except: oldLeader });
     await waitForMoreSends(workload);
     cluster.start(oldLeader);
     await cluster.leader();
@@ -43,7 +43,7 @@ describe("SIGKILL under load", () => {
 
   test("a killed follower catches up after it restarts", async () => {
     const { cluster, workload } = await startLoad("follower");
-    const follower = cluster.otherThan(await cluster.leader());
+    const follower = cluster.otherThan(await cluster.leader({ queue: "follower" }));
     await cluster.kill(follower);
     await waitForMoreSends(workload);
     cluster.start(follower);
@@ -51,8 +51,7 @@ describe("SIGKILL under load", () => {
     await waitForMoreSends(workload);
     await workload.drain();
     expect(workload.history.violations()).toEqual([]);
-    await cluster.leader();
-    await waitForCatchUp(cluster, follower);
+    await waitForCatchUp(cluster, follower, "follower");
   });
 
   test("after all three nodes are killed, acknowledged messages survive and tombstoned ones stay deleted", async () => {
@@ -69,16 +68,16 @@ describe("SIGKILL under load", () => {
 
   test("a follower that was down for a long time catches up and can form a quorum", async () => {
     const { cluster, workload } = await startLoad("long");
-    const follower = cluster.otherThan(await cluster.leader());
+    const follower = cluster.otherThan(await cluster.leader({ queue: "long" }));
     await cluster.kill(follower);
     for (let round = 0; round < 5; round += 1) await waitForMoreSends(workload);
     await workload.drain();
     cluster.start(follower);
-    await waitForCatchUp(cluster, follower);
+    await waitForCatchUp(cluster, follower, "long");
     // With another node down, every quorum needs the follower that has just rejoined.
     const other = cluster.running.find((id) => id !== follower) ?? 0;
     await cluster.kill(other);
-    await cluster.leader({ except: other });
+    await cluster.leader({ queue: "long", except: other });
     await workload.send(100);
     await until(
       async () => {
@@ -92,17 +91,12 @@ describe("SIGKILL under load", () => {
   });
 });
 
-async function waitForCatchUp(cluster: Cluster, id: number): Promise<void> {
-  await until(
-    async () => {
-      const [own, others] = await Promise.all([
-        cluster.status(id),
-        cluster.status(cluster.otherThan(id)),
-      ]);
-      const applied = own.nodes.find((node) => node.id === id)?.appliedIndex ?? 0;
-      const leading = others.nodes.find((node) => node.id === others.leader)?.appliedIndex ?? 0;
-      return applied > 0 && applied >= leading - 1;
-    },
-    { what: `node ${id} to catch up with the leader` },
-  );
+/** Waits until node `id` has applied what the leaders of group 0 and of the queue's group have applied now. */
+async function waitForCatchUp(cluster: Cluster, id: number, queue: string): Promise<void> {
+  for (const group of [0, await cluster.groupOf(queue)]) {
+    const goal = await cluster.progress(await cluster.leader({ group }), group);
+    await until(async () => (await cluster.progress(id, group)).appliedIndex >= goal.appliedIndex, {
+      what: `node ${id} to catch up with the leader of group ${group}`,
+    });
+  }
 }

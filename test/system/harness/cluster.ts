@@ -41,7 +41,7 @@ export interface NodeLayout {
 
 /** The fields of the `ClusterService/Status` response that tests use. */
 export interface Status {
-  /** The leader's id, or 0 if there is no leader. */
+  /** The id of the leader of group 0, or 0 if there is none. The term and the nodes also describe group 0. */
   readonly leader: number;
   readonly term: number;
   readonly nodes: readonly {
@@ -49,7 +49,31 @@ export interface Status {
     readonly role: string;
     readonly appliedIndex: number;
   }[];
+  /** The Raft groups, including group 0. The list is empty if the node runs a release without data groups. */
+  readonly groups: readonly {
+    readonly id: number;
+    /** The leader's id, or 0 if there is none. */
+    readonly leader: number;
+    readonly replicas: readonly number[];
+  }[];
 }
+
+/** Selects a Raft group and says which nodes must agree on its leader. */
+export interface LeaderOptions {
+  /** Selects the group that holds this queue, which must exist. */
+  readonly queue?: string;
+  /** Selects a group by its id. The default is group 0, which holds only the metadata of a new cluster. */
+  readonly group?: number;
+  /** The nodes to ask, one of which must be the leader. The default is all running nodes. */
+  readonly ids?: readonly number[];
+  /** A node that must not be the leader. */
+  readonly except?: number;
+  /** Defaults to the timeout of `until`. */
+  readonly timeoutMs?: number;
+}
+
+/** The group that takes the first queue of a new cluster, for tests that must choose a node before the queue exists. */
+export const FIRST_DATA_GROUP = 1;
 
 let clusters = 0;
 
@@ -190,38 +214,71 @@ export class Cluster {
         role: textAt(node, "role"),
         appliedIndex: numberAt(node, "appliedIndex"),
       })),
+      groups: listAt(response, "groups").map((group) => ({
+        id: numberAt(group, "id"),
+        leader: numberAt(group, "leader"),
+        replicas: listAt(group, "replicas").map(Number),
+      })),
     };
   }
 
-  /**
-   * Waits until the nodes `ids` (by default all running nodes) are ready and agree on a leader among them, other than
-   * `except`. Returns the leader's id.
-   */
-  async leader(
-    options: {
-      readonly ids?: readonly number[];
-      readonly except?: number;
-      /** Defaults to the timeout of `until`. */
-      readonly timeoutMs?: number;
-    } = {},
-  ): Promise<number> {
-    const queried = options.ids ?? this.running;
+  /** Returns the id of the Raft group that holds a queue. It asks the nodes `ids` in turn until one responds. */
+  async groupOf(queue: string, ids: readonly number[] = this.running): Promise<number> {
+    let attempts = 0;
     return await until(
       async () => {
-        const statuses = await Promise.all(queried.map((id) => this.status(id)));
+        const url = this.url(ids[attempts++ % ids.length] ?? 0);
+        const options = { timeoutMs: 2_000, ca: this.#ca };
+        const response = await call(url, "QueueService/DescribeQueue", { queue }, options);
+        return numberAt(response, "raftGroup");
+      },
+      { what: `the group of queue ${queue}` },
+    );
+  }
+
+  /** Returns the term and the applied index of node `id` in a group, from its metrics. Throws if it has no replica. */
+  async progress(
+    id: number,
+    group: number,
+  ): Promise<{ readonly term: number; readonly appliedIndex: number }> {
+    const signal = AbortSignal.timeout(2_000);
+    const { text } = await httpRequest(`${this.url(id)}/metrics`, { signal, ca: this.#ca });
+    const lines = text.split("\n");
+    const read = (metric: string): number => {
+      const prefix = group === 0 ? `${metric} ` : `${metric}{group="${group}"} `;
+      const line = lines.find((one) => one.startsWith(prefix));
+      if (line === undefined) throw new Error(`node ${id} reports no ${metric} for group ${group}`);
+      return Number(line.slice(prefix.length));
+    };
+    return { term: read("kqueuey_term"), appliedIndex: read("kqueuey_log_applied_index") };
+  }
+
+  /**
+   * Waits until the nodes are ready and agree on the leader of a group, and returns the leader's id. A test that forces
+   * a failover of a queue must name the queue, because the leader of group 0 often does not lead the queue's group.
+   */
+  async leader(options: LeaderOptions = {}): Promise<number> {
+    const { queue, except, timeoutMs, ids = this.running } = options;
+    const group = queue === undefined ? (options.group ?? 0) : await this.groupOf(queue, ids);
+    const leaderIn = (status: Status): number =>
+      group === 0 ? status.leader : (status.groups.find(({ id }) => id === group)?.leader ?? 0);
+    return await until(
+      async () => {
+        const statuses = await Promise.all(ids.map((id) => this.status(id)));
         const [first] = statuses;
-        if (first === undefined || first.leader === 0) return undefined;
-        if (first.leader === options.except || !queried.includes(first.leader)) return undefined;
+        if (first === undefined) return undefined;
+        const leader = leaderIn(first);
+        if (leader === except || !ids.includes(leader)) return undefined;
         const agreed = statuses.every(
-          (status) => status.leader === first.leader && status.term === first.term,
+          (status) => leaderIn(status) === leader && status.term === first.term,
         );
         if (!agreed) return undefined;
-        const ready = await Promise.all(queried.map((id) => this.ready(id)));
-        return ready.every(Boolean) ? first.leader : undefined;
+        const ready = await Promise.all(ids.map((id) => this.ready(id)));
+        return ready.every(Boolean) ? leader : undefined;
       },
       {
-        what: `a leader that nodes ${queried.join(", ")} agree on`,
-        ...(options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs }),
+        what: `a leader of group ${group} that nodes ${ids.join(", ")} agree on`,
+        ...(timeoutMs === undefined ? {} : { timeoutMs }),
       },
     );
   }
