@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { regenerateManual } from "../../packages/cli/src/manual.ts";
 import { ERRORS } from "../../packages/contract/src/errors.ts";
 import { describeConfig } from "../../packages/server/src/config/print.ts";
-import { GENERAL_METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
+import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
 import { BEHAVIOURS } from "../../packages/server/test/sqs/conformance/index.ts";
 import { ROOT } from "../bootstrap.mjs";
 
@@ -24,7 +24,7 @@ const errors = table(
 
 const metrics = table(
   ["Metric", "Type", "Labels", "Description"],
-  Object.entries(GENERAL_METRICS).map(([name, metric]) => {
+  Object.entries(METRICS).map(([name, metric]) => {
     const labels = "labels" in metric ? metric.labels.map((label) => `\`${label}\``) : [];
     return [`\`${name}\``, metric.type, labels.join(", "), metric.help];
   }),

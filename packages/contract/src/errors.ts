@@ -168,7 +168,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 503,
     rpc: "unavailable",
     retryable: true,
-    doc: "No leader is reachable: an election is in progress or a majority of the nodes is down. Retry the call.",
+    doc: "No leader is reachable: an election is in progress or a majority of the queue's replicas is down. Retry the call.",
   },
   OUTCOME_UNKNOWN: {
     http: 503,

@@ -27,8 +27,8 @@ export interface MessageOptions {
   /**
    * A deduplication key of 1 to 128 printable ASCII characters without spaces. For 24 hours, another send with the same
    * key stores nothing and returns the id of the first message, even if that message has since been acknowledged or
-   * purged. Each key uses 30 bytes of memory on every node. On a FIFO queue the key is the SQS deduplication id, which
-   * lasts five minutes.
+   * purged. Each key uses 30 bytes of memory on every node that stores the queue. On a FIFO queue the key is the SQS
+   * deduplication id, which lasts five minutes.
    */
   readonly key?: string | undefined;
   /** An alias of `key`, under its Amazon SQS name. */

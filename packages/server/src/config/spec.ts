@@ -309,7 +309,7 @@ const shape = {
     argument: "<text>",
     fallback: undefined,
     form: ZONE_FORM,
-    doc: "This node's failure domain, such as a rack or availability zone. kqueuey cluster nodes shows it, and warns if the cluster would not survive the loss of one zone.",
+    doc: "This node's failure domain, such as a rack or availability zone. Replicas are spread over the zones, and kqueuey cluster nodes warns if the cluster would not survive the loss of one zone.",
   }),
   storageDirectory: key(parseDirectory, {
     argument: "<path>",
@@ -472,7 +472,7 @@ const shape = {
   recentBodiesBytesMax: numberKey(
     { kind: "bytes", min: 0, max: 64 * 1_024 * MIB },
     "32MiB",
-    "The size of the leader's cache of recently sent bodies, which are served without a disk read.",
+    "The size of the cache of recently sent bodies, which are served without a disk read. The queues that the node leads share it.",
   ),
 } satisfies { readonly [K in ConfigKey]: z.ZodType };
 

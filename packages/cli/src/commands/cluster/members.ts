@@ -32,11 +32,11 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
     .command("invite")
     .summary("add a node: prints the command to run on its machine")
     .description(
-      "Creates a token that lets one new node join. The node copies the data and is then promoted " +
-        "to a voter automatically. No restart is needed, and clients are not interrupted.",
+      "Creates a token that lets one new node join. The node takes over its share of the " +
+        "data automatically. No restart is needed, and clients are not interrupted.",
     )
     .addOption(expiry())
-    .option("--follow", "wait until the new node is a voter, and show its progress")
+    .option("--follow", "wait until the new node has joined and caught up, and show its progress")
     .addOption(
       new Option("--revoke <node>", "revoke the unused token of an invited node instead")
         .argParser(node)
@@ -62,11 +62,11 @@ export function addClusterReplace(parent: Command, context: CliContext): void {
     .summary("replace a failed or retiring node")
     .description(
       "Prints the command to run on the new machine. A running node is removed permanently once " +
-        "the new node is a voter. A node that is down is removed as soon as the new node joins.",
+        "its replicas have moved. A node that is down is removed as soon as the new node joins.",
     )
     .argument("<node>", "id of the node to replace (see kqueuey cluster nodes)", node)
     .addOption(expiry())
-    .option("--follow", "wait until the new node is a voter, and show its progress");
+    .option("--follow", "wait until the new node has joined and caught up, and show its progress");
   addClusterOptions(command, ["kqueuey cluster replace 3"]).action(
     (replaced: number, options: InviteOptions) => invite(context, options, replaced),
   );
@@ -78,8 +78,10 @@ export function addClusterRemove(parent: Command, context: CliContext): void {
     .command("remove")
     .summary("remove a node from the cluster permanently")
     .description(
-      "Removes a running or failed node. The request is rejected if the remaining reachable nodes " +
-        "would not form a quorum. The node shuts itself down, and its id is never reused.",
+      "Removes a running or failed node. A running node first moves its replicas to other nodes, " +
+        "which continues if the command times out; kqueuey cluster drain --undo cancels it. The " +
+        "request is rejected if the remaining reachable nodes would not form a quorum. The node " +
+        "shuts itself down, and its id is never reused.",
     )
     .argument("<node>", "node id (see kqueuey cluster nodes)", node)
     .option("--dry-run", "show the effect without changing anything");
@@ -102,7 +104,7 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
         "stopped.",
     )
     .argument("<node>", "node id (see kqueuey cluster nodes)", node)
-    .option("--undo", "return the node to service");
+    .option("--undo", "return the node to service, and cancel its pending removal");
   addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
     async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
       const undo = options.undo === true;
@@ -121,7 +123,8 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
     .command("transfer")
     .summary("transfer leadership to another node")
     .description(
-      "Transfers leadership to a voter that has caught up. Clients follow automatically.",
+      "Makes a voter that has caught up the leader of the cluster's metadata. The cluster chooses " +
+        "the leaders of the data groups itself; to move those off a node, drain it.",
     )
     .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
   addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(

@@ -14,8 +14,9 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
     .command("nodes")
     .summary("list the members with their roles and replication lag")
     .description(
-      "Lists the members as the leader sees them: which ones vote, and how many log entries each is " +
-        "behind. A joining node is promoted to a voter automatically once it has caught up.",
+      "Lists the members as the leader sees them: which ones vote on the cluster's metadata, and " +
+        "how many log entries each is behind. Up to five nodes are voters, and the cluster chooses " +
+        "them automatically. The others are learners, which store and serve queues all the same.",
     );
   addClusterOptions(command, [
     "kqueuey cluster nodes",

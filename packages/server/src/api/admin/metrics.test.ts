@@ -6,7 +6,7 @@ import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
-import { GENERAL_METRICS } from "../../observe/metrics/catalogue.ts";
+import { METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";
 import { renderNodeMetrics } from "../../observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -106,7 +106,7 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   await broker.pauseQueue(call, "q", true);
   const text = await expose(leader, calls);
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
-  expect(exported.sort()).toEqual(Object.keys(GENERAL_METRICS).sort());
+  expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
   expect(read(text).get('kqueuey_queue_paused{queue="q"}')).toBe(1);
   expect(text.match(/^kqueuey_queue_dead_letters.*/gm)).toEqual([
     'kqueuey_queue_dead_letters{queue="q"} 0',

@@ -3,8 +3,8 @@
  * conditions by fixed lists, peers and groups by the cluster size, and queues by the limit in the scrape request.
  */
 
-/** The metrics that every cluster exports. */
-export const GENERAL_METRICS = {
+/** All metrics. The cluster leader is the leader of group 0. */
+export const METRICS = {
   kqueuey_build_info: {
     type: "gauge",
     help: "Always 1. The labels give the versions of KQueuey and Node.js.",
@@ -37,83 +37,97 @@ export const GENERAL_METRICS = {
   },
   kqueuey_receives_waiting: {
     type: "gauge",
-    help: "Number of receives waiting for a message (reported by the leader only).",
+    help: "Number of receives waiting for a message in the queues that this node leads.",
   },
 
-  kqueuey_queues: { type: "gauge", help: "Number of queues (reported by the leader only)." },
+  kqueuey_queues: {
+    type: "gauge",
+    help: "Number of queues (reported by the cluster leader only).",
+  },
   kqueuey_messages: {
     type: "gauge",
-    help: "Number of messages in all queues, by state (reported by the leader only).",
+    help: "Number of messages in the queues that this node leads, by state. Sum it over the nodes.",
     labels: ["state"],
   },
   kqueuey_messages_expired_total: {
     type: "counter",
-    help: "Number of messages in all queues that outlived the retention period, since the node loaded its state. Every node counts the same messages.",
+    help: "Number of messages in the Raft group's queues that outlived the retention period, since the node loaded its state. Every replica counts the same messages.",
+    labels: ["group"],
   },
   kqueuey_queue_messages: {
     type: "gauge",
-    help: "Number of messages in a queue, by state (reported by the leader only, for the largest queues).",
+    help: "Number of messages in a queue, by state (reported by the queue's leader only, for the largest queues).",
     labels: ["queue", "state"],
   },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
-    help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the leader only).",
+    help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_sent_total: {
     type: "counter",
-    help: "Number of messages that were sent or moved to the queue (reported by the leader only).",
+    help: "Number of messages that were sent or moved to the queue (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_received_total: {
     type: "counter",
-    help: "Number of deliveries from the queue, including redeliveries (reported by the leader only).",
+    help: "Number of deliveries from the queue, including redeliveries (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_removed_total: {
     type: "counter",
-    help: "Number of messages that left the queue: acknowledged, moved, expired or purged (reported by the leader only).",
+    help: "Number of messages that left the queue: acknowledged, moved, expired or purged (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_expired_total: {
     type: "counter",
-    help: "Number of messages in the queue that outlived the retention period, since the node loaded its state (reported by the leader only, also for the queues with the most recent expiries).",
+    help: "Number of messages in the queue that outlived the retention period, since the node loaded its state (reported by the queue's leader only, also for the queues with the most recent expiries).",
     labels: ["queue"],
   },
   kqueuey_queue_failed_messages: {
     type: "gauge",
-    help: "Number of messages in the queue for which a consumer has reported a failure (reported by the leader only).",
+    help: "Number of messages in the queue for which a consumer has reported a failure (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_dead_letters: {
     type: "gauge",
-    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the leader only).",
+    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_queue_paused: {
     type: "gauge",
-    help: "1 while the queue is paused; absent for other queues (reported by the leader only).",
+    help: "1 while the queue is paused; absent for other queues (reported by the queue's leader only).",
     labels: ["queue"],
   },
   kqueuey_last_backup_timestamp_seconds: {
     type: "gauge",
-    help: "Time of the latest backup, in Unix time; absent until the first backup (reported by the leader only).",
+    help: "Time of the latest backup, in Unix time; absent until the first backup (reported by the cluster leader only).",
   },
 
-  kqueuey_leader: { type: "gauge", help: "1 if this node is the leader." },
+  kqueuey_leader: { type: "gauge", help: "1 if this node is the cluster leader." },
   kqueuey_failures_tolerated: {
     type: "gauge",
-    help: "Number of further node failures that leave every queue available (reported by the leader only).",
+    help: "Number of further node failures that leave every queue available (reported by the cluster leader only).",
   },
-  kqueuey_term: { type: "gauge", help: "The current Raft term. It increases with every election." },
-  kqueuey_log_last_index: { type: "gauge", help: "Index of the last entry in the Raft log." },
+  kqueuey_term: {
+    type: "gauge",
+    help: "The current Raft term. It increases with every election.",
+    labels: ["group"],
+  },
+  kqueuey_log_last_index: {
+    type: "gauge",
+    help: "Index of the last entry in the Raft log.",
+    labels: ["group"],
+  },
   kqueuey_log_commit_index: {
     type: "gauge",
     help: "Index of the last Raft log entry known to be committed by a quorum.",
+    labels: ["group"],
   },
   kqueuey_log_applied_index: {
     type: "gauge",
     help: "Index of the last Raft log entry applied to the state machine.",
+    labels: ["group"],
   },
   kqueuey_peer_up: {
     type: "gauge",
@@ -122,12 +136,12 @@ export const GENERAL_METRICS = {
   },
   kqueuey_peer_lag_entries: {
     type: "gauge",
-    help: "Number of Raft log entries by which the peer lags (reported by the leader only).",
-    labels: ["peer"],
+    help: "Number of Raft log entries by which the peer lags (reported by the Raft group's leader only).",
+    labels: ["peer", "group"],
   },
   kqueuey_peer_round_trip_seconds: {
     type: "gauge",
-    help: "Minimum round-trip time to the peer in the last minute (reported by the leader only).",
+    help: "Minimum round-trip time to the peer in the last minute (reported by the cluster leader only).",
     labels: ["peer"],
   },
 
@@ -141,7 +155,7 @@ export const GENERAL_METRICS = {
   },
   kqueuey_commit_seconds: {
     type: "histogram",
-    help: "Time for a Raft log entry to be committed by a quorum and applied (sampled, reported by the leader only).",
+    help: "Time for a Raft log entry to be committed by a quorum and applied (sampled, in the Raft groups that this node leads).",
   },
   kqueuey_checkpoint_due_bytes: {
     type: "gauge",
@@ -177,10 +191,7 @@ export const GENERAL_METRICS = {
   process_cpu_seconds_total: { type: "counter", help: "CPU time, user and system." },
   process_resident_memory_bytes: { type: "gauge", help: "Resident memory." },
   process_start_time_seconds: { type: "gauge", help: "Start time of the process, in Unix time." },
-} as const;
 
-/** The metrics that only a cluster with data groups exports. See docs/internals/groups/visibility.md. */
-const GROUP_METRICS = {
   kqueuey_group_leader: {
     type: "gauge",
     help: "1 if this node leads the data group, and 0 if it has another replica of it.",
@@ -188,31 +199,25 @@ const GROUP_METRICS = {
   },
   kqueuey_group_has_leader: {
     type: "gauge",
-    help: "1 if the data group has a leader (reported by the leader of group 0 only).",
+    help: "1 if the data group has a leader (reported by the cluster leader only).",
     labels: ["group"],
   },
   kqueuey_group_replicas_ready: {
     type: "gauge",
-    help: "Number of the data group's replicas that count toward its quorum (reported by the leader of group 0 only).",
+    help: "Number of the data group's replicas that count toward its quorum (reported by the cluster leader only).",
     labels: ["group"],
   },
   kqueuey_group_replicas_wanted: {
     type: "gauge",
-    help: "Number of replicas that the data group should have (reported by the leader of group 0 only).",
+    help: "Number of replicas that the data group should have (reported by the cluster leader only).",
     labels: ["group"],
   },
   kqueuey_group_moving: {
     type: "gauge",
-    help: "1 while a replica of the data group is being added or removed (reported by the leader of group 0 only).",
+    help: "1 while a replica of the data group is being added or removed (reported by the cluster leader only).",
     labels: ["group"],
   },
 } as const;
-
-/** All metrics. */
-export const METRICS: typeof GENERAL_METRICS & typeof GROUP_METRICS = {
-  ...GENERAL_METRICS,
-  ...GROUP_METRICS,
-};
 
 /** The name of a metric in the catalogue. */
 export type MetricName = keyof typeof METRICS;

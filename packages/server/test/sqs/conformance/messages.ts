@@ -439,7 +439,7 @@ const DEAD_LETTERING: readonly Behaviour[] = [
     behaviour: "a message received `maxReceiveCount` times",
     service:
       "is moved at the next receive, keeping its id, attributes, receive count and sent time",
-    ours: "keeps the same data, but is moved atomically as soon as its last visibility timeout expires, even if no consumer receives any more. The last receipt handle is then stale: a delete succeeds without removing the dead-lettered message, and a visibility change is `InvalidParameterValue`. (In a FIFO queue the message is moved at the next receive.)",
+    ours: "keeps the same data, but is moved as soon as its last visibility timeout expires, even if no consumer receives any more. The last receipt handle is then stale: a delete succeeds without removing the dead-lettered message, and a visibility change is `InvalidParameterValue`. (In a FIFO queue the message is moved at the next receive.)",
     test: async (sqs) => {
       await sqs.createQueue("dead");
       await sqs.createQueue("q", { VisibilityTimeout: "0", RedrivePolicy: redriveTo("dead", 1) });
