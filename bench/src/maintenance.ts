@@ -7,7 +7,7 @@ import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.
 import { createCluster } from "../../test/system/harness/cluster.ts";
 import { Program } from "../../test/system/harness/node-process.ts";
 import { freePorts } from "../../test/system/harness/ports.ts";
-import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
+import { call, listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
 import { until } from "../../test/system/harness/until.ts";
 import { median } from "./results.ts";
 import { exitOnSignals } from "./systems/system.ts";
@@ -84,12 +84,13 @@ async function drain(): Promise<void> {
   await pause(5_000);
   for (let time = 1; time <= times; time++) {
     await pause(3_000);
-    const leader = await cluster.leader();
+    const leader = await cluster.leader({ queue: "steady" });
     const beganMs = performance.now();
     await callMembersApi({ action: "drain", node: leader });
-    await until(async () => (await cluster.status(leader)).leader !== leader, {
-      what: "a new leader",
-    });
+    await until(
+      async () => (await cluster.status(leader)).groups.every((group) => group.leader !== leader),
+      { what: "new leaders for the node's groups" },
+    );
     await pause(1_000);
     const during = load.longestPause(beganMs, performance.now());
     const before = load.longestPause(2 * beganMs - performance.now(), beganMs);
@@ -155,6 +156,9 @@ async function measureThroughputLoss(begin: () => Promise<Operation>): Promise<v
 }
 
 async function joinNode(): Promise<Operation> {
+  // With four replicas, the fourth node copies every group, including the one that holds the stored data.
+  const plan = new Program(["cluster", "plan", "--replicas", "4", "--endpoint", cluster.url(1)]);
+  if ((await plan.ended()).code !== 0) throw new Error(plan.output);
   const invitation = await callMembersApi({ action: "invite" });
   const id = numberAt(invitation, "nodeId");
   const [clientPort, peerPort] = await freePorts(2);
@@ -167,19 +171,17 @@ async function joinNode(): Promise<Operation> {
   const joiner = new Program(["serve", ...joinFlags, ...nodeFlags], {
     enter: ["nice", "-n", "19"],
   });
-  const roleOf = async (): Promise<string> => {
-    const node = listAt(await callMembersApi(undefined), "nodes").find(
-      (each) => numberAt(each, "id") === id,
-    );
-    return textAt(node, "role");
+  const hasAllGroups = async (): Promise<boolean> => {
+    const status = await call(cluster.url(1), "ClusterService/Status", {});
+    return listAt(status, "groups").every((group) => listAt(group, "ready").includes(id));
   };
   const done = until(
     async () => {
       await pause(500);
       if (!joiner.running) throw new Error(joiner.output);
-      return (await roleOf()) === "voter";
+      return await hasAllGroups();
     },
-    { what: `node ${id} to become a voter`, timeoutMs: OPERATION_TIMEOUT_MS },
+    { what: `node ${id} to have a replica of every group`, timeoutMs: OPERATION_TIMEOUT_MS },
   );
   return { program: joiner, done: done.then(() => undefined) };
 }

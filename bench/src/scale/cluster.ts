@@ -3,17 +3,38 @@ import type { Client } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
+import { buildProgram, findCommit } from "../../../test/system/versions/earlier-program.ts";
 import type { Configuration } from "./method.ts";
 
 const REPLICAS = 3;
+/** Version 0.2.0, the last one without data groups. */
+const COMMIT_WITHOUT_GROUPS = "ac25d5c";
 
 /** Allocates a cluster. Its timeouts are long, because a throttled node pauses for most of each period. */
-export function clusterFor({ nodes, hasGroups }: Configuration): Promise<Cluster> {
+export function clusterFor({ nodes }: Configuration): Promise<Cluster> {
   return createCluster({
     nodes,
     flags: ["--election-timeout-ms", "3s", "--request-timeout-ms", "60s"],
-    env: () => (hasGroups ? { KQUEUEY_TEST_GROUPS: "1" } : {}),
   });
+}
+
+/**
+ * Founds the cluster with a version that has no data groups, and stops it again. The current version then keeps all
+ * queues in group 0, as it does in any cluster that has not been upgraded.
+ */
+export async function foundWithoutGroups(cluster: Cluster): Promise<void> {
+  const commit = findCommit(COMMIT_WITHOUT_GROUPS);
+  if (commit === undefined) {
+    throw new Error(`the git history lacks ${COMMIT_WITHOUT_GROUPS}: run "git fetch --unshallow"`);
+  }
+  const program = await buildProgram(commit);
+  for (const { id } of cluster.nodes) cluster.install(id, program);
+  cluster.startAll();
+  await cluster.leader();
+  for (const { id } of cluster.nodes) {
+    await cluster.kill(id);
+    cluster.install(id, undefined);
+  }
 }
 
 /** Sets the replication factor, and waits until every node leads one data group and has an equal share of replicas. */

@@ -1,7 +1,11 @@
 /** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
+import {
+  type Cluster,
+  createCluster,
+  FIRST_DATA_GROUP,
+} from "../../../test/system/harness/cluster.ts";
 import type { RunningSystem, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
@@ -35,7 +39,7 @@ async function start(flags: readonly string[]): Promise<RunningSystem> {
   });
   try {
     cluster.startAll();
-    return wrapCluster(cluster, await cluster.leader());
+    return wrapCluster(cluster, await cluster.leader({ group: FIRST_DATA_GROUP }));
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -43,7 +47,7 @@ async function start(flags: readonly string[]): Promise<RunningSystem> {
   }
 }
 
-/** Wraps a started cluster. The initial leader comes first in the addresses and the process ids. */
+/** Wraps a started cluster. The leader of its first queue comes first in the addresses and the process ids. */
 function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
   // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
   // reports that cost.
@@ -57,8 +61,8 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
       return ordered.map((id) => cluster.program(id).pid);
     },
     folder: cluster.folder,
-    killLeader: async () => {
-      const leader = await cluster.leader();
+    killLeader: async (queue) => {
+      const leader = await cluster.leader({ queue });
       await cluster.kill(leader);
       return `node ${leader}`;
     },
@@ -124,7 +128,16 @@ async function collectLoopStats(cluster: Cluster): Promise<Record<string, number
     recordMax("longestStallWork", loop.longestWorkMs);
     recordMax("longestTurnWork", Number(longestTurn.cpuMs));
     recordMax("loopDelayP99", loop.p99Ms);
-    recordMax("syncsPerCommit", log.syncs / Math.max(1, log.appliedIndex));
+    recordMax("syncsPerCommit", log.syncs / Math.max(1, await appliedEntries(cluster, id)));
   }
   return stats;
+}
+
+/** Returns the number of log entries that a node has applied in all its groups, which share one WAL. */
+async function appliedEntries(cluster: Cluster, node: number): Promise<number> {
+  let entries = 0;
+  for (const { id } of (await cluster.status(node)).groups) {
+    entries += (await cluster.progress(node, id)).appliedIndex;
+  }
+  return entries;
 }
