@@ -56,6 +56,8 @@ export function provenMatches(
 /** The latest recorded boot and match index of each node. */
 export class MatchRecords {
   readonly #records = new Map<NodeId, RecordedMatch>();
+  /** The records in order, cached because each node reads them on every tick. */
+  #sorted: readonly RecordedMatch[] | undefined;
 
   constructor(initial: readonly RecordedMatch[]) {
     this.merge(initial);
@@ -66,6 +68,7 @@ export class MatchRecords {
    * increase.
    */
   merge(vector: readonly RecordedMatch[]): void {
+    this.#sorted = undefined;
     for (const record of vector) {
       const known = this.#records.get(record.node);
       if (known === undefined || record.incarnation > known.incarnation) {
@@ -96,7 +99,8 @@ export class MatchRecords {
   }
 
   /** Returns all records, ordered by node id. */
-  all(): RecordedMatch[] {
-    return [...this.#records.values()].sort((a, b) => a.node - b.node);
+  all(): readonly RecordedMatch[] {
+    this.#sorted ??= [...this.#records.values()].sort((a, b) => a.node - b.node);
+    return this.#sorted;
   }
 }

@@ -88,7 +88,7 @@ export class ReplicaSet {
     const { group } = store;
     this.#stores.set(group, store);
     const deps = this.#replicaDeps(store, () => this.#stores.get(group) === store);
-    const replica = new Replica(this.#config.limits, { ...recovered, store }, deps, now);
+    const replica = new Replica(this.#config.limits, { store, ...recovered }, deps, now);
     this.#replicas.set(group, replica);
     this.#deps.stateLoaded();
   }
@@ -125,6 +125,7 @@ export class ReplicaSet {
   reportLostEntries(): void {
     const { events, peers } = this.#deps;
     for (const replica of this.#replicas.values()) {
+      if (!replica.isLeader) continue;
       const lost =
         replica.group === METADATA_GROUP
           ? peers.findLostEntries(replica.raft.status())
@@ -151,7 +152,6 @@ export class ReplicaSet {
   }
 
   #findLostEntries(replica: Replica): ReturnType<LostEntriesDetector["find"]> {
-    if (!replica.isLeader) return undefined;
     const { group } = replica;
     const progress = this.#deps.otherNodes().flatMap((peer) => {
       const reports = this.#deps.groups.reportOf(peer)?.replicas;

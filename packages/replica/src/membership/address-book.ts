@@ -85,14 +85,19 @@ export class AddressBook {
 
   /** Records the addresses that `from` reported. */
   recordAddresses(from: NodeId, reported: readonly MemberAddress[]): void {
-    const next = new Map(this.#members);
+    // Every peer reports twice a second, and almost always the known addresses, so the map is copied only on a change.
+    let next: Map<NodeId, string> | undefined;
     for (const { id, address } of reported) {
       if (id === this.#self || address === "") continue;
       this.#hints.set(id, address);
-      const isTaken = id === from || (next.has(id) && !this.#deps.isReachable(id));
-      if (isTaken) next.set(id, address);
+      const known = (next ?? this.#members).get(id);
+      if (known === address) continue;
+      const isTaken = id === from || (known !== undefined && !this.#deps.isReachable(id));
+      if (!isTaken) continue;
+      next ??= new Map(this.#members);
+      next.set(id, address);
     }
-    this.#update(next);
+    if (next !== undefined) this.#update(next);
   }
 
   /** Records the address of a node that is about to be added. */

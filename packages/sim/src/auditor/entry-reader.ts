@@ -383,7 +383,7 @@ function readFailures(reader: ByteReader): AuditedLease[] {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     const isDeadLetter = ms === DEAD_LETTER_DELAY;
     const lease = { sequence, token, ms: isDeadLetter ? 0 : ms, revives: false, isDeadLetter };
-    leases.push({ ...lease, failure: reader.text() });
+    leases.push({ failure: reader.text(), ...lease });
   }
   return leases;
 }

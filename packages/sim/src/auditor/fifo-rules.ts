@@ -34,7 +34,7 @@ export class FifoRules {
       const known = fifo.sends.get(key);
       if (known !== undefined && at.now < known.atMs + WINDOW_MS) return known.id;
       const id = messageIdOf(queue.id, queue.nextSequence);
-      this.#store(queue, { ...send, id }, at);
+      this.#store(queue, { id, ...send }, at);
       fifo.sends.set(key, { id, atMs: at.now });
       return id;
     });
@@ -44,13 +44,13 @@ export class FifoRules {
     const delayedUntil = at.now + queue.number("delayMs");
     const enqueuedSecond = Math.floor(at.now / 1_000);
     const arrival = {
-      ...send,
       entry: at.index,
       enqueuedSecond,
       source: 0,
       count: 0,
       failure: "",
       delayedUntil,
+      ...send,
     };
     const message = this.#rules.append(queue, arrival, at);
     if (delayedUntil > at.now) this.#rules.hold(message, "delayed", delayedUntil);

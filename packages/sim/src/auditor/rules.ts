@@ -90,7 +90,6 @@ export class Rules {
     return sends.map((send) => {
       const delayMs = send.delayMs ?? queue.number("delayMs");
       const arrival = {
-        ...send,
         id: messageIdOf(queue.id, queue.nextSequence),
         entry: at.index,
         enqueuedSecond: Math.floor(at.now / 1_000),
@@ -98,6 +97,7 @@ export class Rules {
         count: 0,
         failure: "",
         delayedUntil: at.now + delayMs,
+        ...send,
       };
       const message = this.append(queue, arrival, at);
       if (delayMs > 0) this.hold(message, "delayed", at.now + delayMs);

@@ -73,12 +73,12 @@ export class Transfers {
     const queue = this.#rules.queues.get(envelope.target);
     if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
     const arrival = {
-      ...envelope,
       id: messageIdOf(envelope.originQueue, envelope.originSequence),
       entry: at.index,
       // In a FIFO queue, retention restarts on arrival.
       enqueuedSecond: Math.floor((at.now - (envelope.isFifo ? 0 : envelope.ageMs)) / 1_000),
       delayedUntil: 0,
+      ...envelope,
     };
     const message = this.#rules.append(queue, arrival, at);
     message.isFromOtherGroup = true;

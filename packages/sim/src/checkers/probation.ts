@@ -45,7 +45,7 @@ export class Probation implements StatusCheck {
       const { durable } = status;
       const kept = status.voteIsDurable ? { term, vote } : { term: 0, vote: 0 };
       const first = { process, term, vote, kept, incarnation, highest: incarnation, durable };
-      this.#records.set(id, { ...first, isInProbation: probation, isRolledBack: false });
+      this.#records.set(id, { isInProbation: probation, isRolledBack: false, ...first });
       return;
     }
     const hasOldDisk =
@@ -63,7 +63,7 @@ export class Probation implements StatusCheck {
     const highest = Math.max(known.highest, incarnation);
     const { durable } = status;
     const kept = status.voteIsDurable ? { term, vote } : known.kept;
-    const now = {
+    this.#records.set(id, {
       process,
       term,
       vote,
@@ -72,8 +72,8 @@ export class Probation implements StatusCheck {
       highest,
       isInProbation: probation,
       durable,
-    };
-    Object.assign(known, now, { isRolledBack });
+      isRolledBack,
+    });
   }
 
   #checkVote(known: NodeRecord, { id, process, status }: StatusSample): void {

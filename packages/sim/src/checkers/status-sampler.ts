@@ -81,7 +81,10 @@ export class StatusSampler implements Checker {
         known.steps >= STEPS_BETWEEN_SAMPLES;
       if (!isDue) return;
       if (known.view !== view && isAdmitted(known.view)) known.former = known.view;
-      Object.assign(known, { view, role, index, steps: 0 });
+      known.view = view;
+      known.role = role;
+      known.index = index;
+      known.steps = 0;
     }
     this.#sample(view);
   }

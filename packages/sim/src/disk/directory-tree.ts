@@ -51,7 +51,7 @@ export class DirectoryTree {
 
   /** Links `node` at `path`. The parent directory must exist. */
   link(path: string, node: SimulatedNode): void {
-    this.#change([{ ...this.#locate(path), node }]);
+    this.#change([{ node, ...this.#locate(path) }]);
   }
 
   /** Removes the entry, after recursively removing everything below it. */
@@ -60,14 +60,14 @@ export class DirectoryTree {
     if (node?.kind === "directory") {
       for (const name of [...node.current.keys()]) this.unlink(`${path}/${name}`);
     }
-    this.#change([{ ...this.#locate(path), node: undefined }]);
+    this.#change([{ node: undefined, ...this.#locate(path) }]);
   }
 
   rename(from: string, to: string): void {
     const node = this.find(from);
     assert(node !== undefined, "the source of a rename must exist");
-    const removed = { ...this.#locate(from), node: undefined };
-    this.#change([removed, { ...this.#locate(to), node }]);
+    const removed = { node: undefined, ...this.#locate(from) };
+    this.#change([removed, { node, ...this.#locate(to) }]);
   }
 
   /** Makes the directory's entries durable, along with earlier changes in directories that share a rename with it. */

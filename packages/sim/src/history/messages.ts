@@ -118,7 +118,6 @@ function addReceive(of: Of, { invoked, completed }: Call): void {
   if (operation.kind !== "receive" || completed?.response.kind !== "granted") return;
   for (const message of completed.response.messages) {
     of(message.body).deliveries.push({
-      ...message,
       queue: operation.queue,
       call: invoked.call,
       client: invoked.client,
@@ -127,6 +126,7 @@ function addReceive(of: Of, { invoked, completed }: Call): void {
       node: completed.node,
       clusterTimeMs: completed.clusterTimeMs,
       isFromLeader: completed.isFromLeader === true,
+      ...message,
     });
   }
 }

@@ -73,9 +73,9 @@ export class ClientDriver {
     const { world } = this.#cluster;
     const { group = GROUP } = spec;
     const call = this.#history.invoke(spec.operation, {
-      ...(group === GROUP ? {} : { raftGroup: group }),
       client: spec.client,
       atMs: world.nowMs,
+      ...(group === GROUP ? {} : { raftGroup: group }),
       ...(spec.requestKey === undefined ? {} : { requestKey: spec.requestKey }),
       ...(spec.repeats === undefined ? {} : { repeats: spec.repeats }),
     });

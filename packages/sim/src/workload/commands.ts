@@ -93,11 +93,11 @@ export function sendRequest(
   id: NamedRequestId,
 ): Request {
   const records = messages.map((message) => ({
-    ...recordOf(message),
     delayMs: message.delayMs,
     ...(message.group === undefined
       ? {}
       : { groupId: message.group, groupKey: keyOf(message.group) }),
+    ...recordOf(message),
   }));
   const hasGroups = messages.some(({ group }) => group !== undefined);
   const encodeMessages = hasGroups ? encodeSendGrouped : encodeSend;
@@ -137,11 +137,11 @@ export function sendFifoRequest(
   id: NamedRequestId,
 ): Request {
   const records = messages.map((message) => ({
-    ...recordOf(message),
     groupId: message.group,
     deduplicationId: message.deduplicationId,
     groupKey: keyOf(message.group),
     deduplicationKey: keyOf(message.deduplicationId),
+    ...recordOf(message),
   }));
   const request = commandOf((writer) => {
     encodeSendFifo(writer, { requestId: id.id, queueId: queue.id, messages: records }, crc32);

@@ -64,7 +64,7 @@ export function loadGeneration(
     }
     const files = listed.value.filter((file) => !which.receiving || file.name !== "snapshot");
     const generation = new Generation({ group, number }, highest("pages", files) + 1);
-    const source = new SegmentSource({ ...deps, folder }, highest("bodies", files) + 1);
+    const source = new SegmentSource({ folder, ...deps }, highest("bodies", files) + 1);
     const loaded = { generation, source, map: new EntryMap(0) };
     readManifest(deps, generation, (read) => {
       if (!read.ok) done(read);

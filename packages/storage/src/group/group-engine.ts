@@ -453,9 +453,9 @@ export class GroupEngine implements GroupStore {
       changed: () => reader.forget(),
       failed,
     });
-    const reader: BodyReader = new BodyReader({ ...deps, repairer });
+    const reader: BodyReader = new BodyReader({ repairer, ...deps });
     this.#deps.peers?.serveFrom(createRepairSource(deps));
-    const tail = new LogTail({ ...deps, wal, group, failed, repairer: repairer.entries }, log);
+    const tail = new LogTail({ wal, group, failed, repairer: repairer.entries, ...deps }, log);
     const checkpointerDeps: CheckpointerDeps = {
       disk,
       crc32,

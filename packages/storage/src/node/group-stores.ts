@@ -68,14 +68,14 @@ export class GroupStores {
   open(group: GroupId, context: OpenContext, done: StoreDone<GroupEngine>): void {
     assert(!this.has(group), "a group is opened only once");
     this.#changing.add(group);
-    const { repairPeers, ...shared } = this.#deps;
-    const revocable = group === 0 ? undefined : new RevocableDisk(shared.disk);
+    const { repairPeers, disk, ...shared } = this.#deps;
+    const revocable = group === 0 ? undefined : new RevocableDisk(disk);
     const deps: GroupDeps = {
-      ...shared,
       group,
-      disk: revocable ?? shared.disk,
+      disk: revocable ?? disk,
       peers: repairPeers?.(group),
       leadingChanged: () => this.#divideCache(),
+      ...shared,
     };
     openGroup(deps, context, (opened) => {
       this.#changing.delete(group);

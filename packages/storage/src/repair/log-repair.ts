@@ -39,7 +39,7 @@ export function repairLog(deps: GroupDeps, found: RecoveredLog, done: StoreDone<
   const { framing, crc32, wal, peers } = deps;
   const sourceDeps = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
   peers?.serveFrom(createRepairSource(sourceDeps));
-  const repairer = new EntryRepairer({ ...sourceDeps, wal, peers });
+  const repairer = new EntryRepairer({ wal, peers, ...sourceDeps });
   const wanted = log.corruptEntries.filter((index) => {
     const location = map.locate(index);
     return index > found.base && location !== undefined && !isBodySegment(location.segment);
