@@ -12,6 +12,7 @@ const PROGRAMS = [
   "test/mutation/src/main.ts",
   "packages/sim/planted/main.ts",
   "packages/sim/src/main.ts",
+  "packages/sim/src/traffic/main.ts",
   "test/soak/src/main.ts",
   "test/system/nemesis/main.ts",
 ];

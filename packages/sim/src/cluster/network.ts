@@ -74,6 +74,8 @@ export class SimNetwork {
   faults: NetworkFaults = HEALTHY_NETWORK;
   /** The total number of frames delivered. */
   delivered = 0;
+  /** The total size of those frames. */
+  deliveredBytes = 0;
   readonly #world: World;
   readonly #seed: number;
   readonly #receivers = new Map<NodeId, Receiver>();
@@ -219,6 +221,7 @@ export class SimNetwork {
       if (link.cuts > 0 || connection.epoch !== packet.epoch) return;
       if (this.#receivers.get(link.to) !== packet.target) return;
       this.delivered += 1;
+      this.deliveredBytes += packet.bytes.length;
       packet.target.onFrame(link.from, channel, packet.bytes);
     });
   }

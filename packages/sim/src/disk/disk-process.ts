@@ -61,6 +61,7 @@ export class DiskProcess implements Disk {
   readonly #names: DirectoryTree;
   readonly #faults: DiskFaults;
   readonly #injected: Counter;
+  readonly #writes: Counter;
   readonly #gate: ProcessGate;
   readonly #open = new Map<FileHandle, OpenFile>();
   readonly #requests = new Set<Request>();
@@ -73,6 +74,7 @@ export class DiskProcess implements Disk {
       readonly names: DirectoryTree;
       readonly faults: DiskFaults;
       readonly injected: Counter;
+      readonly writes: Counter;
       readonly gate: ProcessGate;
     },
   ) {
@@ -80,6 +82,7 @@ export class DiskProcess implements Disk {
     this.#names = parts.names;
     this.#faults = parts.faults;
     this.#injected = parts.injected;
+    this.#writes = parts.writes;
     this.#gate = parts.gate;
   }
 
@@ -163,6 +166,7 @@ export class DiskProcess implements Disk {
     assert(position >= 0, "the position of a write must not be negative");
     const bytes = joined(chunks);
     const dsync = options.dsync === true;
+    this.#writes.count += 1;
     this.#request(done, {
       latencyMs: this.#writeLatency() + (dsync ? this.#syncLatency() : 0),
       error: {

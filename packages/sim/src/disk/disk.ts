@@ -34,7 +34,13 @@ export class SimulatedDisk {
     return this.#injected.count;
   }
 
+  /** The number of write requests so far, to any file. */
+  get writes(): number {
+    return this.#writes.count;
+  }
+
   readonly #injected: Counter = { count: 0 };
+  readonly #writes: Counter = { count: 0 };
   readonly #ports: SimulatedDiskPorts;
   readonly #names = new DirectoryTree();
   #process: DiskProcess | undefined;
@@ -47,7 +53,8 @@ export class SimulatedDisk {
   /** Returns the `Disk` for a new process. The previous process must have crashed. */
   start(gate: ProcessGate = OPEN_GATE): Disk {
     assert(this.#process === undefined, "the previous process is still running");
-    const parts = { names: this.#names, faults: this.faults, injected: this.#injected, gate };
+    const counters = { injected: this.#injected, writes: this.#writes };
+    const parts = { names: this.#names, faults: this.faults, gate, ...counters };
     this.#process = new DiskProcess(this.#ports, parts);
     return this.#process;
   }
