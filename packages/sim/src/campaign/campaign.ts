@@ -46,6 +46,8 @@ export interface CampaignResult {
 /** A run that uses this much CPU time is considered hung. A normal run takes about a second. */
 const JOB_LIMIT_MS = 120_000;
 const SHOW_EVERY_MS = 1_000;
+/** A run with data groups costs three to four times as much, so this ratio gives both kinds about half of the time. */
+const GROUPS_EVERY_SEEDS = 4;
 
 /** Runs trials on a worker pool and collects their results. */
 export class Campaign {
@@ -164,7 +166,8 @@ export function* trialsOfSeeds(
 
 type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups">;
 
-function planOfSeed(seed: number, { faultyMs, groups }: SeedOptions): Plan {
+function planOfSeed(seed: number, options: SeedOptions): Plan {
+  const { faultyMs, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
   if (faultyMs === undefined) return sizedPlanOf(seed, groups);
   const plan = planOf(seed, { faultyMs });
   return groups ? withDataGroups(plan, faultyMs) : plan;
@@ -175,7 +178,7 @@ function trialOfSeed(seed: number, options: SeedOptions): Trial {
   const plan = planOfSeed(seed, options);
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
-  if (groups) words.push("--groups");
+  if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");
   if (twice) words.push("--twice");
   return { name: `seed ${seed}`, plan, replay: words.join(" ") };
 }

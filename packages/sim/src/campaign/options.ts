@@ -8,8 +8,8 @@ export interface CampaignOptions {
   readonly source: Source;
   /** Length of the fault phase of generated plans, in virtual ms. If undefined, each seed draws its own. */
   readonly faultyMs: number | undefined;
-  /** Whether generated plans have data groups. */
-  readonly groups: boolean;
+  /** Whether generated plans have data groups. If undefined, it depends on the seed. */
+  readonly groups: boolean | undefined;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -63,7 +63,8 @@ with fault injection and checkers.
   --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
   --regressions      run the plans in packages/sim/seeds/regressions.json
   --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
-  --groups           simulate clusters with data groups (feature level 3)
+  --groups           simulate only clusters with data groups (default: every fourth seed has them)
+  --no-groups        simulate only clusters without data groups (feature level 2)
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -92,7 +93,7 @@ export function parseOptions(
   return {
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
-    groups: flags.groups,
+    groups: groupsOf(flags),
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -111,6 +112,7 @@ interface Flags {
   readonly regressions: boolean;
   readonly virtual?: string | undefined;
   readonly groups: boolean;
+  readonly "no-groups": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -133,6 +135,7 @@ function parseFlags(args: readonly string[]): Flags {
         regressions: { type: "boolean", default: false },
         virtual: { type: "string" },
         groups: { type: "boolean", default: false },
+        "no-groups": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -145,6 +148,11 @@ function parseFlags(args: readonly string[]): Flags {
   } catch (error) {
     throw new UsageError(error instanceof Error ? error.message : String(error));
   }
+}
+
+function groupsOf({ groups, "no-groups": noGroups }: Flags): boolean | undefined {
+  if (groups && noGroups) throw new UsageError("use only one of --groups and --no-groups");
+  return groups || noGroups ? groups : undefined;
 }
 
 function faultyMsOf(virtual: string | undefined): number | undefined {
