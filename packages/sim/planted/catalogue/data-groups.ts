@@ -162,6 +162,20 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "data-group-ignores-a-pause",
+    promise: "a paused queue delivers no messages",
+    patches: [
+      {
+        file: "replica/src/receives/receive-handler.ts",
+        find: "return this.#deps.paused.has(queue) || this.#deps.machine().isPaused(queue);",
+        replace: "return this.#deps.paused.has(queue);",
+      },
+    ],
+    caughtBy: ["paused-queues"],
+    plan: (plan) => withLoad(withDataGroups(plan), { queuePauseMs: 1_000 }),
+    seedsMax: 3,
+  },
+  {
     name: "serve-with-outdated-metadata",
     promise: "a node that is cut off from group 0 stops serving",
     patches: [

@@ -116,6 +116,8 @@ export type AuditedCommand =
             readonly texts: TextsByName;
             /** The precondition: the command changes nothing unless these values match. */
             readonly expected: TextsByName;
+            /** Whether the command pauses or resumes the queue. Undefined if it does neither. */
+            readonly isPaused: boolean | undefined;
           }
         /** `intervalMs` is the minimum time since the last purge that specified an interval; 0 means no minimum. */
         | { readonly kind: "purgeQueue"; readonly intervalMs: number }
@@ -270,7 +272,8 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
   // Skip the tags, which no rule depends on.
   readTexts(reader);
   const expected = reader.remaining > 0 ? readTexts(reader) : new Map();
-  return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected };
+  const isPaused = reader.remaining > 0 ? reader.u8() === 1 : undefined;
+  return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected, isPaused };
 }
 
 function readReservation(reader: ByteReader): { name: string; isRemote: boolean } {

@@ -12,6 +12,7 @@ interface RemoteQueue {
   version: number;
   confirmed: number;
   isDeleting: boolean;
+  isPaused: boolean;
   purgedAt: number;
   readonly texts: Map<string, string | undefined>;
 }
@@ -30,8 +31,8 @@ export class RemoteQueues {
   /** Records that a name was reserved for a queue in a data group. */
   reserve(id: number): void {
     const purgedAt = Number.NEGATIVE_INFINITY;
-    const queue = { version: 0, confirmed: 0, isDeleting: false, purgedAt, texts: new Map() };
-    this.#queues.set(id, queue);
+    const flags = { isDeleting: false, isPaused: false };
+    this.#queues.set(id, { version: 0, confirmed: 0, purgedAt, texts: new Map(), ...flags });
   }
 
   /** Returns undefined if the command is not an administrative command for a remote queue. */
@@ -46,8 +47,11 @@ export class RemoteQueues {
     if (kind === "confirmQueue" || kind === "forgetQueue") return rejected("wrong-state");
     if (kind !== "setQueue" && kind !== "purgeQueue") return undefined;
     if (queue.version === 0 || queue.isDeleting) return rejected("queue-not-found");
+    const isPaused = kind === "setQueue" ? command.isPaused : undefined;
+    if (isPaused === queue.isPaused) return rejected("not-as-expected");
     const rejection = rejectionOfChange(queue, command, at);
     if (rejection !== undefined) return rejected(rejection);
+    queue.isPaused = isPaused ?? queue.isPaused;
     queue.version += 1;
     return done(true);
   }

@@ -23,6 +23,7 @@ import { NoDisruption } from "./no-disruption.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { OneLeaderPerTerm } from "./one-leader-per-term.ts";
 import { OneLeaseAtATime } from "./one-lease-at-a-time.ts";
+import { PausedQueues } from "./paused-queues.ts";
 import { Probation } from "./probation.ts";
 import { PurgeOnce } from "./purge-once.ts";
 import { QuietFirst } from "./quiet-first.ts";
@@ -79,6 +80,7 @@ export function crossGroupCheckers(groups: ObservedGroups): Checker[] {
     new NeededReplicas(groups),
     new SafeRestart(groups),
     new PurgeOnce(groups),
+    new PausedQueues(),
     new BackupInstant(groups),
   ];
 }

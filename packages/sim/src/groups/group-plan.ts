@@ -38,6 +38,7 @@ export function withDataGroups(plan: Plan, faultyMs: number): Plan {
   // The planner avoids a disk that was full for as long as it waits for a dead node, and no run lasts ten minutes.
   const hasFullDisks = compound.faults.some(({ kind }) => kind.startsWith("full-disk"));
   const { workload } = plan;
+  const pauses = stream(seed, "queue pauses");
   return {
     ...plan,
     nodes,
@@ -45,8 +46,13 @@ export function withDataGroups(plan: Plan, faultyMs: number): Plan {
     clocks: Array.from({ length: nodes }, () => drawClock(random)),
     lastingMinority: drawMinority(random, nodes),
     ...compound,
-    // A session belongs to one Raft group, whereas a simulated client calls all of them.
-    workload: { ...workload, sessions: 0, administrators: Math.max(1, workload.administrators) },
+    workload: {
+      ...workload,
+      // A session belongs to one Raft group, whereas a client calls all of them. The server never opens one.
+      sessions: 0,
+      administrators: Math.max(1, workload.administrators),
+      ...(pauses.chance(1, 3) && { queuePauseMs: pauses.pick([50, 400, 1_500]) }),
+    },
   };
 }
 

@@ -64,7 +64,13 @@ export type Operation =
       /** The name of the dead-letter queue. */
       readonly deadLetterQueue?: string | undefined;
     }
-  | { readonly kind: "set"; readonly queue: string; readonly attributes: AttributeValues }
+  | {
+      readonly kind: "set";
+      readonly queue: string;
+      readonly attributes: AttributeValues;
+      /** Pauses or resumes a queue in a data group. */
+      readonly isPaused?: boolean;
+    }
   | { readonly kind: "purge" | "delete" | "describe" | "find"; readonly queue: string }
   | {
       readonly kind: "start-move";

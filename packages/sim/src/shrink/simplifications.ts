@@ -159,7 +159,8 @@ function lowerRates(plan: Plan): Plan[] {
   const single = kinds.map(([kind]) => ({ rates: { ...rates, [kind]: 0 } }));
   const { rare: _, ...workload } = plan.workload;
   const plain = { ...plan, workload };
-  const common = isEqual(plain, plan) ? [] : [plain];
+  const { queuePauseMs: __, ...unpaused } = plan.workload;
+  const common = [plain, { ...plan, workload: unpaused }].filter((each) => !isEqual(each, plan));
   return [...common, ...changes(plan, [{ rates: NO_RATES, purge: 0 }, { purge: 0 }, ...single])];
 }
 

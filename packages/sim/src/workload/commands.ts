@@ -288,6 +288,17 @@ export function replaceTextRequest(
   };
 }
 
+/** Builds the pausing or resuming of a queue in a data group. It is rejected if the queue is already in that state. */
+export function pauseRequest(queue: KnownQueue, isPaused: boolean, id: NamedRequestId): Request {
+  const unchanged = { attributes: {}, extra: new Map(), tags: new Map() };
+  const command = { requestId: id.id, queueId: queue.id, isPaused, ...unchanged };
+  return {
+    operation: { kind: "set", queue: queue.name, attributes: {}, isPaused },
+    request: commandOf((writer) => encodeSetQueue(writer, command)),
+    requestKey: id.key,
+  };
+}
+
 /** Builds a purge. It is rejected if another purge with an interval happened within `intervalMs`. */
 export function purgeRequest(
   queue: KnownQueue,

@@ -108,6 +108,8 @@ export interface WorkloadPlan {
   readonly movers: number;
   /** If absent, no client uses the rare features. */
   readonly rare?: RarePlan;
+  /** If set, a client pauses queues of data groups, each time for at most this many ms. */
+  readonly queuePauseMs?: number;
 }
 
 const DAY_MS = 86_400_000;

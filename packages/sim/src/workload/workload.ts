@@ -12,6 +12,7 @@ import { sessionRequest } from "./commands.ts";
 import { type Client, WorkloadContext } from "./context.ts";
 import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
 import { Mover } from "./mover.ts";
+import { Pauser } from "./pauser.ts";
 import type { QueuePlan, WorkloadPlan } from "./plan.ts";
 import { Reader } from "./reader.ts";
 import { RequestIds } from "./request-ids.ts";
@@ -92,7 +93,7 @@ export class Workload {
   /** Starts all clients. */
   start(): void {
     const context = this.#context;
-    const { senders, workers, readers, administrators, movers } = context.plan;
+    const { senders, workers, readers, administrators, movers, queuePauseMs } = context.plan;
     context.isSending = true;
     context.isWellBehaved = false;
     for (let i = 0; i < senders; i++)
@@ -103,6 +104,7 @@ export class Workload {
     for (let i = 0; i < readers; i++) new Reader(context, this.#newClient()).run();
     for (let i = 0; i < administrators; i++) new Administrator(context, this.#newClient()).run();
     for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
+    if (queuePauseMs !== undefined) new Pauser(context, this.#newClient(), queuePauseMs).run();
   }
 
   /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
