@@ -216,6 +216,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     identity: { incarnation: ownIncarnation, boot: initial.boot, bootLastIndex: initial.lastIndex },
   };
   resetElectionTimer(core);
+  if (initial.isFounder === true) core.electionDueMs = core.nowMs;
   return core;
 }
 

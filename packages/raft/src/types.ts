@@ -163,6 +163,8 @@ export interface RaftInitial {
    * survives a restart.
    */
   readonly probation: boolean;
+  /** True if this node has just created the group as its only voter. It then campaigns at the first tick. */
+  readonly isFounder?: boolean;
   /** The match records up to `applied`, from the checkpoint. */
   readonly recorded: readonly RecordedMatch[];
   /** The newest match vector after `applied`, committed or not, and the index of its entry. */

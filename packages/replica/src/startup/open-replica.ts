@@ -37,7 +37,7 @@ export type OpenReplicaResult =
 /** The inputs of {@link openReplica}. */
 export interface OpenReplicaOptions {
   readonly store: GroupStore;
-  /** The state of the log, if it has changed since the store was opened. */
+  /** The state of the log, if this process has founded the group since the store was opened. */
   readonly log?: GroupRecovered | undefined;
   readonly raft: RaftConfig;
   readonly random: Random;
@@ -197,6 +197,7 @@ function createRaft(
       membershipEntries: recovered.membershipEntries,
       boot: options.boot,
       probation: options.probation,
+      isFounder: options.log !== undefined,
       recorded: group?.recorded ?? [],
       newestVector,
       nowMs: options.nowMs(),
