@@ -30,7 +30,12 @@ export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
-export { areGroupsPending, candidateGroups, groupOfCommand } from "./metadata/queue-routing.ts";
+export {
+  areGroupsPending,
+  candidateGroups,
+  groupOfCommand,
+  isFirstGroupImminent,
+} from "./metadata/queue-routing.ts";
 export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage } from "./offline/salvage.ts";

@@ -35,24 +35,41 @@ export function candidateGroups(node: {
   return led.length > 0 ? led : active;
 }
 
-/**
- * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be
- * placed badly. It is never true in a cluster that stays below feature level 3.
- */
-export function areGroupsPending(node: {
+/** What a node knows about the founding of its cluster's first data groups. */
+interface FoundingState {
   readonly layout: Layout | undefined;
   readonly members: readonly { readonly id: NodeId }[];
   replica(
     group: GroupId,
   ): { readonly machine: QueueMachine; readonly isNewCluster: boolean } | undefined;
   understands(peer: NodeId, feature: string): boolean;
-}): boolean {
+}
+
+/**
+ * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be
+ * placed badly. It is never true in a cluster that stays below feature level 3.
+ */
+export function areGroupsPending(node: FoundingState): boolean {
   const replica = node.replica(METADATA_GROUP);
   if (replica === undefined) return false;
   const { level, remoteQueues } = replica.machine;
-  if (level < GROUPS_LEVEL)
-    return replica.isNewCluster && node.members.every(({ id }) => node.understands(id, LEVEL_3));
+  if (level < GROUPS_LEVEL) return replica.isNewCluster && areAllConnected(node);
   if (remoteQueues.counts.size > 0) return false;
   const placements = node.layout?.groups ?? [];
   return placements.length === 0 || placements.some(({ state }) => state === "founding");
+}
+
+/**
+ * Returns true if no data group is active, although all nodes are connected and the founding has begun or is about to.
+ * It is false if the planner may be unable to found a group, for example because a node is down or has a full disk.
+ */
+export function isFirstGroupImminent(node: FoundingState): boolean {
+  const placements = node.layout?.groups ?? [];
+  if (placements.some(({ state }) => state === "active") || !areAllConnected(node)) return false;
+  return placements.length > 0 || node.replica(METADATA_GROUP)?.isNewCluster === true;
+}
+
+/** A node's features are known only while it is connected. */
+function areAllConnected(node: FoundingState): boolean {
+  return node.members.every(({ id }) => node.understands(id, LEVEL_3));
 }

@@ -3,18 +3,31 @@
  * cluster wait briefly for its groups to be founded. They would otherwise stay in group 0, which every node stores.
  */
 import type { GroupId } from "@kqueuey/base";
-import { areGroupsPending, candidateGroups, type NodeEngine } from "@kqueuey/replica";
+import { KQueueyError } from "@kqueuey/contract";
+import {
+  areGroupsPending,
+  candidateGroups,
+  isFirstGroupImminent,
+  type NodeEngine,
+} from "@kqueuey/replica";
 
 const POLL_MS = 20;
-/** After this time the queue goes to the groups that exist, or to group 0 if there are none. */
-const FOUNDING_WAIT_MS_MAX = 3_000;
+/** After this time the queue goes to the groups that are active, or to group 0 if none is active or imminent. */
+const ALL_GROUPS_WAIT_MS_MAX = 3_000;
+/** After this time the creation fails if the first group is still imminent. It is below the timeout of a request. */
+const FIRST_GROUP_WAIT_MS_MAX = 8_000;
 
 /** Resolves with the candidates of a `reserveQueue`. `after` runs a function after a delay. */
 export async function groupsForNewQueue(
   engine: NodeEngine,
   after: (delayMs: number, run: () => void) => void = (ms, run) => setTimeout(run, ms).unref(),
 ): Promise<readonly GroupId[]> {
-  for (let ms = 0; ms < FOUNDING_WAIT_MS_MAX && areGroupsPending(engine); ms += POLL_MS) {
+  for (let ms = 0; areGroupsPending(engine); ms += POLL_MS) {
+    if (ms >= ALL_GROUPS_WAIT_MS_MAX && !isFirstGroupImminent(engine)) break;
+    if (ms >= FIRST_GROUP_WAIT_MS_MAX) {
+      const text = "the cluster is still founding its first data groups: try again shortly";
+      throw new KQueueyError("UNAVAILABLE", text);
+    }
     await new Promise<void>((resolve) => after(POLL_MS, resolve));
   }
   return candidateGroups(engine);
