@@ -229,7 +229,7 @@ test("a RedriveAllowPolicy applies to the native API, except for queues that are
   await expect(createQueue("unlisted", "dead")).rejects.toThrow("RedriveAllowPolicy of queue dead");
 });
 
-test("one tenant gets half of the move task slots, and the cluster's limit is named", async () => {
+test("one tenant gets half of the move task slots, and the group's limit is named", async () => {
   const [one, two] = [
     await makeKey("one", ["manage:one-*"]),
     await makeKey("two", ["manage:two-*"]),

@@ -1,6 +1,6 @@
 /**
- * Shares the cluster's move task slots between access keys. A key gets another slot only while more slots are free than
- * it already uses, so one key takes at most half of them, and a key without a task can always take a free one.
+ * Shares a Raft group's move task slots between access keys. A key gets another slot only while more slots are free
+ * than it already uses, so one key takes at most half of them, and a key without a task can always take a free one.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MOVES_RUNNING_MAX } from "@kqueuey/queue";
@@ -8,7 +8,7 @@ import { MOVES_RUNNING_MAX } from "@kqueuey/queue";
 /** A move task that is about to start. */
 export interface MoveRequest {
   readonly queue: string;
-  /** The queues that have a running task. */
+  /** The queues of the same group that have a running task. */
   readonly running: readonly string[];
   /** Whether a queue's task counts as the key's own. Tasks do not record the key that started them. */
   readonly isOwn: (queue: string) => boolean;
@@ -21,6 +21,6 @@ export function checkMoveShare(id: string, request: MoveRequest): KQueueyError |
   if (running.includes(queue)) return undefined;
   const own = running.filter(isOwn).length;
   if (own === 0 || own < MOVES_RUNNING_MAX - running.length) return undefined;
-  const text = `the queues of access key ${id} have ${own} running move tasks, which is its share of the cluster's limit of ${MOVES_RUNNING_MAX}: wait for one to finish, or cancel one`;
+  const text = `the queues of access key ${id} have ${own} running move tasks in the Raft group of queue ${queue}, which is its share of the group's limit of ${MOVES_RUNNING_MAX}: wait for one to finish, or cancel one`;
   return new KQueueyError("LIMIT_REACHED", text);
 }

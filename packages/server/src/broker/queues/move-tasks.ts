@@ -150,7 +150,7 @@ export class MoveTasks {
   ): Promise<MoveOutcome> {
     const outcome = await this.#calls.commandUnless("limit-reached", context, { command, ...to });
     if (outcome === undefined) {
-      const text = `the cluster has reached its limit of ${MOVES_RUNNING_MAX} running move tasks: wait for one to finish, or cancel one`;
+      const text = `the Raft group of queue ${to.queue} has reached its limit of ${MOVES_RUNNING_MAX} running move tasks: wait for one to finish, or cancel one`;
       throw new KQueueyError("LIMIT_REACHED", text);
     }
     if (outcome.kind !== "move")
