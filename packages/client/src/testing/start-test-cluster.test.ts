@@ -7,6 +7,7 @@ import {
   SendMessageCommand,
   SQSClient,
 } from "@aws-sdk/client-sqs";
+import { MemoryCluster } from "@kqueuey/server/testing";
 import { expect, test, vi } from "vitest";
 import { createClient } from "../client.ts";
 import { startTestCluster } from "./index.ts";
@@ -35,6 +36,41 @@ test("a worker keeps processing across a lease expiry and a leader crash", async
   await worker.stop();
   await kq.stop();
 });
+
+test.each([1, 3, 5])("a cluster of %i nodes starts at the given time", async (nodes) => {
+  const now = new Date("2026-01-01T00:00:00Z");
+  const kq = await startTestCluster({ nodes, now });
+  await kq.client().createQueue("q");
+  expect(kq.now()).toEqual(now);
+  await kq.stop();
+});
+
+test.each([3, 5])(
+  "killLeader crashes one of %i nodes, and every group fails over",
+  async (nodes) => {
+    const kq = await startTestCluster({ nodes });
+    const client = kq.client();
+    for (let round = 0; round < 2; round++) {
+      const { leader } = await client.clusterStatus();
+      const crash = vi.spyOn(MemoryCluster.prototype, "crash");
+      const led: number[] = [];
+      crash.mockImplementationOnce(function (this: MemoryCluster, node) {
+        for (const { group, isLeader } of node.engine.replicas()) if (isLeader) led.push(group);
+        crash.mockRestore();
+        this.crash(node);
+      });
+      await kq.killLeader();
+      expect(led).toHaveLength(nodes + 1);
+      expect(kq.history.slice(2 * round).map((line) => line.replace(/^\S+ /, ""))).toEqual([
+        `node ${leader} (the leader) crashes`,
+        `node ${leader} restarts`,
+      ]);
+      const after = await client.clusterStatus();
+      expect(after.groups?.filter((group) => (group.leader ?? leader) === leader)).toEqual([]);
+    }
+    await kq.stop();
+  },
+);
 
 test("a single-node cluster keeps its messages across a crash", async () => {
   const kq = await startTestCluster();

@@ -36,8 +36,8 @@ export interface TestFaults {
    */
   readonly lateFrames?: number;
   /**
-   * One in this many calls crashes the leader, which restarts within 3 seconds. Default: 50. The value 0 disables the
-   * fault.
+   * One in this many calls crashes the leader of the call's queue, which restarts within 3 seconds. Default: 50. The
+   * value 0 disables the fault.
    */
   readonly deadLeaders?: number;
 }
@@ -65,8 +65,8 @@ export interface LocalCluster extends AsyncDisposable {
    */
   until(condition: () => boolean | Promise<boolean>, within?: Duration): Promise<void>;
   /**
-   * Crashes the leader. When this resolves, another node leads, the clock has advanced by the length of the election,
-   * and the old leader has restarted from its disk. A single-node cluster just restarts.
+   * Crashes the leader, so that every queue fails over. When this resolves, other nodes lead, the clock has advanced by
+   * the length of the election, and the old leader has restarted from its disk. A single-node cluster just restarts.
    */
   killLeader(): Promise<void>;
   /** The last 1,000 faults and restarts, with timestamps from the cluster's clock. Include them in failure messages. */
@@ -186,10 +186,12 @@ class RunningCluster implements LocalCluster {
   }
 
   async killLeader(): Promise<void> {
-    await this.#elected();
-    const { leader } = this.#cluster;
+    const cluster = this.#cluster;
+    // Queues have different leaders. One crash interrupts them all only if one node leads every group.
+    await this.#elected(() => cluster.gatherLeadership(cluster.leader));
+    const { leader } = cluster;
     this.#memoryEndpoints.crash(leader);
-    if (this.#cluster.nodes.length > 1) await this.#elected();
+    if (cluster.nodes.length > 1) await this.#elected();
     this.#memoryEndpoints.restart(leader);
     await this.#elected();
   }
@@ -216,8 +218,10 @@ class RunningCluster implements LocalCluster {
     this.#time.end();
   }
 
-  async #elected(): Promise<void> {
-    if (await this.#time.until(() => this.#cluster.hasLeader, ELECTION_MS_MAX)) return;
+  /** Advances the clock until every group has a leader and `condition` holds. */
+  async #elected(condition: () => boolean = () => true): Promise<void> {
+    const isElected = (): boolean => this.#cluster.isServing && condition();
+    if (await this.#time.until(isElected, ELECTION_MS_MAX)) return;
     throw new KQueueyError("INTERNAL", "the test cluster elected no leader within a minute");
   }
 

@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { QueueDirectory } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -26,20 +26,12 @@ test("a lease expires at exactly the millisecond to which the test advances time
 test("a follower's replica is stale until time advances, but its reads are consistent", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
-  const replicatedValue = (): number | undefined => {
-    const machine = follower.engine.replica(CATALOGUE)?.machine;
-    const queue = machine?.findQueue("q")?.queueId;
-    return queue === undefined ? undefined : machine?.attributes(queue)?.receiveWaitMs;
-  };
-  await leader.broker.createQueue(call, "q", NO_SETTINGS);
-  cluster.advance(1_000);
-  await leader.broker.setQueueAttributes(call, "q", {
-    attributes: { receiveWaitMs: 5 },
-    extra: {},
-  });
-  expect(replicatedValue()).toBe(0);
+  const isReplicated = (): boolean =>
+    new QueueDirectory(follower.engine).findLocal("q") !== undefined;
+  await leader.broker.createQueue(call, "q", { ...NO_SETTINGS, attributes: { receiveWaitMs: 5 } });
+  expect(isReplicated()).toBe(false);
   const view = await follower.broker.describeQueue(call, "q");
   expect(view.attributes.receiveWaitMs).toBe(5);
   cluster.advance(1_000);
-  expect(replicatedValue()).toBe(5);
+  expect(isReplicated()).toBe(true);
 });

@@ -6,6 +6,7 @@
  */
 import {
   assert,
+  type GroupId,
   groupId,
   type MonotonicMs,
   monotonic,
@@ -32,7 +33,7 @@ export interface MemoryClusterOptions {
   readonly groups?: boolean;
   /** Shortens the planner's waits. */
   readonly placement?: NodeConfig["placement"];
-  /** The wall-clock time when the constructor returns. It is later if the first election had a split vote. */
+  /** The wall-clock time when the constructor returns. It is later only if several elections in a row fail. */
   readonly startMs?: number;
   /** The disks from which the nodes start, in the order of their ids. They are empty by default. */
   readonly disks?: readonly MemoryNode["disk"][];
@@ -47,10 +48,10 @@ export interface MemoryClusterOptions {
 }
 
 const TICK_MS = 10;
-/** Usually long enough to elect a leader and to replicate its first entries to every node. */
-const ELECTION_MS = 2_000;
+/** Long enough to elect a leader, even after a split vote, and to found the data groups. */
+const STARTUP_MS = 4_000;
 /** One heartbeat interval. */
-const FIRST_STEP_MS = 100;
+const HEARTBEAT_MS = 100;
 const ELECTION_MS_MAX = 60_000;
 /**
  * The maximum number of steps into which one `advance` is divided. Advancing in steps keeps most intermediate events in
@@ -76,18 +77,18 @@ export class MemoryCluster {
   /** When the constructor returns, the cluster serves calls, and all its groups are active and have a leader. */
   constructor(options: MemoryClusterOptions = {}) {
     const { nodes: count = 1, startMs = 1_700_000_000_000, seed = 1 } = options;
-    this.#startMs = startMs - ELECTION_MS;
+    this.#startMs = startMs - STARTUP_MS;
     this.#options = options;
     this.#random = new Prng(seed);
     this.#nodes = Array.from({ length: count }, (_, at) => this.#makeNode(at + 1, count, false));
     for (const { engine } of this.nodes) engine.open(this.#monotonicMs(), this.#wallMs());
     for (const node of this.nodes) this.#connect(node, this.nodes.slice(node.id));
-    while (this.time.nowMs < ELECTION_MS || !this.hasLeader) {
-      assert(this.time.nowMs < ELECTION_MS_MAX, "the nodes elected a leader");
-      this.step(ELECTION_MS_MAX, FIRST_STEP_MS);
-    }
-    if (options.groups !== false)
-      this.advanceUntil("all groups are active", () => this.#hasGroups());
+    const groups = options.groups === false ? 0 : count;
+    const hasStarted = (): boolean =>
+      this.isServing && this.nodes.every(({ engine }) => activeGroups(engine).length >= groups);
+    this.advanceUntil("all groups are active and have a leader", hasStarted);
+    // The nodes are idle now, so the longest steps are the cheapest way to the promised time.
+    while (this.time.nowMs < STARTUP_MS) this.step(STARTUP_MS, this.#stepMsMax);
   }
 
   /** All nodes, including crashed ones, in the order of their ids. */
@@ -142,6 +143,17 @@ export class MemoryCluster {
     });
   }
 
+  /** Whether `hasLeader` holds, and every running node can also reach the leader of every active data group. */
+  get isServing(): boolean {
+    const isLed = (engine: NodeEngine, group: GroupId): boolean => {
+      const leader = engine.leaderOf(group);
+      return leader !== 0 && this.#engine(leader)?.replica(group)?.isServing === true;
+    };
+    const reachesGroups = ({ engine }: MemoryNode): boolean =>
+      activeGroups(engine).every((group) => engine.isMetadataCurrent && isLed(engine, group));
+    return this.hasLeader && this.nodes.filter((node) => node.isUp).every(reachesGroups);
+  }
+
   /** The simulated wall clock. */
   nowMs(): number {
     return this.#wallMs();
@@ -160,14 +172,13 @@ export class MemoryCluster {
     const untilMs = this.time.nowMs + withinMs;
     while (!condition()) {
       assert(this.time.nowMs < untilMs, what);
-      this.step(untilMs, FIRST_STEP_MS);
+      this.step(untilMs, HEARTBEAT_MS);
     }
   }
 
   /** The step size to use for advancing by `ms`. */
   stepFor(ms: number): number {
-    const even = Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX));
-    return this.nodes.length === 1 ? even : Math.min(even, MULTI_NODE_STEP_MS_MAX);
+    return Math.min(Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX)), this.#stepMsMax);
   }
 
   /**
@@ -175,6 +186,8 @@ export class MemoryCluster {
    * ran.
    */
   step(untilMs: number, stepMs: number = TICK_MS): number {
+    // A call that was made before this step must start before the time advances.
+    if (this.#isAwake) this.#runUntilIdle();
     const { nowMs, nextMs = untilMs } = this.time;
     const count = this.time.moveTo(Math.max(nowMs, Math.min(nowMs + stepMs, nextMs, untilMs)));
     this.#runUntilIdle();
@@ -193,6 +206,21 @@ export class MemoryCluster {
       assert(this.time.nowMs < untilMs, "another node became the leader");
       this.step(untilMs);
     }
+  }
+
+  /**
+   * Asks the leaders of the data groups to hand over to `node`, which must have a replica of each. Returns true if it
+   * already leads them all.
+   */
+  gatherLeadership(node: MemoryNode): boolean {
+    const missing = activeGroups(node.engine).filter(
+      (group) => node.engine.replica(group)?.isServing !== true,
+    );
+    for (const { engine } of this.nodes.filter((other) => other !== node && other.isUp)) {
+      for (const group of missing)
+        engine.schedule(() => engine.replica(group)?.raft.transferLeadership(nodeId(node.id)));
+    }
+    return missing.length === 0;
   }
 
   /** Crashes the node's process. The other nodes see its connections close. */
@@ -236,16 +264,8 @@ export class MemoryCluster {
     return node;
   }
 
-  /** Whether every node knows of one active group per node, and of the leaders of these groups. */
-  #hasGroups(): boolean {
-    return this.nodes.every(({ engine }) => {
-      const active = engine.layout?.groups.filter(({ state }) => state === "active") ?? [];
-      return (
-        engine.isMetadataCurrent &&
-        active.length >= this.nodes.length &&
-        active.every(({ id }) => engine.leaderOf(id) > 0)
-      );
-    });
+  get #stepMsMax(): number {
+    return this.nodes.length === 1 ? Number.POSITIVE_INFINITY : MULTI_NODE_STEP_MS_MAX;
   }
 
   #connect(node: MemoryNode, others: readonly MemoryNode[]): void {
@@ -341,4 +361,9 @@ export class MemoryCluster {
     const node = must(this.nodes[id - 1], "nodes are numbered from 1");
     return node.isUp ? node.engine : undefined;
   }
+}
+
+/** The data groups that take queues, according to the node's copy of the layout. */
+function activeGroups({ layout }: NodeEngine): readonly GroupId[] {
+  return (layout?.groups ?? []).filter(({ state }) => state === "active").map(({ id }) => id);
 }

@@ -100,7 +100,8 @@ export class MemoryEndpoints {
   crash(node: MemoryNode): void {
     const endpoints = this.#endpoints.get(node.id);
     if (endpoints === undefined) return;
-    this.#options.onEvent(`node ${node.id} ${node.leads ? "(the leader) " : ""}crashes`);
+    const leads = [...node.engine.replicas()].some(({ isLeader }) => isLeader);
+    this.#options.onEvent(`node ${node.id} ${leads ? "(the leader) " : ""}crashes`);
     this.#cluster.crash(node);
     this.#endpoints.delete(node.id);
     endpoints.streams.end("connection reset");
@@ -142,7 +143,7 @@ export class MemoryEndpoints {
     });
   }
 
-  /** Wraps a broker to count its calls, and to crash the leader during some of them. */
+  /** Wraps a broker to count its calls, and to crash the leader that executes some of them. */
   #instrument(broker: Broker, calls: CallCounter): Broker {
     return new Proxy(broker, {
       get: (target, name): unknown => {
@@ -151,7 +152,8 @@ export class MemoryEndpoints {
         return async (...args: unknown[]): Promise<unknown> => {
           calls.count += 1;
           this.#options.onCall();
-          this.#maybeCrashLeader();
+          const [, queue] = args;
+          this.#maybeCrashLeader(typeof queue === "string" ? queue : undefined);
           try {
             return await Reflect.apply(member, target, args);
           } finally {
@@ -162,11 +164,15 @@ export class MemoryEndpoints {
     });
   }
 
-  #maybeCrashLeader(): void {
+  /** May crash the leader of the queue's group, or that of group 0 if the call has no existing queue. */
+  #maybeCrashLeader(queue: string | undefined): void {
     const downMs = this.#faults.leaderDownMs();
-    const leader = this.#cluster.nodes.find((node) => node.leads);
     // Only one node is down at a time, so that the others keep a quorum.
-    if (downMs === undefined || leader === undefined || !this.#areAllNodesUp) return;
+    if (downMs === undefined || !this.#areAllNodesUp) return;
+    const leader = this.#cluster.nodes.find(
+      ({ id, engine }) => leaderOfQueue(engine, queue) === id,
+    );
+    if (leader === undefined) return;
     // Crash in the middle of the call.
     queueMicrotask(() => {
       if (!this.#areAllNodesUp) return;

@@ -122,7 +122,7 @@ describe("the planner on real engines", () => {
   });
 
   it("has no plan and takes no settings below feature level 3", () => {
-    const { engine } = new MemoryCluster().node;
+    const { engine } = new MemoryCluster({ groups: false }).node;
     const results: (string | undefined)[] = [];
     engine.configurePlanner({ isStopped: true }, (failed) => results.push(failed?.code));
     expect([engine.plan(), ...results]).toEqual([undefined, "INVALID_ARGUMENT"]);
