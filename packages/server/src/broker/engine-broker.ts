@@ -29,6 +29,7 @@ import { Receiver, type ReceiverDeps } from "./messages/receiver.ts";
 import { Sender, type SenderDeps } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
+import { POLICY_ATTRIBUTE, withLocalPolicy } from "./queues/local-policy.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
 import { groupsForNewQueue } from "./queues/new-queue-groups.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
@@ -78,7 +79,9 @@ export class EngineBroker implements Broker {
     name: string,
     options: Parameters<Broker["createQueue"]>[2],
   ): Promise<{ readonly created: boolean }> {
-    return this.#admin.create(context, name, options);
+    return this.#withPolicy(name, options.extra[POLICY_ATTRIBUTE], () =>
+      this.#admin.create(context, name, options),
+    );
   }
 
   describeQueue(context: CallContext, name: string): Promise<QueueDescription> {
@@ -102,7 +105,9 @@ export class EngineBroker implements Broker {
     name: string,
     changes: Parameters<Broker["setQueueAttributes"]>[2],
   ): Promise<void> {
-    return this.#admin.set(context, name, changes);
+    return this.#withPolicy(name, changes.extra[POLICY_ATTRIBUTE], () =>
+      this.#admin.set(context, name, changes),
+    );
   }
 
   replaceText(
@@ -110,7 +115,8 @@ export class EngineBroker implements Broker {
     queue: string,
     change: Parameters<Broker["replaceText"]>[2],
   ): Promise<boolean> {
-    return this.#admin.replaceText(context, queue, change);
+    const policy = change.name === POLICY_ATTRIBUTE ? change.to : undefined;
+    return this.#withPolicy(queue, policy, () => this.#admin.replaceText(context, queue, change));
   }
 
   deleteQueue(context: CallContext, name: string): Promise<void> {
@@ -246,5 +252,10 @@ export class EngineBroker implements Broker {
         zone: zoneOf(this.#deps.settings, report.id),
       })),
     };
+  }
+
+  #withPolicy<T>(queue: string, policy: string | undefined, change: () => Promise<T>): Promise<T> {
+    const node = { engine: this.#engine, settings: this.#deps.settings };
+    return withLocalPolicy(node, { queue, policy }, change);
   }
 }

@@ -3,7 +3,7 @@
  * policy is parsed again only when it changes.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
+import { localPolicy } from "../../broker/queues/local-policy.ts";
 import { PolicyEvaluator, type PolicyResource } from "./policy-evaluator.ts";
 
 /** The maximum number of cached policies. */
@@ -27,9 +27,7 @@ export class QueuePolicies {
 
   /** The policy of `queue`, or undefined if the queue has none or does not exist. */
   readonly of = (queue: string): PolicyEvaluator | undefined => {
-    const machine = this.#engine.replica(CATALOGUE)?.machine;
-    const entry = machine?.findQueue(queue);
-    const text = entry && machine?.extraAttribute(entry.queueId, "Policy");
+    const text = localPolicy(this.#engine, queue);
     if (text === undefined) return undefined;
     const cached = this.#cache.get(queue);
     if (cached?.text === text) return cached.evaluator;
