@@ -1,4 +1,4 @@
-/** Tests request ids and leader hints for a queue in a data group, at a node that has no replica of that group. */
+/** Tests pauses, request ids and leader hints for a queue in a data group, at a node that has no replica of that group. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { startRpcServer } from "../../test/rpc/rpc-server.ts";
@@ -28,6 +28,18 @@ async function setUp() {
   };
   return { cluster, group, outsider, send };
 }
+
+test("a pause through a node without a replica withholds messages until it is undone", async () => {
+  const { outsider, send } = await setUp();
+  const receive = async (): Promise<number> =>
+    (await outsider.broker.receive(call, "q", { maxMessages: 1 })).count;
+  await send({});
+  expect(await outsider.broker.pauseQueue(call, "q", true)).toBe(true);
+  expect((await outsider.broker.clusterStatus(call)).pausedQueues).toEqual(["q"]);
+  expect(await receive()).toBe(0);
+  expect(await outsider.broker.pauseQueue(call, "q", false)).toBe(true);
+  expect(await receive()).toBe(1);
+});
 
 test("the group's leader deduplicates a retry, but never a first attempt", async () => {
   const { outsider, send } = await setUp();

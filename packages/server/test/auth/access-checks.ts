@@ -21,7 +21,7 @@ import {
   stream,
   type TestKey,
 } from "./api-calls.ts";
-import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
+import { type GuardedNode, startGuardedNode, type Topology } from "./guarded-node.ts";
 import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./permission-table.ts";
 
 /** A node with a key for every combination of rights, and the queues that the calls use. */
@@ -33,8 +33,8 @@ export class AccessFixture implements AsyncDisposable {
     this.node = node;
   }
 
-  static async open(): Promise<AccessFixture> {
-    const fixture = new AccessFixture(await startGuardedNode());
+  static async open(topology?: Topology): Promise<AccessFixture> {
+    const fixture = new AccessFixture(await startGuardedNode({}, topology));
     for (const [id, allow] of Object.entries(RIGHTS)) await fixture.makeKey(id, allow);
     await fixture.makeKey("revoked", ["all"]);
     await fixture.node.keys.revoke("revoked");

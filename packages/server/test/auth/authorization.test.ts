@@ -22,34 +22,14 @@ import {
   WATCHED,
   watch,
 } from "./api-calls.ts";
-import { startGuardedNode } from "./guarded-node.ts";
+import { startGuardedNode, TOPOLOGIES } from "./guarded-node.ts";
 import { type ExpectedPermission, NATIVE, PATHS, type Row, SQS } from "./permission-table.ts";
-
-let fixture: AccessFixture;
-
-beforeAll(async () => {
-  fixture = await AccessFixture.open();
-});
-afterAll(() => fixture[Symbol.asyncDispose]());
 
 test("the permission table has a row for every call and path", () => {
   expect(Object.keys(SQS).sort()).toEqual([...ACTION_NAMES].sort());
   expect(Object.keys(NATIVE).sort()).toEqual(Object.keys(METHOD).sort());
   expect(Object.keys(WATCHED).sort()).toEqual(streamingMethods().toSorted());
   expect(Object.keys(PATHS)).toEqual(Object.keys(PATH_PERMISSIONS));
-});
-
-describe.each([
-  ["SQS over JSON", SQS, sqsJson],
-  ["SQS over Query", SQS, sqsQuery],
-])("%s", (_api, rows, open) => {
-  beforeAll(() => fixture.prepare());
-  test.each(listed(rows))(
-    "$call requires the permission: $needs",
-    async ({ call, needs, input = {} }) => {
-      await fixture.check(open(call, input), needs);
-    },
-  );
 });
 
 function listed(rows: Readonly<Record<string, Row>>): readonly {
@@ -68,28 +48,60 @@ const METHODS = Object.keys(METHOD).filter((name): name is MethodName =>
   Object.hasOwn(METHOD, name),
 );
 
-describe.each([
-  ["Connect", connect],
-  ["the WebSocket stream", stream],
-])("%s", (_api, open) => {
-  beforeAll(() => fixture.prepare());
-  // deleteQueue runs last, because the other calls need the queue.
-  const last = METHODS.filter((name) => name === "deleteQueue");
-  test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])(
-    "the native method %s requires its documented permission",
-    async (name) => {
-      const [needs, body = {}] = NATIVE[name];
-      await fixture.check(open(name, body), needs);
+describe.each(TOPOLOGIES)("on %s", (topology) => {
+  let fixture: AccessFixture;
+
+  beforeAll(async () => {
+    fixture = await AccessFixture.open(topology);
+  });
+  afterAll(() => fixture[Symbol.asyncDispose]());
+
+  describe.each([
+    ["SQS over JSON", SQS, sqsJson],
+    ["SQS over Query", SQS, sqsQuery],
+  ])("%s", (_api, rows, open) => {
+    beforeAll(() => fixture.prepare());
+    test.each(listed(rows))(
+      "$call requires the permission: $needs",
+      async ({ call, needs, input = {} }) => {
+        await fixture.check(open(call, input), needs);
+      },
+    );
+  });
+
+  describe.each([
+    ["Connect", connect],
+    ["the WebSocket stream", stream],
+  ])("%s", (_api, open) => {
+    beforeAll(() => fixture.prepare());
+    // deleteQueue runs last, because the other calls need the queue.
+    const last = METHODS.filter((name) => name === "deleteQueue");
+    test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])(
+      "the native method %s requires its documented permission",
+      async (name) => {
+        const [needs, body = {}] = NATIVE[name];
+        await fixture.check(open(name, body), needs);
+      },
+    );
+  });
+
+  test.each(["watchQueueStats", "watchQueueFigures", "watchStatus"] as const)(
+    "the streaming method %s requires the same permission as its unary form",
+    async (call) => {
+      await fixture.check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);
     },
   );
-});
 
-test.each(["watchQueueStats", "watchQueueFigures", "watchStatus"] as const)(
-  "the streaming method %s requires the same permission as its unary form",
-  async (call) => {
-    await fixture.check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);
-  },
-);
+  test.each(listed(PATHS))("GET $call requires the permission: $needs", async ({ call, needs }) => {
+    // The parameter is invalid on purpose, so that /backup does not create a backup.
+    await fixture.check(path(`${call}?from=-1`), needs);
+  });
+
+  describe("access control on all endpoints", () => {
+    beforeAll(() => fixture.prepare());
+    test.each(Object.entries(CHECKS))("%s", (_what, check) => check(fixture));
+  });
+});
 
 test("a watch stream ends when the caller's secret expires", async () => {
   await using node = await startGuardedNode();
@@ -99,16 +111,6 @@ test("a watch stream ends when the caller's secret expires", async () => {
   await node.keys.rotate("watcher", 0);
   expect((await parts.next()).value).toBe("unauthenticated");
   expect((await parts.next()).done).toBe(true);
-});
-
-test.each(listed(PATHS))("GET $call requires the permission: $needs", async ({ call, needs }) => {
-  // The parameter is invalid on purpose, so that /backup does not create a backup.
-  await fixture.check(path(`${call}?from=-1`), needs);
-});
-
-describe("access control on all endpoints", () => {
-  beforeAll(() => fixture.prepare());
-  test.each(Object.entries(CHECKS))("%s", (_what, check) => check(fixture));
 });
 
 test("securing an open cluster requires a key from every caller, including on streams that are already open", async () => {

@@ -12,6 +12,7 @@ import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
+import { addNodeWithoutReplicas } from "../without-replicas.ts";
 
 export interface GuardedNode extends AsyncDisposable {
   readonly url: string;
@@ -21,13 +22,25 @@ export interface GuardedNode extends AsyncDisposable {
   readonly lines: readonly string[];
 }
 
+/** The node's place in its cluster: it is the only node, or it forwards every call on a queue to three other nodes. */
+export const TOPOLOGIES = ["a single node", "a node without replicas"] as const;
+export type Topology = (typeof TOPOLOGIES)[number];
+
+const STEP_MS = 20;
+
 /** Starts a node that requires an access key from every caller, unless `changes` overrides that. */
-export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Promise<GuardedNode> {
+export async function startGuardedNode(
+  changes: Partial<ServerConfig> = {},
+  topology: Topology = "a single node",
+): Promise<GuardedNode> {
   const flags = { clientListen: "127.0.0.1:0" };
   const loaded = loadConfig({ flags, env: {}, readFile: () => "" });
   const config: ServerConfig = { ...loaded.config, auth: "all", ...changes };
-  const cluster = new MemoryCluster();
-  const { engine, settings } = cluster.node;
+  const isSingle = topology === "a single node";
+  const cluster = new MemoryCluster({ nodes: isSingle ? 1 : 3 });
+  const { engine, settings } = isSingle ? cluster.node : await addNodeWithoutReplicas(cluster);
+  // A follower learns of a commit with the leader's next heartbeat, and a change of a key or a pause waits for that.
+  const ticker = isSingle ? undefined : setInterval(() => cluster.advance(STEP_MS), STEP_MS);
   const lines: string[] = [];
   const logger = createLogger({
     level: "info",
@@ -71,5 +84,6 @@ export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Pro
     onAcceptError: () => undefined,
   });
   const url = `http://127.0.0.1:${await port.open()}`;
-  return { url, keys: access.keys, cluster, lines, [Symbol.asyncDispose]: () => port.close(0) };
+  const close = (): Promise<void> => port.close(0).finally(() => clearInterval(ticker));
+  return { url, keys: access.keys, cluster, lines, [Symbol.asyncDispose]: close };
 }

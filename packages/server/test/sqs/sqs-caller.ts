@@ -21,8 +21,10 @@ export interface SqsReply {
 export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 
 interface CallerOptions extends Pick<SqsDeps, "authenticate"> {
-  /** The number of nodes. Calls go to them in round-robin order. */
-  readonly nodes?: number;
+  /** Defaults to a new single-node cluster. */
+  readonly cluster?: MemoryCluster;
+  /** The nodes to which calls go, in round-robin order. Defaults to all. */
+  readonly through?: readonly MemoryNode[];
 }
 
 export class SqsCaller {
@@ -33,9 +35,9 @@ export class SqsCaller {
   #calls = 0;
 
   constructor(options: CallerOptions = {}, settings: Partial<SqsSettings> = {}) {
-    const { nodes = 1, ...deps } = options;
-    this.clock = new MemoryCluster({ nodes });
-    this.#apis = this.clock.nodes.map(({ broker }) =>
+    const { cluster = new MemoryCluster(), through = cluster.nodes, ...deps } = options;
+    this.clock = cluster;
+    this.#apis = through.map(({ broker }) =>
       createSqsApi(
         {
           broker,

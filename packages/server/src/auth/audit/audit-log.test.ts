@@ -2,61 +2,64 @@
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import { connect, sqsJson } from "../../../test/auth/api-calls.ts";
-import { startGuardedNode } from "../../../test/auth/guarded-node.ts";
+import { startGuardedNode, TOPOLOGIES } from "../../../test/auth/guarded-node.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { createLogger } from "../../observe/log.ts";
 import { AuditLog, type AuditRecord } from "./audit-log.ts";
 import { AuditQueue } from "./audit-queue.ts";
 
-test("actions and rejections are recorded in the log and the audit queue, without bodies or secrets", async () => {
-  await using node = await startGuardedNode({ auditQueue: "audit" });
-  const { url, keys, cluster, lines } = node;
-  const admin = { id: "admin", secret: (await keys.create("admin", ["all"], "test")).secret };
-  const created = await fetch(`${url}/access/keys`, {
-    method: "POST",
-    headers: { "content-type": "application/json", authorization: authorizationOf(admin) },
-    body: JSON.stringify({ id: "shop", allow: ["send:orders"] }),
-  });
-  const createdKey: unknown = await created.json();
-  const secret = Reflect.get(Object(createdKey), "secret");
-  const shop = { id: "shop", secret };
-  await connect("createQueue", { queue: "orders" })(url, admin);
-  await connect("send", { queue: "orders", messages: [{ text: "private" }] })(url, shop);
-  await connect("purgeQueue", { queue: "orders" })(url, shop);
-  await sqsJson("ListQueues", {})(url, { id: "shop", secret: "guessed" });
-  await connect("listQueues", {})(url, undefined);
+test.each(TOPOLOGIES)(
+  "on %s, actions and rejections are recorded in the log and the audit queue, without bodies or secrets",
+  async (topology) => {
+    await using node = await startGuardedNode({ auditQueue: "audit" }, topology);
+    const { url, keys, cluster, lines } = node;
+    const admin = { id: "admin", secret: (await keys.create("admin", ["all"], "test")).secret };
+    const created = await fetch(`${url}/access/keys`, {
+      method: "POST",
+      headers: { "content-type": "application/json", authorization: authorizationOf(admin) },
+      body: JSON.stringify({ id: "shop", allow: ["send:orders"] }),
+    });
+    const createdKey: unknown = await created.json();
+    const secret = Reflect.get(Object(createdKey), "secret");
+    const shop = { id: "shop", secret };
+    await connect("createQueue", { queue: "orders" })(url, admin);
+    await connect("send", { queue: "orders", messages: [{ text: "private" }] })(url, shop);
+    await connect("purgeQueue", { queue: "orders" })(url, shop);
+    await sqsJson("ListQueues", {})(url, { id: "shop", secret: "guessed" });
+    await connect("listQueues", {})(url, undefined);
 
-  const from = "127.0.0.1";
-  const expected = [
-    { who: "admin", from, what: "POST /access/keys", on: "shop", answer: "done" },
-    { who: "admin", from, what: "createQueue", on: "orders", answer: "done" },
-    { who: "shop", from, what: "purgeQueue", on: "orders", answer: "ACCESS_DENIED" },
-    { who: "anonymous", from, what: "AmazonSQS.ListQueues", answer: "SignatureDoesNotMatch" },
-    {
-      who: "anonymous",
-      from,
-      what: "POST /kqueuey.v1.QueueService/ListQueues",
-      answer: "UNAUTHENTICATED",
-    },
-  ];
-  const logged = lines.map((line): unknown => JSON.parse(line));
-  expect(logged).toMatchObject(expected);
-  const all = { principal: "test", signal: new CallAborter() };
-  const records: unknown[] = [];
-  await vi.waitFor(async () => {
-    const options = { maxMessages: 10, waitMs: 0 };
-    const delivery = await cluster.broker.receive(all, "audit", options);
-    for (const { body } of delivery.messages)
-      records.push(JSON.parse(Buffer.from(body).toString()));
-    delivery.written();
-    expect(records).toHaveLength(expected.length);
-  }, 60_000);
-  expect(records).toMatchObject(expected.map((record) => ({ ...record, node: 1 })));
-  const everything = JSON.stringify([lines, records]);
-  for (const text of ["private", secret, admin.secret, "guessed"]) {
-    expect(everything).not.toContain(text);
-  }
-});
+    const from = "127.0.0.1";
+    const expected = [
+      { who: "admin", from, what: "POST /access/keys", on: "shop", answer: "done" },
+      { who: "admin", from, what: "createQueue", on: "orders", answer: "done" },
+      { who: "shop", from, what: "purgeQueue", on: "orders", answer: "ACCESS_DENIED" },
+      { who: "anonymous", from, what: "AmazonSQS.ListQueues", answer: "SignatureDoesNotMatch" },
+      {
+        who: "anonymous",
+        from,
+        what: "POST /kqueuey.v1.QueueService/ListQueues",
+        answer: "UNAUTHENTICATED",
+      },
+    ];
+    const logged = lines.map((line): unknown => JSON.parse(line));
+    expect(logged).toMatchObject(expected);
+    const all = { principal: "test", signal: new CallAborter() };
+    const records: unknown[] = [];
+    await vi.waitFor(async () => {
+      const options = { maxMessages: 10, waitMs: 0 };
+      const delivery = await cluster.broker.receive(all, "audit", options);
+      for (const { body } of delivery.messages)
+        records.push(JSON.parse(Buffer.from(body).toString()));
+      delivery.written();
+      expect(records).toHaveLength(expected.length);
+    }, 60_000);
+    expect(records).toMatchObject(expected.map((record) => ({ ...record, node: 1 })));
+    const everything = JSON.stringify([lines, records]);
+    for (const text of ["private", secret, admin.secret, "guessed"]) {
+      expect(everything).not.toContain(text);
+    }
+  },
+);
 
 test("behind a trusted proxy, every endpoint records the client's address", async () => {
   const trustedProxies = [{ address: "127.0.0.0", prefix: 8 }];

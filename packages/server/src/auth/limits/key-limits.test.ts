@@ -4,7 +4,7 @@ import { Agent, request } from "node:http";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import { connect, openStream, sqsJson, type TestKey } from "../../../test/auth/api-calls.ts";
-import { type GuardedNode, startGuardedNode } from "../../../test/auth/guarded-node.ts";
+import { type GuardedNode, startGuardedNode, TOPOLOGIES } from "../../../test/auth/guarded-node.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { guardBroker } from "../guarded-broker.ts";
@@ -93,27 +93,40 @@ test("a key at its connection limit is throttled on every API, and the new conne
   agent.destroy();
 });
 
-test("a key can create queues only while it manages fewer than its quota", async () => {
-  await using node = await startGuardedNode();
-  const key = await makeKey(node, ["manage:shop-*"], { queues: 2 });
-  const owner = { id: "owner", secret: (await node.keys.create("owner", ["all"], "test")).secret };
-  const make = async (queue: string, caller = key): Promise<unknown> => {
-    const url = `${node.url}/kqueuey.v1.QueueService/CreateQueue`;
-    const headers = { "content-type": "application/json", authorization: authorizationOf(caller) };
-    const response = await fetch(url, { method: "POST", headers, body: JSON.stringify({ queue }) });
-    return response.json();
-  };
-  for (const queue of ["bills", "shop-1"]) await make(queue, owner);
-  expect(await make("shop-2")).not.toHaveProperty("code");
-  expect(await make("shop-3")).toMatchObject({
-    code: "resource_exhausted",
-    message:
-      "the access key shop has a limit of 2 queues and already manages 2: delete one, or use a key with a higher limit",
-  });
-  expect(await make("shop-1")).not.toHaveProperty("code");
-  await connect("deleteQueue", { queue: "shop-1" })(node.url, key);
-  expect(await make("shop-3")).not.toHaveProperty("code");
-});
+test.each(TOPOLOGIES)(
+  "on %s, a key can create queues only while it manages fewer than its quota",
+  async (topology) => {
+    await using node = await startGuardedNode({}, topology);
+    const key = await makeKey(node, ["manage:shop-*"], { queues: 2 });
+    const owner = {
+      id: "owner",
+      secret: (await node.keys.create("owner", ["all"], "test")).secret,
+    };
+    const make = async (queue: string, caller = key): Promise<unknown> => {
+      const url = `${node.url}/kqueuey.v1.QueueService/CreateQueue`;
+      const headers = {
+        "content-type": "application/json",
+        authorization: authorizationOf(caller),
+      };
+      const response = await fetch(url, {
+        method: "POST",
+        headers,
+        body: JSON.stringify({ queue }),
+      });
+      return response.json();
+    };
+    for (const queue of ["bills", "shop-1"]) await make(queue, owner);
+    expect(await make("shop-2")).not.toHaveProperty("code");
+    expect(await make("shop-3")).toMatchObject({
+      code: "resource_exhausted",
+      message:
+        "the access key shop has a limit of 2 queues and already manages 2: delete one, or use a key with a higher limit",
+    });
+    expect(await make("shop-1")).not.toHaveProperty("code");
+    await connect("deleteQueue", { queue: "shop-1" })(node.url, key);
+    expect(await make("shop-3")).not.toHaveProperty("code");
+  },
+);
 
 test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
   const { broker } = new MemoryCluster();
