@@ -9,17 +9,23 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { KEY_PREFIX } from "./keys/key-record.ts";
 import { NodeAccess } from "./node-access.ts";
 
-test("a node is not ready until it has caught up with its cluster", () => {
-  const { engine, settings } = new MemoryCluster({ nodes: 1 }).leader;
-  const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
-  const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const conditions = new Conditions(logger, () => 0);
-  const access = new NodeAccess(config, { engine, settings, conditions, logger });
-  const stillOpening = vi.spyOn(engine, "replica").mockReturnValue(undefined);
-  expect(access.unreadyReason(() => [])).toMatch(/^catching up/);
-  stillOpening.mockRestore();
-  expect(access.unreadyReason(() => [])).toBeUndefined();
-});
+test.each([true, false])(
+  "a node is not ready until it has caught up with its cluster (data groups: %s)",
+  (groups) => {
+    const { engine, settings } = new MemoryCluster({ groups }).leader;
+    const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
+    const logger = createLogger({ level: "silent", format: "json", fields: {} });
+    const conditions = new Conditions(logger, () => 0);
+    const access = new NodeAccess(config, { engine, settings, conditions, logger });
+    const stillOpening = [
+      vi.spyOn(engine, "replica").mockReturnValue(undefined),
+      vi.spyOn(engine, "isMetadataCurrent", "get").mockReturnValue(false),
+    ];
+    expect(access.unreadyReason(() => [])).toMatch(/^catching up/);
+    for (const spy of stillOpening) spy.mockRestore();
+    expect(access.unreadyReason(() => [])).toBeUndefined();
+  },
+);
 
 test("a node that lacks a sealing key is not ready, unless it verifies some keys and no peer does better", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });

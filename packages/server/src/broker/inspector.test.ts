@@ -11,7 +11,7 @@ import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { Inspector } from "./inspector.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { CATALOGUE } from "./queue-directory.ts";
+import { QueueDirectory } from "./queue-directory.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -174,7 +174,8 @@ async function withInspectResponse(
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
-  const nowMs = must(node.engine.clusterNow(CATALOGUE, monotonic(cluster.time.nowMs)), "a time");
+  const { group } = must(new QueueDirectory(node.engine).findLocal("q"), "the queue");
+  const nowMs = must(node.engine.clusterNow(group, monotonic(cluster.time.nowMs)), "a time");
   const spy = new EngineSpy(node.engine);
   spy.stub = ({ kind }) =>
     kind === "inspect" ? { kind: "inspected", result: result(nowMs) } : undefined;

@@ -36,37 +36,41 @@ async function handleOf(delivery: Promise<Delivery>): Promise<string> {
   return must((await delivery).messages[0], "a message").receiptHandle;
 }
 
-test("the broker does not ask the leader for data that the local replica has", async () => {
-  const { broker, node } = new MemoryCluster();
-  const spy = new EngineSpy(node.engine);
-  const requestsOf = async (pending: Promise<unknown>): Promise<string> => {
-    await pending;
-    return spy.takeKinds();
-  };
-  const made = "command command command";
-  expect(await requestsOf(broker.createQueue(call, "dead", PLAIN))).toBe(made);
-  const deadLetter = { queue: "dead", maximumReceives: 3 };
-  const options = { ...PLAIN, attributes: { deadLetter } };
-  // The dead-letter queue is described by the leader, because its RedriveAllowPolicy must be current.
-  expect(await requestsOf(broker.createQueue(call, "q", options))).toBe(`find describe ${made}`);
-  expect(await requestsOf(broker.createQueue(call, "q", PLAIN))).toBe("command describe");
-  expect(await requestsOf(broker.describeQueue(call, "q"))).toBe("describe");
-  expect(await requestsOf(broker.send(call, "q", [MESSAGE, MESSAGE]))).toBe("command");
-  expect(await requestsOf(broker.sendPacked(call, "q", BODIES))).toBe("command");
-  const handle = await handleOf(broker.receive(call, "q", { maxMessages: 1 }));
-  const { receipts } = must(
-    (await broker.receive(call, "q", { maxMessages: 1 })).packed(),
-    "a new message",
-  );
-  expect(spy.takeKinds()).toBe("receive receive");
-  const lease = { receiptHandle: handle, visibilityTimeoutMs: 1_000, delayMs: 0 };
-  expect(await requestsOf(broker.extend(call, "q", [lease]))).toBe("command");
-  expect(await requestsOf(broker.tombstone(call, "q", [handle]))).toBe("command");
-  expect(await requestsOf(broker.tombstoneRuns(call, "q", [receipts]))).toBe("command");
-  expect(await requestsOf(broker.tombstone(call, "q", ["none"]))).toBe("find");
-  expect(await requestsOf(broker.deleteQueue(call, "q"))).toBe(made);
-  expect(await requestsOf(node.settings.put("a", "1"))).toBe(made);
-});
+test.each([true, false])(
+  "the broker does not ask the leader for data that the local replica has (data groups: %s)",
+  async (groups) => {
+    const { broker, node } = new MemoryCluster({ groups });
+    const spy = new EngineSpy(node.engine);
+    const requestsOf = async (pending: Promise<unknown>): Promise<string> => {
+      await pending;
+      return spy.takeKinds();
+    };
+    // In a data group, the third command is the reconciler's, and the first step of a deletion includes the others.
+    const made = "command command command";
+    expect(await requestsOf(broker.createQueue(call, "dead", PLAIN))).toBe(made);
+    const deadLetter = { queue: "dead", maximumReceives: 3 };
+    const options = { ...PLAIN, attributes: { deadLetter } };
+    // The dead-letter queue is described by the leader, because its RedriveAllowPolicy must be current.
+    expect(await requestsOf(broker.createQueue(call, "q", options))).toBe(`find describe ${made}`);
+    expect(await requestsOf(broker.createQueue(call, "q", PLAIN))).toBe("command describe");
+    expect(await requestsOf(broker.describeQueue(call, "q"))).toBe("describe");
+    expect(await requestsOf(broker.send(call, "q", [MESSAGE, MESSAGE]))).toBe("command");
+    expect(await requestsOf(broker.sendPacked(call, "q", BODIES))).toBe("command");
+    const handle = await handleOf(broker.receive(call, "q", { maxMessages: 1 }));
+    const { receipts } = must(
+      (await broker.receive(call, "q", { maxMessages: 1 })).packed(),
+      "a new message",
+    );
+    expect(spy.takeKinds()).toBe("receive receive");
+    const lease = { receiptHandle: handle, visibilityTimeoutMs: 1_000, delayMs: 0 };
+    expect(await requestsOf(broker.extend(call, "q", [lease]))).toBe("command");
+    expect(await requestsOf(broker.tombstone(call, "q", [handle]))).toBe("command");
+    expect(await requestsOf(broker.tombstoneRuns(call, "q", [receipts]))).toBe("command");
+    expect(await requestsOf(broker.tombstone(call, "q", ["none"]))).toBe("find");
+    expect(await requestsOf(broker.deleteQueue(call, "q"))).toBe(groups ? "command command" : made);
+    expect(await requestsOf(node.settings.put("a", "1"))).toBe(made);
+  },
+);
 
 test("calls reach a recreated queue even if the local replica still lists the deleted one", async () => {
   const { cluster, calls } = await setUp();

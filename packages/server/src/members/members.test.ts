@@ -1,8 +1,9 @@
 /** Tests the membership operations, mainly under concurrent and repeated requests. */
-import { monotonic, nodeId } from "@kqueuey/base";
-import { REMOVED } from "@kqueuey/replica";
+import { monotonic, must, nodeId } from "@kqueuey/base";
+import { LEAVING, REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { groupsOn } from "./group-members.ts";
 import { Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { Members } from "./members.ts";
@@ -24,6 +25,13 @@ function membersOf(cluster: MemoryCluster): Members {
   });
 }
 
+/** Starts the removal of a node, and waits until it holds no replica of a data group. */
+async function moveReplicasFrom(cluster: MemoryCluster, id: number): Promise<void> {
+  await cluster.leader.settings.put(LEAVING + id, "yes");
+  const layout = () => must(cluster.leader.engine.layout, "a layout");
+  cluster.advanceUntil("the node is empty", () => groupsOn(layout(), id).length === 0);
+}
+
 test("concurrent invitations get distinct node ids", async () => {
   const members = membersOf(new MemoryCluster({ nodes: 3 }));
   const invite = (): Promise<{ readonly nodeId: number }> => members.invite({ lastsMs: 60_000 });
@@ -31,13 +39,17 @@ test("concurrent invitations get distinct node ids", async () => {
   expect([...invited, await invite()].map(({ nodeId }) => nodeId)).toEqual([4, 5, 6, 7]);
 });
 
-test("a node removed by two concurrent requests stays marked as removed", async () => {
-  const cluster = new MemoryCluster({ nodes: 3 });
-  const members = membersOf(cluster);
-  const { id } = cluster.follower;
-  await Promise.all([members.remove(id), members.remove(id)]);
-  expect(cluster.leader.settings.get(REMOVED + id)).toBe("yes");
-});
+test.each([true, false])(
+  "a node removed by two concurrent requests stays marked as removed (data groups: %s)",
+  async (groups) => {
+    const cluster = new MemoryCluster({ nodes: 3, groups });
+    const members = membersOf(cluster);
+    const { id } = cluster.follower;
+    if (groups) await moveReplicasFrom(cluster, id);
+    await Promise.all([members.remove(id), members.remove(id)]);
+    expect(cluster.leader.settings.get(REMOVED + id)).toBe("yes");
+  },
+);
 
 test("when all nodes are drained concurrently, the last drain is rejected", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
@@ -59,50 +71,63 @@ test("the only undrained node cannot be removed", async () => {
 });
 
 /** Returns a three-node cluster and the join request of a fourth node that is invited to replace one of them. */
-async function inviteFourth() {
-  const cluster = new MemoryCluster({ nodes: 4 });
+async function inviteFourth(groups: boolean) {
+  const cluster = new MemoryCluster({ nodes: 4, groups });
   const { engine, settings } = cluster.leader;
   const others = cluster.nodes.filter(({ leads }) => !leads);
   const [newcomer, replaced] = others.map(({ id }) => id);
   if (newcomer === undefined || replaced === undefined)
     throw new Error("the cluster has four nodes");
+  if (groups) await moveReplicasFrom(cluster, newcomer);
   await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(newcomer) }]);
+  await settings.delete(LEAVING + newcomer);
   const endsMs = cluster.nowMs() + 60_000;
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.create({ node: newcomer, replaces: replaced, endsMs });
-  const request = { token, directory: "a", peerAddress: "10.0.0.4:9325" };
+  const request = { token, directory: "a", peerAddress: "10.0.0.4:9325", level: 3 };
   return { cluster, newcomer, replaced, request };
 }
 
-test("replacing a dead node clears its drain and zone settings, also when the join is retried", async () => {
-  const { cluster, newcomer, replaced, request } = await inviteFourth();
-  cluster.nodes.find(({ id }) => id === replaced)?.crash();
-  cluster.advance(5_000);
-  const { settings } = cluster.leader;
-  const settingNames = [`drained/${replaced}`, `zones/${replaced}`];
-  const members = membersOf(cluster);
-  for (let attempt = 0; attempt < 2; attempt++) {
-    for (const name of settingNames) await settings.put(name, "yes");
-    expect(await members.join(request)).toMatchObject({ nodeId: newcomer });
-    expect(settingNames.map((name) => settings.get(name))).toEqual([undefined, undefined]);
-  }
-});
+test.each([true, false])(
+  "replacing a dead node clears its drain and zone settings, also when the join is retried (data groups: %s)",
+  async (groups) => {
+    const { cluster, newcomer, replaced, request } = await inviteFourth(groups);
+    cluster.nodes.find(({ id }) => id === replaced)?.crash();
+    cluster.advance(5_000);
+    const { settings } = cluster.leader;
+    const settingNames = [`drained/${replaced}`, `zones/${replaced}`];
+    const members = membersOf(cluster);
+    for (let attempt = 0; attempt < 2; attempt++) {
+      for (const name of settingNames) await settings.put(name, "yes");
+      expect(await members.join(request)).toMatchObject({ nodeId: newcomer });
+      expect(settingNames.map((name) => settings.get(name))).toEqual([undefined, undefined]);
+    }
+  },
+);
 
-test("a healthy node is not removed while its successor has not started", async () => {
-  const { cluster, newcomer, replaced, request } = await inviteFourth();
-  cluster.nodes.find(({ id }) => id === newcomer)?.crash();
-  const members = membersOf(cluster);
-  await members.join(request);
-  cluster.advance(5_000);
-  await new Replacements(members, { info: () => undefined, warn: () => undefined }).check();
-  const roleOf = (node: number) => members.list().find(({ id }) => id === node)?.role;
-  expect([roleOf(replaced), roleOf(newcomer)]).toEqual(["voter", "joining"]);
-});
+test.each([true, false])(
+  "a healthy node is not removed while its successor has not started (data groups: %s)",
+  async (groups) => {
+    const { cluster, newcomer, replaced, request } = await inviteFourth(groups);
+    cluster.nodes.find(({ id }) => id === newcomer)?.crash();
+    const members = membersOf(cluster);
+    await members.join(request);
+    cluster.advance(5_000);
+    await new Replacements(members, { info: () => undefined, warn: () => undefined }).check();
+    const roleOf = (node: number) => members.list().find(({ id }) => id === node)?.role;
+    const roles = groups ? ["leaving", "learner"] : ["voter", "joining"];
+    expect([roleOf(replaced), roleOf(newcomer)]).toEqual(roles);
+    for (const { raft } of cluster.leader.engine.replicas()) {
+      const voters = raft.membership.membership.members.filter(({ role }) => role === "voter");
+      expect(voters.map(({ id }) => id)).toContain(replaced);
+    }
+  },
+);
 
 test.each(["follower", "leader"] as const)(
-  "any leader removes a replaced %s once its successor votes",
+  "without data groups, any leader removes a replaced %s once its successor votes",
   async (role) => {
-    const cluster = new MemoryCluster({ nodes: 4 });
+    const cluster = new MemoryCluster({ nodes: 4, groups: false });
     const { settings } = cluster.leader;
     const replaces = cluster[role].id;
     const node = cluster.nodes.find(({ id, leads }) => !leads && id !== replaces)?.id ?? 0;
@@ -117,13 +142,16 @@ test.each(["follower", "leader"] as const)(
   },
 );
 
-test("a node with mismatched security settings is not admitted, and its token stays valid", async () => {
-  const { cluster, newcomer, request } = await inviteFourth();
-  const members = membersOf(cluster);
-  const security = { clientTls: "off", peerTls: "off", auth: "off", sealingKeys: [] } as const;
-  await expect(members.join({ security, ...request })).rejects.toThrow("set --auth");
-  expect(await members.join({ ...request, directory: "b" })).toMatchObject({ nodeId: newcomer });
-});
+test.each([true, false])(
+  "a node with mismatched security settings is not admitted, and its token stays valid (data groups: %s)",
+  async (groups) => {
+    const { cluster, newcomer, request } = await inviteFourth(groups);
+    const members = membersOf(cluster);
+    const security = { clientTls: "off", peerTls: "off", auth: "off", sealingKeys: [] } as const;
+    await expect(members.join({ security, ...request })).rejects.toThrow("set --auth");
+    expect(await members.join({ ...request, directory: "b" })).toMatchObject({ nodeId: newcomer });
+  },
+);
 
 test("an invitation is listed until it is revoked, and is void without its creator's key", async () => {
   const members = membersOf(new MemoryCluster({ nodes: 3 }));
@@ -140,34 +168,42 @@ test("an invitation is listed until it is revoked, and is void without its creat
   await expect(members.revoke(3)).rejects.toThrow("has already joined");
 });
 
-test("a node that was removed cannot rejoin with its old invitation", async () => {
-  const { cluster, newcomer, request } = await inviteFourth();
-  const members = membersOf(cluster);
-  await members.join(request);
-  await members.remove(newcomer);
-  await expect(members.join(request)).rejects.toThrow("has since been removed");
-  const { membership } = new MemberChanges(cluster.leader.engine).status();
-  expect(membership.members.map(({ id }) => id)).not.toContain(newcomer);
-});
+test.each([true, false])(
+  "a node that was removed cannot rejoin with its old invitation (data groups: %s)",
+  async (groups) => {
+    const { cluster, newcomer, request } = await inviteFourth(groups);
+    const members = membersOf(cluster);
+    await members.join(request);
+    await members.remove(newcomer);
+    await expect(members.join(request)).rejects.toThrow("has since been removed");
+    const { membership } = new MemberChanges(cluster.leader.engine).status();
+    expect(membership.members.map(({ id }) => id)).not.toContain(newcomer);
+  },
+);
 
-test("of two concurrent joins with the same peer address, only one is admitted", async () => {
-  const cluster = new MemoryCluster({ nodes: 5 });
-  const { engine, settings } = cluster.leader;
-  const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
-  const newcomers = cluster.nodes.filter(({ leads }) => !leads).slice(0, 2);
-  const request = [];
-  for (const { id } of newcomers) {
-    await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(id) }]);
-    const token = await invitations.create({ node: id, endsMs: cluster.nowMs() + 60_000 });
-    request.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
-  }
-  // Wait until the leader has dropped both removed nodes.
-  cluster.advance(5_000);
-  const members = membersOf(cluster);
-  expect(await Promise.allSettled(request.map((each) => members.join(each)))).toMatchObject([
-    { value: { nodeId: newcomers[0]?.id } },
-    {
-      reason: { message: expect.stringContaining("already uses the peer address 127.0.0.4:9325") },
-    },
-  ]);
-});
+test.each([true, false])(
+  "of two concurrent joins with the same peer address, only one is admitted (data groups: %s)",
+  async (groups) => {
+    const cluster = new MemoryCluster({ nodes: 5, groups });
+    const { engine, settings } = cluster.leader;
+    const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+    const newcomers = cluster.nodes.filter(({ leads }) => !leads).slice(0, 2);
+    const request = [];
+    for (const { id } of newcomers) {
+      await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(id) }]);
+      const token = await invitations.create({ node: id, endsMs: cluster.nowMs() + 60_000 });
+      request.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325", level: 3 });
+    }
+    // Wait until the leader has dropped both removed nodes.
+    cluster.advance(5_000);
+    const members = membersOf(cluster);
+    expect(await Promise.allSettled(request.map((each) => members.join(each)))).toMatchObject([
+      { value: { nodeId: newcomers[0]?.id } },
+      {
+        reason: {
+          message: expect.stringContaining("already uses the peer address 127.0.0.4:9325"),
+        },
+      },
+    ]);
+  },
+);

@@ -114,8 +114,10 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   expect(read(text).get("kqueuey_last_backup_timestamp_seconds")).toBe(5);
 });
 
-test("a follower exports no queue metrics, so that sums over all nodes are correct", async () => {
-  const { follower } = new MemoryCluster({ nodes: 3 });
+test("a node that leads no group exports no queue metrics, so that sums over all nodes are correct", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const { leader, follower } = cluster;
+  cluster.advanceUntil("one node leads all groups", () => cluster.gatherLeadership(leader));
   const text = await expose(follower, new CallMetrics(() => 0));
   expect(text).toContain("kqueuey_leader 0");
   expect(text).not.toContain("kqueuey_messages{");
@@ -208,7 +210,8 @@ test("a queue that expiry has emptied reports its expired messages, although it 
     queuesMax: 1,
   });
   expect(text.match(/^kqueuey_\w+_expired_total.*/gm)?.sort()).toEqual([
-    "kqueuey_messages_expired_total 2",
+    "kqueuey_messages_expired_total 0",
+    'kqueuey_messages_expired_total{group="1"} 2',
     'kqueuey_queue_expired_total{queue="large"} 0',
     'kqueuey_queue_expired_total{queue="short"} 2',
   ]);

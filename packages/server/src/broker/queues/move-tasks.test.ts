@@ -84,7 +84,8 @@ test("a destination's name is stored only once for repeated tasks", async () => 
     spy.take();
     return kinds;
   };
-  expect(await startAndCancel()).toBe("find describe command command");
+  // Storing the name takes two commands: one in group 0, and its copy in the queue's data group.
+  expect(await startAndCancel()).toBe("find describe command command command");
   expect(await startAndCancel()).toBe("find describe command");
 });
 

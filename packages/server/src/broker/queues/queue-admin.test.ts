@@ -6,6 +6,7 @@ import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import { QueueCalls } from "../queue-calls.ts";
+import { CATALOGUE } from "../queue-directory.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -191,17 +192,22 @@ test("a purge with an interval is rejected within the interval of the previous o
   expect(await purge()).toBe(true);
 });
 
-test("deleting a paused queue removes the pause, so a recreated queue is not paused", async () => {
-  const { broker, node } = new MemoryCluster();
-  const options = { attributes: {}, extra: {}, tags: {} };
-  await broker.createQueue(call, "q", options);
-  expect(await broker.pauseQueue(call, "q", true)).toBe(true);
-  expect(node.settings.list("paused/")).toMatchObject([{ name: "paused/1" }]);
-  await broker.deleteQueue(call, "q");
-  expect(node.settings.list("paused/")).toEqual([]);
-  await broker.createQueue(call, "q", options);
-  expect((await broker.describeQueue(call, "q")).pausedAtMs).toBeUndefined();
-});
+test.each([true, false])(
+  "deleting a paused queue removes the pause, so a recreated queue is not paused (data groups: %s)",
+  async (groups) => {
+    const { broker, node } = new MemoryCluster({ groups });
+    const options = { attributes: {}, extra: {}, tags: {} };
+    await broker.createQueue(call, "q", options);
+    expect(await broker.pauseQueue(call, "q", true)).toBe(true);
+    expect((await broker.clusterStatus(call)).pausedQueues).toEqual(["q"]);
+    expect(node.settings.list("paused/")).toMatchObject(groups ? [] : [{ name: "paused/1" }]);
+    await broker.deleteQueue(call, "q");
+    expect(node.engine.replica(CATALOGUE)?.machine.remoteQueues.paused.size).toBe(0);
+    expect(node.settings.list("paused/")).toEqual([]);
+    await broker.createQueue(call, "q", options);
+    expect((await broker.describeQueue(call, "q")).pausedAtMs).toBeUndefined();
+  },
+);
 
 test("a retried delete does not delete a recreated queue with the same name", async () => {
   const admin = adminOf(new MemoryCluster());

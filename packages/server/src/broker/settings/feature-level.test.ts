@@ -28,7 +28,8 @@ async function atLevelOne({ broker, engine, settings }: MemoryCluster["node"]) {
 }
 
 test("a new cluster can be secured, paused and drained before the node has seen the feature level rise", async () => {
-  const { broker, security, members } = await atLevelOne(new MemoryCluster({ nodes: 3 }).leader);
+  const { leader } = new MemoryCluster({ nodes: 3, groups: false });
+  const { broker, security, members } = await atLevelOne(leader);
   await expect(security.keys.secure("admin", "test")).resolves.toMatchObject({ id: "admin" });
   await broker.pauseQueue(context, "jobs", true);
   await members.drain(1, true);
@@ -57,7 +58,7 @@ test("every founding member regards the cluster as new, but not after a restart"
 });
 
 test("in an existing cluster at feature level 1, securing, pausing and draining are rejected, and undoing them is not", async () => {
-  const cluster = new MemoryCluster({ nodes: 3 });
+  const cluster = new MemoryCluster({ nodes: 3, groups: false });
   cluster.advance(31_000);
   const { broker, security, members } = await atLevelOne(cluster.leader);
   const rejection = { code: "UNSAFE", message: expect.stringContaining("cluster upgrade") };
