@@ -62,11 +62,7 @@ const ROUTES: { readonly [M in AdminMethod]: (request: AdminRequest<M>) => Admin
   discardLostMessages: ({ messages, node }) => ({
     servedBy: node ?? "leader",
     ...post("/lostz", {
-      messages: messages.map(({ entry, offset, group }) => ({
-        entry,
-        offset,
-        ...(group === 0 ? {} : { group }),
-      })),
+      messages: messages.map(({ entry, offset, group }) => ({ entry, offset, group })),
     }),
   }),
 };

@@ -9,8 +9,11 @@ const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a
 /** An offset for which the fake replica fails to persist the discard, as on a full disk. */
 const FULL = 99;
 
-/** Node 1 receives the calls and leads group 0. Every replica of every group has lost `MESSAGE`. */
-function setUp(dataGroups: readonly { id: number; leader?: number; ready: number[] }[] = []) {
+/** Node 1 receives the calls and leads group 0. The groups in `lostIn`, by default all, have lost `MESSAGE`. */
+function setUp(
+  dataGroups: readonly { id: number; leader?: number; ready: number[] }[] = [],
+  lostIn?: readonly number[],
+) {
   const discarded: unknown[] = [];
   const discardedBy: string[] = [];
   const groups = [{ id: 0, leader: 1, ready: [1, 2, 3] }, ...dataGroups];
@@ -20,7 +23,7 @@ function setUp(dataGroups: readonly { id: number; leader?: number; ready: number
     forward: (to, request) => createLostHandler(depsOf(to)).handle(request),
     replica: (id) => ({
       isLeader: groups.find((group) => group.id === id)?.leader === self,
-      lost: { count: 1, list: () => [MESSAGE] },
+      lost: { count: 1, list: () => (lostIn?.includes(id) === false ? [] : [MESSAGE]) },
       discardLost: (refs, done) => {
         discarded.push(...refs);
         discardedBy.push(`group ${id} on node ${self}`);
@@ -108,3 +111,17 @@ test("POST /lostz discards a data group's message on that group's replicas and n
   expect([await discard(2), await discard(3), await discard(4)]).toEqual([200, 503, 400]);
   expect(discardedBy).toEqual(["group 2 on node 3", "group 2 on node 2"]);
 });
+
+test.each([
+  { lostIn: [2], status: 200, discardedBy: ["group 2 on node 3", "group 2 on node 2"] },
+  { lostIn: [0], status: 200, discardedBy: ["group 0 on node 1"] },
+  { lostIn: [0, 2], status: 400, discardedBy: [] },
+  { lostIn: [3], status: 503, discardedBy: [] },
+])(
+  "POST /lostz without a group, for a message lost in groups $lostIn, responds with $status",
+  async ({ lostIn, ...expected }) => {
+    const { call, discardedBy } = setUp(DATA_GROUPS, lostIn);
+    const { status } = await call("POST", '{"messages":[{"entry":7,"offset":30}]}');
+    expect({ status, discardedBy }).toEqual(expected);
+  },
+);

@@ -4,6 +4,8 @@
  *
  * For group 0 a node uses its own replica, and `kqueuey cluster lost` calls every node. For a data group the node calls
  * the group's replicas itself. Those requests name the group in the query, and are never passed on again.
+ *
+ * Callers that predate data groups send only `entry` and `offset`, so the node looks up the group of such a message.
  */
 import { type GroupId, groupId, logIndex, type NodeId, nodeId } from "@kqueuey/base";
 import type { GroupSummary } from "@kqueuey/contract";
@@ -27,7 +29,7 @@ const groupSchema = z.number().int().min(0).max(65_535);
 const refSchema = z.object({
   entry: z.number().int().min(0),
   offset: z.number().int().min(0).max(OFFSET_MAX),
-  group: groupSchema.default(0),
+  group: groupSchema.optional(),
 });
 const discardSchema = z.object({ messages: z.array(refSchema).min(1).max(MESSAGES_MAX) });
 const listSchema = z.object({
@@ -37,6 +39,13 @@ const listSchema = z.object({
 });
 
 type Ref = z.infer<typeof refSchema>;
+type LocatedRef = Ref & { readonly group: number };
+/** The lost messages of one or more groups. Those of group 0 have no `group`. */
+interface LostList {
+  readonly count: number;
+  readonly messages: readonly Ref[];
+  readonly uncheckedGroups?: readonly number[];
+}
 type Group = Pick<GroupSummary, "id" | "leader" | "ready" | "isFounding">;
 
 /** Dependencies of the `/lostz` handler. */
@@ -65,11 +74,11 @@ async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<Pla
     const why = group === CATALOGUE ? "is starting" : `has no replica of group ${group}`;
     return json(503, { message: `this node ${why}: retry later` });
   }
-  if (request.method === "GET") {
-    const { isLeader, lost } = replica;
-    const own = { isLeader, count: lost.count, messages: lost.list(MESSAGES_MAX) };
-    return json(200, named === null ? await withDataGroups(deps, request, own) : own);
-  }
+  const list = async (): Promise<LostList> => {
+    const own = { count: replica.lost.count, messages: replica.lost.list(MESSAGES_MAX) };
+    return named === null ? await withDataGroups(deps, request, own) : own;
+  };
+  if (request.method === "GET") return json(200, { isLeader: replica.isLeader, ...(await list()) });
   if (request.method !== "POST") {
     const rejection = json(405, { message: `/lostz supports GET and POST, not ${request.method}` });
     return { ...rejection, headers: { ...rejection.headers, allow: "GET, POST" } };
@@ -77,11 +86,13 @@ async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<Pla
   if (!isJson(request)) {
     return json(415, { message: "/lostz requires Content-Type application/json" });
   }
-  const refs = discardSchema.safeParse(parseJson(request.body)).data?.messages;
-  if (refs === undefined) {
+  const given = discardSchema.safeParse(parseJson(request.body)).data?.messages;
+  if (given === undefined) {
     const form = '{"messages":[{"entry":1,"offset":0}]}';
     return json(400, { message: `expected ${form} with 1 to ${MESSAGES_MAX} messages` });
   }
+  const refs = given.every(isLocated) ? given : locate(given, await list());
+  if (!Array.isArray(refs)) return refs;
   const own = refs.filter((ref) => ref.group === group);
   const failure =
     (named === null ? await discardInDataGroups(deps, request, refs) : undefined) ??
@@ -95,16 +106,17 @@ async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<Pla
 async function withDataGroups(
   deps: LostHandlerDeps,
   request: PlainRequest,
-  own: { readonly count: number; readonly messages: readonly object[] },
-): Promise<object> {
+  own: LostList,
+): Promise<LostList> {
   const groups = deps.groups().filter(({ id, isFounding }) => id !== CATALOGUE && !isFounding);
   const messages = [...own.messages];
+  const get = { ...request, method: "GET", body: new Uint8Array() };
   const uncheckedGroups: number[] = [];
   let { count } = own;
   for (let at = 0; at < groups.length; at += GROUPS_AT_ONCE) {
     const some = groups.slice(at, at + GROUPS_AT_ONCE);
     const responses = await Promise.all(
-      some.map(({ id, leader }) => callReplica(deps, request, { group: id, node: leader })),
+      some.map(({ id, leader }) => callReplica(deps, get, { group: id, node: leader })),
     );
     for (const [index, { id: group }] of some.entries()) {
       const list = listSchema.safeParse(parseJson(Buffer.from(responses[index]?.body ?? ""))).data;
@@ -114,29 +126,62 @@ async function withDataGroups(
       messages.push(...listed.map((message) => ({ ...message, group })));
     }
   }
-  return { ...own, count, messages, ...(uncheckedGroups.length === 0 ? {} : { uncheckedGroups }) };
+  return { count, messages, ...(uncheckedGroups.length === 0 ? {} : { uncheckedGroups }) };
+}
+
+function isLocated(ref: Ref): ref is LocatedRef {
+  return ref.group !== undefined;
+}
+
+/**
+ * Gives each message without a group the group that lists it as lost, or group 0 if none does, because a follower of
+ * group 0 lists nothing. Returns an error response if the group cannot be determined.
+ */
+function locate(refs: readonly Ref[], lost: LostList): LocatedRef[] | PlainResponse {
+  const located: LocatedRef[] = [];
+  for (const ref of refs) {
+    if (isLocated(ref)) {
+      located.push(ref);
+      continue;
+    }
+    const { entry, offset } = ref;
+    const matches = lost.messages.filter((each) => each.entry === entry && each.offset === offset);
+    const position = `entry ${entry}, offset ${offset}`;
+    if (matches.length > 1) {
+      const advice = 'add its "group", or use the kqueuey command of this release';
+      return json(400, { message: `several groups have lost a message at ${position}: ${advice}` });
+    }
+    const [unchecked] = lost.uncheckedGroups ?? [];
+    if (matches.length === 0 && unchecked !== undefined) {
+      const why = `the message at ${position} may be in group ${unchecked}, which has no reachable leader`;
+      return json(503, { message: `${why}: retry later` });
+    }
+    located.push({ entry, offset, group: matches[0]?.group ?? CATALOGUE });
+  }
+  return located;
 }
 
 /** Passes a discard on to the replicas of the data groups that it names. Returns the response if it fails. */
 async function discardInDataGroups(
   deps: LostHandlerDeps,
   request: PlainRequest,
-  refs: readonly Ref[],
+  refs: readonly LocatedRef[],
 ): Promise<PlainResponse | undefined> {
+  const discard = { ...request, body: Buffer.from(JSON.stringify({ messages: refs })) };
   const named = new Set(refs.map(({ group }) => group).filter((group) => group !== CATALOGUE));
   if (named.size === 0) return undefined;
   const groups = deps.groups().filter(({ id }) => named.has(id));
   const unknown = [...named].find((group) => !groups.some(({ id }) => id === group));
   if (unknown !== undefined) return json(400, { message: `the cluster has no group ${unknown}` });
   for (const { id: group, leader, ready } of groups) {
-    const response = await callReplica(deps, request, { group, node: leader });
+    const response = await callReplica(deps, discard, { group, node: leader });
     if (response === undefined) {
       return json(503, { message: `group ${group} has no reachable leader: retry later` });
     }
     if (response.status !== 200) return response;
     // A follower may become the next leader. If it misses the discard, it then lists the messages again.
     const followers = ready.filter((node) => node !== leader);
-    await Promise.all(followers.map((node) => callReplica(deps, request, { group, node })));
+    await Promise.all(followers.map((node) => callReplica(deps, discard, { group, node })));
   }
   return undefined;
 }
