@@ -28,7 +28,8 @@ export interface Progress {
   readonly failures: number;
 }
 
-const QUEUE = "soak";
+/** The name of the queue that the load uses. */
+export const QUEUE = "soak";
 const BATCH = 20;
 const WORKERS = 3;
 const CALL_TIMEOUT_MS = 60_000;

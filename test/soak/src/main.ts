@@ -5,11 +5,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describeMachine } from "../../../bench/src/machine.ts";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
-import type { Cluster } from "../../system/harness/cluster.ts";
 import { Testbed } from "../../system/nemesis/testbed.ts";
 import { FaultSchedule } from "./fault-schedule.ts";
 import { checkGrowth } from "./growth-check.ts";
-import { Load } from "./load.ts";
+import { Load, QUEUE } from "./load.ts";
 import { drawPlot } from "./plot.ts";
 import { describePage, describeResult, listProblems, type Result } from "./report.ts";
 import { leadership, type Sample, sampleNodes } from "./sample.ts";
@@ -89,6 +88,7 @@ async function soak(testbed: Testbed, load: Load): Promise<Result> {
   const stop = new AbortController();
   const faults = new FaultSchedule(testbed, seed, nowS);
   await load.start();
+  await testbed.targetQueue(QUEUE);
   const injecting = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), stop.signal);
   const injectionEnded = injecting.catch(() => stop.abort());
   const samples: Sample[] = [];
@@ -96,7 +96,7 @@ async function soak(testbed: Testbed, load: Load): Promise<Result> {
   while (nowS() < minutes * 60 && !stop.signal.aborted) {
     const startedS = nowS();
     await pause(SAMPLE_EVERY_MS);
-    const { sample, failed } = await takeSample(testbed.cluster, load, { startedS, nowS });
+    const { sample, failed } = await takeSample(testbed, load, { startedS, nowS });
     samples.push(sample);
     failures += failed;
     if (samples.length % 12 === 0) printSample(sample);
@@ -124,12 +124,12 @@ async function soak(testbed: Testbed, load: Load): Promise<Result> {
 }
 
 async function takeSample(
-  cluster: Cluster,
+  { cluster, group }: Testbed,
   load: Load,
   time: { readonly startedS: number; readonly nowS: () => number },
 ): Promise<{ readonly sample: Sample; readonly failed: number }> {
   const nodes = sampleNodes(cluster);
-  const leads = await leadership(cluster);
+  const leads = await leadership(cluster, group);
   const { acknowledged, tombstoned, p50Ms, p99Ms, failures } = load.takeProgress();
   const atS = time.nowS();
   const tookS = atS - time.startedS;

@@ -30,7 +30,7 @@ export interface Sample {
   readonly p99Ms: number | undefined;
   /** The number of messages in the queue, according to the ledger. */
   readonly backlog: number;
-  /** The highest term that any node reported, or 0 if none responded. Each election increases it. */
+  /** The highest term that any node reported for the queue's group, or 0 if none responded. Each election increases it. */
   readonly term: number;
   /** The leader of that term, or 0 if no node knows it. */
   readonly leader: number;
@@ -61,17 +61,18 @@ export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
   });
 }
 
-/** Returns the highest term among the nodes that respond, and its leader. */
-export async function leadership(cluster: Cluster): Promise<Pick<Sample, "term" | "leader">> {
+/** Returns the highest term of `group` among the nodes that respond, and its leader. */
+export async function leadership(
+  cluster: Cluster,
+  group: number,
+): Promise<Pick<Sample, "term" | "leader">> {
   const none = { term: 0, leader: 0 };
-  const reported = await Promise.all(
-    cluster.running.map((id) =>
-      cluster.status(id).then(
-        ({ term, leader }) => ({ term, leader }),
-        () => none,
-      ),
-    ),
-  );
+  const reportOf = async (node: number): Promise<typeof none> => {
+    const { term } = await cluster.progress(node, group);
+    const { groups } = await cluster.status(node);
+    return { term, leader: groups.find(({ id }) => id === group)?.leader ?? 0 };
+  };
+  const reported = await Promise.all(cluster.running.map((id) => reportOf(id).catch(() => none)));
   const later = (a: typeof none, b: typeof none): boolean =>
     b.term > a.term || (b.term === a.term && b.leader > a.leader);
   return reported.reduce((best, each) => (later(best, each) ? each : best), none);

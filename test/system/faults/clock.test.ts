@@ -1,4 +1,4 @@
-/** Injects wall-clock jumps into the leader of a cluster under load. */
+/** Injects wall-clock jumps into the leader and a follower of a queue's group under load. */
 import { expect, test } from "vitest";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { startFaultTest } from "../nemesis/fixture.ts";
@@ -11,12 +11,18 @@ test("wall-clock jumps neither change lease deadlines nor lose messages", async 
     await nemesis.inject({ kind: "wall-clock", target: "leader", offsetMs, durationMs: 2_000 });
     await load.waitForSends(50);
   }
+  await nemesis.inject({
+    kind: "wall-clock",
+    target: "follower",
+    offsetMs: DAY_MS,
+    durationMs: 2_000,
+  });
   expect(await finish()).toEqual([]);
 
   // Confirm that the fault is real: the node must observe the shifted clock.
-  const leader = await testbed.findLeader();
+  await call(testbed.cluster.url(1), "QueueService/CreateQueue", { queue: "times" });
+  const leader = await testbed.cluster.leader({ queue: "times" });
   const url = testbed.cluster.url(leader);
-  await call(url, "QueueService/CreateQueue", { queue: "times" });
   testbed.setClock(leader, 3_650 * DAY_MS);
   const sentAtMs = async (): Promise<number> => {
     await call(url, "QueueService/Send", { queue: "times", messages: [{ text: "now" }] });

@@ -11,7 +11,7 @@ const startTest = shareTestbed();
 describe("file corruption on one of three nodes", () => {
   // Jepsen found this in NATS JetStream: a flipped bit in one node's files lost entire streams.
   test("corruption of each kind of file is repaired from the peers and never served to clients", {
-    timeout: 240_000,
+    timeout: 480_000,
   }, async () => {
     const setup = await startTest();
     const { testbed, load, nemesis, finish } = setup;
@@ -23,8 +23,11 @@ describe("file corruption on one of three nodes", () => {
       ["current", "remove"],
       ["identity", "flip"],
     ];
+    const fault = { kind: "corruption", target: "follower", position: 0.4 } as const;
+    // Only the replica of group 0 is lost here, and the node's replicas of the data groups remain.
+    await nemesis.inject({ metadata: true, file: "manifest", method: "flip", ...fault });
     for (const [file, method] of corruptions) {
-      await nemesis.inject({ kind: "corruption", target: "follower", file, method, position: 0.4 });
+      await nemesis.inject({ file, method, ...fault });
       await load.waitForSends(20);
     }
     expect(await finish()).toEqual([]);
@@ -39,11 +42,17 @@ describe("data loss on one node while another is down", () => {
     const [corrupted = 0, down = 0, healthy = 0] = testbed.ids;
     await testbed.kill([corrupted, down]);
     const { directory } = testbed.cluster.node(corrupted);
+    const { group } = testbed;
     for (const file of ["manifest", "pages"] as const) {
-      expect(corruptFile(directory, { file, method: "flip", position: 0.5 })).toBeDefined();
+      expect(corruptFile(directory, { group, file, method: "flip", position: 0.5 })).toBeDefined();
     }
+    const sqs = load.histories.sqs.acknowledgedCount;
     testbed.start(corrupted);
-    await waitForProbation(setup, corrupted);
+    // The node's other replicas are intact, so the other queue's group has a quorum again.
+    expect(await testbed.cluster.groupOf(load.sqsQueue)).not.toBe(group);
+    await until(() => load.histories.sqs.acknowledgedCount > sqs + 20, {
+      what: "sends to the queue of an intact group",
+    });
     await expectNothingAcknowledged(setup, healthy);
     testbed.start(down);
     await testbed.waitUntilHealthy();
@@ -62,7 +71,9 @@ describe("data loss on one node while another is down", () => {
     // The wiped node reaches only one member. That is not enough to readmit it, and it must not bootstrap a new
     // cluster.
     await waitForProbation(setup, wiped);
+    const acknowledged = load.acknowledgedCount;
     await expectNothingAcknowledged(setup, healthy);
+    expect(load.acknowledgedCount).toBe(acknowledged);
     testbed.start(down);
     await load.waitForSends(50);
     await testbed.kill([down]);
@@ -74,23 +85,23 @@ describe("data loss on one node while another is down", () => {
 });
 
 /**
- * Expects that the healthy node rejects a call that needs a quorum after its bounded wait, and that no send of the
- * running load is acknowledged during that time.
+ * Expects that the healthy node rejects a call that needs a quorum of the target group after its bounded wait, and that
+ * no send to that group is acknowledged during that time.
  */
 async function expectNothingAcknowledged(
   { testbed, load }: FaultTest,
   healthy: number,
 ): Promise<void> {
-  const acknowledged = load.acknowledgedCount;
+  const acknowledged = load.histories.native.acknowledgedCount;
   const url = testbed.cluster.url(healthy);
   const describing = call(
     url,
     "QueueService/DescribeQueue",
-    { queue: "any" },
+    { queue: load.nativeQueue },
     { timeoutMs: 30_000 },
   );
   await expect(describing).rejects.toMatchObject({ code: "UNAVAILABLE" });
-  expect(load.acknowledgedCount).toBe(acknowledged);
+  expect(load.histories.native.acknowledgedCount).toBe(acknowledged);
 }
 
 /** Waits until the node reports that it is in probation, where it neither votes nor counts towards a quorum. */

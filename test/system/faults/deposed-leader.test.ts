@@ -16,16 +16,17 @@ interface Scenario {
 let sharedTestbed: Testbed | undefined;
 afterAll(() => sharedTestbed?.close());
 
-/** Sends ten messages to a new queue, and returns the cluster with its current leader. */
+/** Sends ten messages to a new queue, and returns the cluster with the leader of the queue's group. */
 async function withTenMessages(queue: string): Promise<Scenario> {
   const isNew = sharedTestbed === undefined;
   sharedTestbed ??= await Testbed.create({ flags: ["--request-timeout-ms", "3000"] });
   const testbed = sharedTestbed;
   onTestFailed(() => console.log(testbed.cluster.logs()));
   await (isNew ? testbed.startAll() : testbed.waitUntilHealthy());
+  await call(testbed.cluster.url(1), "QueueService/CreateQueue", { queue });
+  await testbed.targetQueue(queue);
   const old = await testbed.findLeader();
   const url = testbed.cluster.url(old);
-  await call(url, "QueueService/CreateQueue", { queue });
   const messages = Array.from({ length: 10 }, (_, index) => ({ text: `m${index}` }));
   await call(url, "QueueService/Send", { queue, messages });
   return { testbed, queue, old, others: testbed.ids.filter((id) => id !== old) };
@@ -33,7 +34,9 @@ async function withTenMessages(queue: string): Promise<Scenario> {
 
 /** Through the new leader, receives and tombstones the ten messages and sends one that the old leader has not seen. */
 async function finishElsewhere({ testbed, queue, others }: Scenario): Promise<void> {
-  const url = testbed.cluster.url(await testbed.cluster.leader({ ids: others }));
+  const url = testbed.cluster.url(
+    await testbed.cluster.leader({ group: testbed.group, ids: others }),
+  );
   const received = await until(
     async () => {
       const result = await call(url, "QueueService/Receive", { queue, maxMessages: 10 });

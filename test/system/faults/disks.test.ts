@@ -44,13 +44,21 @@ describe("disk faults", () => {
       const followers = testbed.ids.filter((id) => id !== leader);
       for (const id of followers) await testbed.disks?.fill(id);
       // The WAL has preallocated space, so sends fail only after that is used up.
+      const bothAreFull = async (): Promise<boolean> => {
+        const reports = await Promise.all(followers.map((id) => testbed.cluster.conditions(id)));
+        return reports.every((conditions) => conditions.includes("disk.full"));
+      };
       let bytes = 0;
-      while ((await sendOne(testbed)) !== "STORAGE_FULL") {
-        bytes += BODY_BYTES;
+      for (;;) {
+        const result = await sendOne(testbed);
+        // While only one disk is full, that node rejects sends until it has handed over its groups.
+        if (result === "STORAGE_FULL" && (await bothAreFull())) break;
+        if (result === "stored") bytes += BODY_BYTES;
         expect(bytes).toBeLessThan(DISK_BYTES);
       }
       expect(await sendOne(testbed, "bulk", "tenant")).toBe("STORAGE_FULL");
-      expect(await sendOne(testbed, "bulk.fifo", "tenant")).toBe("STORAGE_FULL");
+      // This queue is in another group, whose leader learns of the full disks with the next status of its peers.
+      await expect.poll(() => sendOne(testbed, "bulk.fifo", "tenant")).toBe("STORAGE_FULL");
       const done = load.histories.native.tombstonedCount;
       await until(() => load.histories.native.tombstonedCount > done, {
         what: "a tombstone while the disk is full",
@@ -66,18 +74,19 @@ describe("disk faults", () => {
 
   testUnless(
     disksUnavailable(),
-    "a leader with a full disk hands over leadership, and catches up after the queue is purged",
+    "a leader with a full disk hands over all its groups, and catches up after the queue is purged",
     async () => {
       const { testbed, finish } = await startFaultTest({ diskBytes: 4 * DISK_BYTES });
       const { cluster } = testbed;
       const full = await testbed.findLeader();
       const applied = async (id: number): Promise<number> =>
-        (await cluster.status(id)).nodes.find((node) => node.id === id)?.appliedIndex ?? 0;
+        (await cluster.progress(id, testbed.group)).appliedIndex;
       await testbed.disks?.fill(full);
       const isFarBehind = async (): Promise<boolean> =>
         (await applied(cluster.otherThan(full))) - (await applied(full)) > FAR_BEHIND;
       await testbed.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
-      expect(await testbed.findLeader()).not.toBe(full);
+      const { groups } = await cluster.status(cluster.otherThan(full));
+      expect(groups.map(({ leader }) => leader)).not.toContain(full);
       await testbed.waitUntilHealthy();
       expect(await finish()).toEqual([]);
     },

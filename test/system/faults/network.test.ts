@@ -39,12 +39,16 @@ describe("network faults", () => {
       await testbed.links.setLink({ from: oldLeader, to }, { cut: true });
     }
     const next = await testbed.cluster.leader({
+      group: testbed.group,
       ids: testbed.ids.filter((id) => id !== oldLeader),
     });
     await load.waitForSends(50);
     testbed.cluster.pause(next);
     await testbed.links.heal();
-    await testbed.cluster.leader({ ids: testbed.ids.filter((id) => id !== next) });
+    await testbed.cluster.leader({
+      group: testbed.group,
+      ids: testbed.ids.filter((id) => id !== next),
+    });
     await load.waitForSends(50);
     testbed.cluster.resume(next);
     await testbed.waitUntilHealthy();

@@ -32,7 +32,7 @@ describe("power failure", () => {
       testbed.cluster.pause(leader);
       await testbed.losePower([follower]);
       const others = testbed.ids.filter((id) => id !== leader);
-      expect(await testbed.cluster.leader({ ids: others })).not.toBe(leader);
+      expect(await testbed.cluster.leader({ group: testbed.group, ids: others })).not.toBe(leader);
       await load.waitForSends(100);
       testbed.cluster.resume(leader);
       await testbed.waitUntilHealthy();

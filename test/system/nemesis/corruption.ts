@@ -26,13 +26,20 @@ const PATH_PATTERNS: Readonly<Record<FileKind, RegExp>> = {
   bodies: /bodies-\d+/,
 };
 
-/** Lists the files of one kind, sorted by name, so that the newest is last. */
-export function filesOf(directory: string, kind: FileKind): string[] {
+/**
+ * Lists the files of one kind that belong to `group` or to the whole node. They are sorted by name, so that the newest
+ * is last.
+ */
+export function filesOf(directory: string, kind: FileKind, group: number): string[] {
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
-    .filter((path) => PATH_PATTERNS[kind].test(relative(directory, path)))
+    .filter((path) => {
+      const name = relative(directory, path);
+      const owner = /^groups\/(\d+)\//.exec(name)?.[1] ?? group;
+      return PATH_PATTERNS[kind].test(name) && Number(owner) === group;
+    })
     .sort();
 }
 
@@ -40,12 +47,13 @@ export function filesOf(directory: string, kind: FileKind): string[] {
 export function corruptFile(
   directory: string,
   corruption: {
+    readonly group: number;
     readonly file: FileKind;
     readonly method: CorruptionKind;
     readonly position: number;
   },
 ): string | undefined {
-  const files = filesOf(directory, corruption.file);
+  const files = filesOf(directory, corruption.file, corruption.group);
   // WAL segments are preallocated, so only the first is certain to contain data.
   const path = corruption.file === "log" ? files[0] : files.at(-1);
   if (path === undefined) return undefined;

@@ -3,7 +3,7 @@
  * such as "leader" is resolved to a node when the fault is injected.
  */
 
-/** The node that a fault hits: the current leader, a follower, or a node id. */
+/** The node that a fault hits: the current leader of the fault's group, one of its followers, or a node id. */
 export type FaultTarget = "leader" | "follower" | number;
 
 /** The kinds of file in a data directory. */
@@ -32,8 +32,10 @@ export type PartitionShape = (typeof PARTITION_SHAPES)[number];
 /** How a file is corrupted. */
 export type CorruptionKind = "flip" | "truncate" | "remove";
 
-/** One fault and its parameters. */
-export type Fault =
+/** One fault. It is aimed at the group of the queue under test, or at group 0 if `metadata` is true. */
+export type Fault = FaultParameters & { readonly metadata?: boolean };
+
+type FaultParameters =
   /** SIGKILL, and a restart after the duration. "two" kills two nodes, which is a majority of three. */
   | {
       readonly kind: "kill";

@@ -56,6 +56,7 @@ async function startLoad(testbed: Testbed, options: LoadSettings): Promise<Fault
     console.log(load.summary());
   });
   await load.start();
+  await testbed.targetQueue(load.nativeQueue);
   await load.waitForSends(100);
   const finish = async (): Promise<string[]> => {
     await load.drain();

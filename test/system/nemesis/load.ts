@@ -94,6 +94,16 @@ export class Load {
     this.#startWorker("sqs", new SdkCaller(sqs("sdk.worker2"), 0));
   }
 
+  /** The name of the queue that the native API's callers use. */
+  get nativeQueue(): string {
+    return this.#nameOf("native");
+  }
+
+  /** The name of the queue that the SQS API's callers use. */
+  get sqsQueue(): string {
+    return this.#nameOf("sqs");
+  }
+
   get acknowledgedCount(): number {
     return this.histories.native.acknowledgedCount + this.histories.sqs.acknowledgedCount;
   }

@@ -13,7 +13,7 @@ import {
 import type { Direction } from "../lab/links.ts";
 import type { SmallDisks } from "../lab/small-disks.ts";
 import { copyDirectory, corruptFile, removeDirectory } from "./corruption.ts";
-import { describeFault, type Fault } from "./fault.ts";
+import { describeFault, type Fault, type FaultTarget } from "./fault.ts";
 import { cutsOf, linksOf } from "./partitions.ts";
 import type { Testbed } from "./testbed.ts";
 
@@ -31,6 +31,8 @@ const DISK_KINDS: ReadonlySet<Fault["kind"]> = new Set([
 export class Nemesis {
   readonly #testbed: Testbed;
   readonly #log: (line: string) => void;
+  /** The Raft group at which the current fault is aimed. */
+  #group = 0;
 
   constructor(testbed: Testbed, log: (line: string) => void) {
     this.#testbed = testbed;
@@ -45,9 +47,10 @@ export class Nemesis {
       this.#log(`skipped: ${reason}`);
       return;
     }
+    this.#group = fault.metadata === true ? 0 : this.#testbed.group;
     await this.#apply(fault);
     const leader = await this.#testbed.waitUntilHealthy();
-    this.#log(`recovered, node ${leader} is the leader`);
+    this.#log(`recovered, node ${leader} is the leader of group ${this.#testbed.group}`);
   }
 
   #unsupportedReason(kind: Fault["kind"]): string | undefined {
@@ -94,18 +97,14 @@ export class Nemesis {
   async #kill({ target, durationMs }: FaultOf<"kill">): Promise<void> {
     const { ids } = this.#testbed;
     const targets =
-      target === "all"
-        ? ids
-        : target === "two"
-          ? ids.slice(0, 2)
-          : [await this.#testbed.resolve(target)];
+      target === "all" ? ids : target === "two" ? ids.slice(0, 2) : [await this.#resolve(target)];
     await this.#testbed.kill(targets);
     await pause(durationMs);
     for (const id of targets) this.#testbed.start(id);
   }
 
   async #restart({ target }: FaultOf<"restart">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     this.#testbed.expectExit(id);
     const program = this.#testbed.cluster.program(id);
     program.signal("SIGTERM");
@@ -115,21 +114,21 @@ export class Nemesis {
   }
 
   async #pause({ target, durationMs }: FaultOf<"pause">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     this.#testbed.cluster.pause(id);
     await pause(durationMs);
     this.#testbed.cluster.resume(id);
   }
 
   async #partition({ shape, durationMs }: FaultOf<"partition">): Promise<void> {
-    const leader = await this.#testbed.findLeader();
+    const leader = await this.#resolve("leader");
     await this.#cut(cutsOf(shape, this.#testbed.ids, leader));
     await pause(durationMs);
     await this.#testbed.links.heal();
   }
 
   async #flap({ target, times, everyMs }: FaultOf<"flap">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     for (let time = 0; time < times; time += 1) {
       await this.#cut(linksOf(id, this.#testbed.ids));
       await pause(everyMs);
@@ -139,7 +138,7 @@ export class Nemesis {
   }
 
   async #slowLink({ target, durationMs, ...slowdown }: FaultOf<"slow-link">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     await this.#testbed.links.setSlowdown(id, slowdown);
     await pause(durationMs);
     await this.#testbed.links.heal();
@@ -155,7 +154,7 @@ export class Nemesis {
   }
 
   async #fillDisk({ target, durationMs }: FaultOf<"full-disk">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     const isFull = async (): Promise<boolean> =>
       (await this.#testbed.cluster.conditions(id)).includes("disk.full");
     await this.#disks().fill(id);
@@ -169,14 +168,14 @@ export class Nemesis {
   }
 
   async #slowDisk({ target, writesPerSecond, durationMs }: FaultOf<"slow-disk">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     this.#disks().throttle(id, this.#testbed.cluster.program(id).pid, writesPerSecond);
     await pause(durationMs);
     this.#disks().unthrottle(id);
   }
 
   async #stallDisk({ target, durationMs }: FaultOf<"stalled-disk">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     await this.#disks().freeze(id);
     try {
       await pause(durationMs);
@@ -186,15 +185,15 @@ export class Nemesis {
   }
 
   async #losePower({ target }: FaultOf<"power-loss">): Promise<void> {
-    const targets = target === "all" ? this.#testbed.ids : [await this.#testbed.resolve(target)];
+    const targets = target === "all" ? this.#testbed.ids : [await this.#resolve(target)];
     await this.#testbed.losePower(targets);
   }
 
   async #corrupt(fault: FaultOf<"corruption">): Promise<void> {
-    const id = await this.#testbed.resolve(fault.target);
+    const id = await this.#resolve(fault.target);
     await this.#testbed.kill([id]);
     const { directory } = this.#testbed.cluster.node(id);
-    const done = corruptFile(directory, fault);
+    const done = corruptFile(directory, { group: this.#group, ...fault });
     this.#log(done === undefined ? `no file of kind ${fault.file} yet` : `node ${id}: ${done}`);
     await this.startCorrupted(id);
   }
@@ -221,7 +220,7 @@ export class Nemesis {
   }
 
   async #restoreStaleData({ target, durationMs }: FaultOf<"stale-restore">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     const { directory } = this.#testbed.cluster.node(id);
     const copy = join(this.#testbed.cluster.folder, `copy-${id}`);
     await this.#testbed.kill([id]);
@@ -235,17 +234,21 @@ export class Nemesis {
   }
 
   async #wipe({ target }: FaultOf<"wipe">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     await this.#testbed.kill([id]);
     removeDirectory(this.#testbed.cluster.node(id).directory);
     this.#testbed.start(id);
   }
 
   async #shiftClock({ target, offsetMs, durationMs }: FaultOf<"wall-clock">): Promise<void> {
-    const id = await this.#testbed.resolve(target);
+    const id = await this.#resolve(target);
     this.#testbed.setClock(id, offsetMs);
     await pause(durationMs);
     this.#testbed.setClock(id, 0);
+  }
+
+  #resolve(target: FaultTarget): Promise<number> {
+    return this.#testbed.resolve(target, this.#group);
   }
 
   async #cut(directions: readonly Direction[]): Promise<void> {

@@ -31,9 +31,9 @@ export function planOf(seed: number, faults: number): Plan {
 
 type Draw = (random: Random) => Fault;
 
-/** Draws a random fault. All kinds are equally likely. */
+/** Draws a random fault. All kinds are equally likely, and a third of the faults are aimed at group 0. */
 export function drawFault(random: Random): Fault {
-  return random.pick(DRAWS)(random);
+  return { ...random.pick(DRAWS)(random), metadata: random.pick([false, false, true]) };
 }
 
 const DRAWS: readonly Draw[] = [

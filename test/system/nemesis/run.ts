@@ -46,6 +46,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunRepor
     for (const reason of testbed.unsupported) log(`skipped: ${reason}`);
     await testbed.startAll();
     await load.start();
+    await testbed.targetQueue(load.nativeQueue);
     await load.waitForSends(SENDS_BETWEEN_FAULTS);
     const nemesis = new Nemesis(testbed, log);
     for (const fault of plan.faults) {

@@ -1,12 +1,15 @@
 /**
  * A cluster whose network, disks and clocks support fault injection, as far as this host allows. It also finds the
  * leader, waits for recovery and detects processes that exit unexpectedly.
+ *
+ * "The leader" is that of the target group, which is the Raft group of the queue under test. A fault at the leader of
+ * group 0 would often leave that queue's leader untouched.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { createClient } from "@kqueuey/client";
-import { type Cluster, createCluster, type Status } from "../harness/cluster.ts";
+import { type Client, createClient } from "@kqueuey/client";
+import { type Cluster, createCluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import {
@@ -34,9 +37,9 @@ export interface TestbedOptions {
 }
 
 const MIB = 1_048_576;
-const BULK_QUEUE = "bulk";
 /** The number of bulk messages between two checks of the condition. A node reports a full disk only once a second. */
 const BULK_BATCH = 16;
+const BULK_QUEUES_MAX = 50;
 const BULK_BODY_BYTES = MIB / 4;
 const WALL_CLOCK = fileURLToPath(new URL("../lab/wall-clock.mjs", import.meta.url));
 
@@ -52,6 +55,7 @@ export class Testbed {
   readonly #expectedExits = new Set<Program>();
   readonly #started = new Map<number, Program[]>();
   #closed = false;
+  #group = 0;
 
   private constructor(cluster: Cluster, links: Links, disks: SmallDisks | undefined) {
     this.cluster = cluster;
@@ -104,6 +108,16 @@ export class Testbed {
     return Math.floor(this.ids.length / 2) + 1;
   }
 
+  /** The target group. It is group 0 until `targetQueue` is called. */
+  get group(): number {
+    return this.#group;
+  }
+
+  /** Makes the group of an existing queue the target group. */
+  async targetQueue(queue: string): Promise<void> {
+    this.#group = await this.cluster.groupOf(queue);
+  }
+
   /** Starts all nodes and waits until the cluster is healthy. */
   async startAll(): Promise<void> {
     for (const id of this.ids) this.start(id);
@@ -145,31 +159,44 @@ export class Testbed {
     writeFileSync(this.#clockFile(id), String(offsetMs));
   }
 
-  /** Returns the leader of the highest term that any running node reports. */
-  async findLeader(): Promise<number> {
+  /** Waits until the running nodes that know a leader of `group` name the same one, and returns it. */
+  async findLeader(group: number = this.#group): Promise<number> {
     return await until(
       async () => {
         const statuses = await Promise.all(
           this.cluster.running.map((id) => this.cluster.status(id).catch(() => undefined)),
         );
-        const led = statuses.filter((status) => status !== undefined && status.leader !== 0);
-        const newest = led.reduce<Status | undefined>(
-          (best, one) => (best === undefined || (one?.term ?? 0) > best.term ? one : best),
-          undefined,
-        );
-        return newest?.leader;
+        const leaders = statuses
+          .map((status) => status?.groups.find(({ id }) => id === group)?.leader ?? 0)
+          .filter((leader) => leader !== 0);
+        return new Set(leaders).size === 1 ? leaders[0] : undefined;
       },
-      { what: "a leader" },
+      { what: `a leader of group ${group}` },
     );
   }
 
-  async resolve(target: FaultTarget): Promise<number> {
-    if (typeof target === "number") return target;
-    const leader = await this.findLeader();
-    return target === "leader" ? leader : this.cluster.otherThan(leader);
+  /** Returns the nodes that have a replica of `group`. */
+  async replicasOf(group: number): Promise<readonly number[]> {
+    return await until(
+      async () => {
+        const { groups } = await this.cluster.status(await this.findLeader(group));
+        return groups.find(({ id }) => id === group)?.replicas;
+      },
+      { what: `the replicas of group ${group}` },
+    );
   }
 
-  /** Waits until every node is running, is a voter and has caught up with the leader. Returns the leader's id. */
+  async resolve(target: FaultTarget, group: number): Promise<number> {
+    if (typeof target === "number") return target;
+    const leader = await this.findLeader(group);
+    if (target === "leader") return leader;
+    return (await this.replicasOf(group)).find((id) => id !== leader) ?? leader;
+  }
+
+  /**
+   * Waits until every node is ready, which means that it votes in all its groups, and has caught up in group 0 and in
+   * the target group. Returns the leader of the target group.
+   */
   async waitUntilHealthy(timeoutMs = 60_000): Promise<number> {
     let last = "nothing";
     const outcome = await until(
@@ -182,12 +209,26 @@ export class Testbed {
         last = nodes.map((node) => `${node.id} ${node.role} ${node.appliedIndex}`).join(", ");
         const goal = nodes.find((node) => node.id === leader)?.appliedIndex ?? 0;
         const healthy = await Promise.all(this.ids.map((id) => this.#isCaughtUpVoter(id, goal)));
-        return healthy.every(Boolean) ? { leader } : undefined;
+        if (!healthy.every(Boolean)) return undefined;
+        return { leader: await this.#caughtUpLeader() };
       },
       { what: () => `all nodes to be healthy (last status: ${last})`, timeoutMs },
     );
     if (outcome.leader === undefined) throw new Error(outcome.ended.join("\n"));
     return outcome.leader;
+  }
+
+  /** Returns the target group's leader. Throws unless all replicas have applied what it has applied by now. */
+  async #caughtUpLeader(): Promise<number> {
+    const group = this.#group;
+    const leader = await this.cluster.leader({ group, ids: this.ids, timeoutMs: 1_000 });
+    const goal = (await this.cluster.progress(leader, group)).appliedIndex;
+    for (const id of await this.replicasOf(group)) {
+      const { appliedIndex } = await this.cluster.progress(id, group);
+      if (appliedIndex >= goal) continue;
+      throw new Error(`node ${id} has applied ${appliedIndex} of ${goal} in group ${group}`);
+    }
+    return leader;
   }
 
   /** Returns whether a node reports that it is a voter and has applied the entry at `index`. */
@@ -199,41 +240,52 @@ export class Testbed {
   }
 
   /**
-   * Sends bulk data until every node has written a checkpoint, then purges it. Afterwards there are checkpoint files to
-   * corrupt.
+   * Sends bulk data until every replica of the target group has written a checkpoint of that group and of group 0, then
+   * purges it. Afterwards there are checkpoint files to corrupt.
    */
   async checkpointAll(): Promise<void> {
+    const group = this.#group;
+    const replicas = await this.replicasOf(group);
+    const allHave = (file: FileKind, owner: number): boolean =>
+      replicas.every((id) => filesOf(this.cluster.node(id).directory, file, owner).length > 0);
     // The checkpoint threshold differs between nodes and is higher on the leader.
-    const isEnough = (): boolean => this.#allHaveFile("manifest") && this.#allHaveFile("pages");
-    await this.withBulk({ what: "a checkpoint on every node", isEnough });
+    const isEnough = (): boolean =>
+      allHave("current", group) && allHave("pages", group) && allHave("current", 0);
+    await this.withBulk({ what: "a checkpoint on every replica", isEnough });
   }
 
-  /** Sends to a separate queue until `isEnough` holds, runs `meanwhile`, and then purges that queue. */
+  /** Sends to a separate queue in the target group until `isEnough` holds, runs `meanwhile`, and purges that queue. */
   async withBulk(
     { what, isEnough }: { readonly what: string; isEnough: () => boolean | Promise<boolean> },
     meanwhile?: () => Promise<void>,
   ): Promise<void> {
     const client = createClient({ endpoints: this.cluster.endpoints, timeoutMs: 60_000 });
     try {
-      await client.createQueue(BULK_QUEUE);
+      const queue = await this.#createBulkQueue(client);
       const part = Array.from({ length: BULK_BATCH }, () => new Uint8Array(BULK_BODY_BYTES));
       await until(
         async () => {
           if (await isEnough()) return true;
-          await client.queue(BULK_QUEUE).sendBatch(part);
+          await client.queue(queue).sendBatch(part);
           return false;
         },
         { what, timeoutMs: 60_000 },
       );
       await meanwhile?.();
-      await client.purgeQueue(BULK_QUEUE);
+      await client.purgeQueue(queue);
     } finally {
       await client.close();
     }
   }
 
-  #allHaveFile(kind: FileKind): boolean {
-    return this.cluster.nodes.every(({ directory }) => filesOf(directory, kind).length > 0);
+  /** A new queue goes to the group with the fewest queues, so one of the next few lands in the target group. */
+  async #createBulkQueue(client: Client): Promise<string> {
+    for (let number = 0; number < BULK_QUEUES_MAX; number += 1) {
+      const queue = `bulk-${number}`;
+      await client.createQueue(queue);
+      if ((await client.describeQueue(queue)).raftGroup === this.#group) return queue;
+    }
+    throw new Error(`none of ${BULK_QUEUES_MAX} new queues was placed in group ${this.#group}`);
   }
 
   /** Describes each process that exited although the test did not stop it. */
