@@ -11,9 +11,9 @@ const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import
 const NODES = [1, 2, 3] as const;
 const READY_TIMEOUT_MS = 60_000;
 
-/** A node's view of the cluster. `leader` is 0 while it knows no leader. */
+/** The part of a node's status that the demo reads. The JSON omits fields that are zero or empty. */
 interface Status {
-  readonly leader: number;
+  readonly groups?: readonly { readonly id?: number; readonly leader?: number }[];
 }
 
 /** Three node processes that can be killed and restarted individually. */
@@ -27,13 +27,13 @@ export class DemoCluster {
     this.#ports = ports;
   }
 
-  /** Starts three nodes and waits until they have a leader. */
+  /** Starts three nodes and waits until they are ready. */
   static async start(): Promise<DemoCluster> {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-cities-"));
     const cluster = new DemoCluster(folder, await freePorts(2 * NODES.length));
     for (const id of NODES) cluster.startNode(id);
     try {
-      await cluster.leader();
+      await Promise.all(NODES.map((id) => cluster.ready(id)));
     } catch (error) {
       await cluster.stop();
       throw error;
@@ -73,13 +73,13 @@ export class DemoCluster {
     return child?.pid ?? 0;
   }
 
-  /** Waits until any node reports a leader, and returns the leader's id. */
-  async leader(): Promise<number> {
+  /** Waits until any node reports a leader of a Raft group, and returns the leader's id. */
+  async leader(group: number): Promise<number> {
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
     while (performance.now() < deadlineMs) {
       for (const endpoint of this.endpoints) {
-        const status = await fetchStatus(endpoint);
-        if (status !== undefined && status.leader !== 0) return status.leader;
+        const leader = await fetchLeader(endpoint, group);
+        if (leader !== undefined) return leader;
       }
       await pause(100);
     }
@@ -133,8 +133,8 @@ export class DemoCluster {
   }
 }
 
-/** Fetches a node's status with a plain JSON request. Returns undefined if the node does not respond. */
-async function fetchStatus(endpoint: string): Promise<Status | undefined> {
+/** Asks a node for a group's leader with a plain JSON request. Returns undefined if it knows none or does not respond. */
+async function fetchLeader(endpoint: string, group: number): Promise<number | undefined> {
   try {
     const response = await fetch(`${endpoint}/kqueuey.v1.ClusterService/Status`, {
       method: "POST",
@@ -142,10 +142,8 @@ async function fetchStatus(endpoint: string): Promise<Status | undefined> {
       body: "{}",
       signal: AbortSignal.timeout(1_000),
     });
-    const status: unknown = await response.json();
-    if (typeof status !== "object" || status === null) return undefined;
-    const leader = "leader" in status && typeof status.leader === "number" ? status.leader : 0;
-    return { leader };
+    const status: Status = JSON.parse(await response.text());
+    return status.groups?.find(({ id = 0 }) => id === group)?.leader;
   } catch {
     return undefined;
   }
