@@ -1,111 +1,227 @@
 /**
  * Tests a rolling upgrade from each earlier release to the current version, a rollback and a second upgrade, all under
- * load. After the feature level is raised, a release that does not support it must refuse to start and say why.
+ * load. After the feature level is raised, the cluster must use data groups, and the release must refuse to start.
  */
-import { expect, test } from "vitest";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Client, createAdminClient, createClient } from "@kqueuey/client";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
+import { run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
-import { numberAt } from "../harness/rpc.ts";
+import { freePorts } from "../harness/ports.ts";
+import { readinessOf } from "../harness/readiness.ts";
+import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
-import { buildProgram, findCommit, RELEASES } from "./earlier-program.ts";
+import { buildRelease, RELEASES } from "./earlier-program.ts";
+import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 /** The highest feature level of the current version. */
-const CURRENT_LEVEL = 2;
+const CURRENT_LEVEL = 3;
+const HOUR_MS = 3_600_000;
 
-/** Restarts node `id` with `program`, or with the current version if it is undefined. Returns the new process. */
-async function restartWith(
-  cluster: Cluster,
-  id: number,
-  program: string | undefined,
-): Promise<Program> {
-  cluster.program(id).signal("SIGTERM");
-  await cluster.program(id).ended();
-  cluster.install(id, program);
-  return cluster.start(id);
-}
-
-/** Restarts the nodes with `program` one at a time, the leader last, and waits for each to be ready. */
-async function rollTo(cluster: Cluster, program: string | undefined): Promise<void> {
-  const leader = await cluster.leader();
-  const followers = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
-  for (const id of [...followers, leader]) {
-    await restartWith(cluster, id, program);
-    await cluster.leader();
-  }
-}
-
-/** Waits until node `id` has applied what the leader has applied by now, such as a change of the feature level. */
-async function waitUntilCaughtUp(cluster: Cluster, id: number): Promise<void> {
-  const appliedAt = async (node: number): Promise<number | undefined> =>
-    (await cluster.status(node)).nodes.find((each) => each.id === node)?.appliedIndex;
-  const goal = await until(async () => appliedAt(await cluster.leader()), {
-    what: "the leader's status",
-  });
-  await until(async () => ((await appliedAt(id)) ?? 0) >= goal, { what: `node ${id} to catch up` });
-}
-
-/** Runs a `kqueuey cluster` subcommand and returns its JSON output. */
-async function clusterCommand(endpoint: string, command: string): Promise<unknown> {
-  const program = new Program(["cluster", command, "--endpoint", endpoint, "--json"]);
-  const { code } = await program.ended();
-  if (code !== 0) throw new Error(program.output);
-  return JSON.parse(program.stdout);
+/** What a client learned from the earlier release about the two messages of the queue `kept`. */
+interface Kept {
+  readonly receiptHandle: string;
+  readonly waitingId: string;
 }
 
 test.for(RELEASES)(
-  "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade",
+  "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade, and then uses data groups",
+  { timeout: 600_000 },
   async (release, { skip }) => {
-    const commit = findCommit(release.commit);
-    if (commit === undefined)
-      return skip(`commit ${release.commit} is not in this clone's history`);
-    const earlier = await buildProgram(commit);
+    const earlier = await buildRelease(release, skip);
     const cluster = await prepareCluster();
-    for (const { id } of cluster.nodes) cluster.install(id, earlier);
-    cluster.startAll();
+    for (const { id } of cluster.nodes) startWith(cluster, id, earlier.program);
     await cluster.leader();
-
-    const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-    await workload.createQueue({ visibilityTimeoutMs: 3_000 });
-    workload.startSenders(1);
-    workload.startWorkers(1);
+    await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
+    const kept = await storeMessages(client);
+    const workloads = [await startWorkload(cluster, "work")];
     const waitForMoreSends = async (): Promise<void> => {
-      const goal = workload.history.acknowledgedCount + 200;
-      await until(() => workload.history.acknowledgedCount >= goal, { what: "200 more sends" });
+      for (const { history } of workloads) {
+        const goal = history.acknowledgedCount + 100;
+        await until(() => history.acknowledgedCount >= goal, { what: "100 more sends" });
+      }
     };
     await waitForMoreSends();
 
-    for (const program of [undefined, earlier, undefined]) {
-      await rollTo(cluster, program);
-      await waitForMoreSends();
-    }
+    await rollTo(cluster, undefined, waitForMoreSends);
+    // The earlier release must be able to read a queue that the current version has created.
+    await client.createQueue("old-dead");
+    await rollTo(cluster, earlier.program, waitForMoreSends);
+    await rollTo(cluster, undefined, waitForMoreSends);
 
     // Upgrading the program does not raise the feature level. Only `cluster upgrade` does.
-    const url = cluster.url(1);
-    const raisesLevel = release.level < CURRENT_LEVEL;
-    expect(await clusterCommand(url, "nodes")).toMatchObject({
-      level: release.level,
-      nextLevel: raisesLevel ? CURRENT_LEVEL : null,
-    });
-    expect(numberAt(await clusterCommand(url, "upgrade"), "level")).toBe(CURRENT_LEVEL);
+    await expect
+      .poll(() => clusterCommand(cluster, "nodes"))
+      .toMatchObject({ level: release.level, nextLevel: CURRENT_LEVEL });
+    expect(await clusterCommand(cluster, "upgrade")).toMatchObject({ level: CURRENT_LEVEL });
+    await waitForGroups(client, 3);
+    workloads.push(await startWorkload(cluster, "new-work"));
     await waitForMoreSends();
+    expect((await client.describeQueue("new-work")).raftGroup).toBeGreaterThan(0);
+    expect((await client.describeQueue("work")).raftGroup).toBeUndefined();
 
-    // A rollback is still possible only if the release supports the cluster's feature level.
-    const follower = cluster.otherThan(await cluster.leader());
-    await waitUntilCaughtUp(cluster, follower);
-    const rolledBack = await restartWith(cluster, follower, earlier);
-    if (raisesLevel) {
-      expect((await rolledBack.ended()).code).not.toBe(0);
-      expect(rolledBack.output).toMatch(/format 2/);
-    } else {
-      await until(() => cluster.ready(follower), { what: "the rolled-back node to be ready" });
-      await waitForMoreSends();
+    await expectRefusalToStart(cluster, earlier.program);
+    await waitForMoreSends();
+    await client.createQueue("new");
+    await client.createQueue("new-dead");
+    await expectDeadLetter(client, "old", "new-dead");
+    await expectDeadLetter(client, "new", "old-dead");
+
+    const joined = await joinNode(cluster);
+    await waitForGroups(client, 4);
+    await expectMessagesKept(joined, kept);
+    await waitForMoreSends();
+    await Promise.all(workloads.map((workload) => workload.stopSenders()));
+    for (const workload of workloads) {
+      workload.startWorkers(2);
+      await workload.drain();
+      expect(workload.history.violations()).toEqual([]);
     }
-    await restartWith(cluster, follower, undefined);
-    await cluster.leader();
-
-    await workload.drain();
-    expect(workload.history.violations()).toEqual([]);
   },
 );
+
+test.for(RELEASES.flatMap((release) => [[1], [2, 3]].map((ids) => ({ ...release, ids }))))(
+  "a new cluster whose nodes $ids run release $version works at that release's feature level, and can be upgraded",
+  async ({ ids, ...release }, { skip }) => {
+    const earlier = await buildRelease(release, skip);
+    const cluster = await prepareCluster();
+    for (const { id } of cluster.nodes) {
+      startWith(cluster, id, ids.includes(id) ? earlier.program : undefined);
+    }
+    await cluster.leader();
+    await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
+    const kept = await storeMessages(client);
+    for (const url of cluster.endpoints) {
+      const workload = new Workload({ endpoints: [url], queue: "work" });
+      await workload.createQueue();
+      await workload.send(1);
+      expect(await workload.tombstone(await workload.receive(1))).toEqual(["effective"]);
+    }
+    const current = cluster.url(ids.includes(1) ? 2 : 1);
+    const level = async (): Promise<number> =>
+      numberAt(await call(current, "ClusterService/Status", {}), "level");
+    await expect.poll(level).toBe(release.level);
+
+    for (const id of ids) {
+      await stopNode(cluster, id);
+      startWith(cluster, id, undefined);
+      await cluster.leader();
+    }
+    expect(await clusterCommand(cluster, "upgrade")).toMatchObject({ level: CURRENT_LEVEL });
+    await waitForGroups(client, 3);
+    await expectMessagesKept(current, kept);
+  },
+);
+
+/** Creates the queues `old` and `kept`. The latter gets one message in flight and one that waits. */
+async function storeMessages(client: Client): Promise<Kept> {
+  await client.createQueue("old");
+  await client.createQueue("kept", { attributes: { visibilityTimeoutMs: HOUR_MS } });
+  const queue = client.queue("kept");
+  await queue.send("in flight");
+  const [held] = await queue.receive({ waitMs: 10_000 });
+  const { messageId } = await queue.send("waiting");
+  return { receiptHandle: held?.receiptHandle ?? "", waitingId: messageId };
+}
+
+async function startWorkload(cluster: Cluster, queue: string): Promise<Workload> {
+  const workload = new Workload({ endpoints: cluster.endpoints, queue });
+  await workload.createQueue({ visibilityTimeoutMs: 3_000 });
+  workload.startSenders(1);
+  workload.startWorkers(1);
+  return workload;
+}
+
+/** Runs a `kqueuey cluster` subcommand and returns its JSON output. */
+async function clusterCommand(cluster: Cluster, command: string): Promise<unknown> {
+  const { stdout } = await run(["cluster", command, "--endpoint", cluster.url(1), "--json"]);
+  return JSON.parse(stdout);
+}
+
+/** Waits until there are `count` active data groups. */
+async function waitForGroups(client: Client, count: number): Promise<void> {
+  await until(
+    async () => {
+      const { groups = [] } = await client.clusterStatus();
+      return groups.filter(({ id, isFounding }) => id > 0 && !isFounding).length === count;
+    },
+    { what: `${count} active data groups` },
+  );
+}
+
+/** Expects that `program` refuses a follower's directory and leaves it unchanged. Restarts the node afterwards. */
+async function expectRefusalToStart(cluster: Cluster, program: string): Promise<void> {
+  const follower = cluster.otherThan(await cluster.leader());
+  const { directory } = cluster.node(follower);
+  await stopNode(cluster, follower);
+  const before = digestsOf(directory);
+  const rolledBack = startWith(cluster, follower, program);
+  expect((await rolledBack.ended()).code).not.toBe(0);
+  expect(rolledBack.output).toMatch(/format 3.*run the newer/);
+  expect(digestsOf(directory)).toEqual(before);
+  startWith(cluster, follower, undefined);
+  await cluster.leader();
+}
+
+/** Returns the path and the digest of every file below `directory`. */
+function digestsOf(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name))
+    .sort()
+    .map((path) => `${path} ${createHash("sha256").update(readFileSync(path)).digest("hex")}`);
+}
+
+/** Expects that a failed message moves from `source` to `target` with its id, and that a move task returns it. */
+async function expectDeadLetter(client: Client, source: string, target: string): Promise<void> {
+  await client.setQueueAttributes(source, { deadLetter: { queue: target, maximumReceives: 1 } });
+  const queue = client.queue(source);
+  const { messageId } = await queue.send("fails");
+  await queue.release(await queue.receive({ waitMs: 10_000 }));
+  const dead = await until(
+    async () => {
+      expect(await queue.receive()).toEqual([]);
+      return (await client.queue(target).receive({ waitMs: 500 }))[0];
+    },
+    { what: `a dead letter in queue ${target}` },
+  );
+  expect([dead.id, dead.text, dead.deadLetterSource]).toEqual([messageId, "fails", source]);
+  await dead.release();
+  await client.startMoveTask(target);
+  const returned = await queue.receive({ maxMessages: 10, waitMs: 20_000 });
+  expect(returned.map(({ text }) => text)).toEqual(["fails"]);
+  await queue.tombstone(returned);
+}
+
+/** Adds a node to the cluster, waits until it is ready, and returns its URL. */
+async function joinNode(cluster: Cluster): Promise<string> {
+  const { token } = await createAdminClient({ endpoints: cluster.endpoints }).inviteMember();
+  const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const node = new Program([
+    ...["serve", "--join", cluster.url(1), "--token", token, "--wal-segment-bytes", "16MiB"],
+    ...[`--client-listen=${client}`, `--peer-listen=${peer}`],
+    ...["--storage-directory", join(cluster.folder, "joined")],
+  ]);
+  onTestFailed(() => console.log(`--- the joining node\n${node.output}`));
+  onTestFinished(() => node.kill());
+  const url = `http://${client}`;
+  await until(async () => (await readinessOf(url)).status === 200, {
+    what: "the joining node to be ready",
+  });
+  return url;
+}
+
+/** Expects that the node at `url` honours the receipt handle and the message id from `storeMessages`. */
+async function expectMessagesKept(url: string, kept: Kept): Promise<void> {
+  const queue = new Workload({ endpoints: [url], queue: "kept" });
+  const received = listAt(await queue.call("Receive", { maxMessages: 10 }), "messages");
+  expect(received.map((message) => textAt(message, "messageId"))).toEqual([kept.waitingId]);
+  expect(await queue.call("Tombstone", { receiptHandles: [kept.receiptHandle] })).toMatchObject({
+    results: [{ outcome: "effective" }],
+  });
+}
