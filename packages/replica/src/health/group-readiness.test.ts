@@ -15,7 +15,7 @@ function placementOf(state: GroupPlacement["state"]): GroupPlacement {
 }
 
 /** Returns the check of a node that has only a replica of group 0, and the state that the check reads. */
-function nodeWithoutDataReplicas() {
+function nodeWithoutDataReplicas(otherVoters = [2, 3, 4]) {
   const groups: GroupPlacement[] = [];
   const state = { commit: logIndex(10), applied: logIndex(10), groups };
   const own = { id: SELF, incarnation: incarnation(1), probation: false };
@@ -29,6 +29,7 @@ function nodeWithoutDataReplicas() {
     id: SELF,
     replica: (group) => (group === 0 ? metadata : undefined),
     layout: () => ({ version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups }),
+    membershipOf: () => bootstrapMembership(otherVoters.map((id) => nodeId(id))),
     allSupportGroups: () => true,
   });
   return { state, why: () => readiness.whyUnready(BOOT) };
@@ -51,6 +52,25 @@ describe("GroupReadiness", () => {
     expect(why()).toMatch("group 1: being removed");
     state.groups[0] = moved;
     expect(why()).toBeUndefined();
+  });
+
+  test("a ready node stays ready while it receives a new replica, but a starting node does not", () => {
+    const { state, why } = nodeWithoutDataReplicas();
+    state.groups.push({ ...placementOf("active"), nodes: [nodeId(2)] });
+    expect(why()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(why()).toBeUndefined();
+    const restarted = nodeWithoutDataReplicas();
+    restarted.state.groups.push(placementOf("active"));
+    expect(restarted.why()).toBe("group 1: opening the replica");
+  });
+
+  test("a node is not ready while it copies a group that needs it to tolerate a restart", () => {
+    const { state, why } = nodeWithoutDataReplicas([2, 3]);
+    state.groups.push({ ...placementOf("active"), nodes: [nodeId(2), nodeId(3)] });
+    expect(why()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(why()).toBe("group 1: opening the replica");
   });
 
   test("an upgraded node stays ready until a group that lists it becomes active", () => {

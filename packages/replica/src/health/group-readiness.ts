@@ -3,13 +3,16 @@
  * ready, so it must count towards the quorum of every group that relies on it.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import type { Raft, RaftStatus, SoftState } from "@kqueuey/raft";
+import type { Membership, Raft, RaftStatus, SoftState } from "@kqueuey/raft";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
 /** A node that has lost a replica cannot tell whether the group still counts it as a voter. */
 const LEAVING_WITHOUT_DATA =
   "being removed: this node has no usable replica, and the group has not confirmed its removal yet";
+
+/** A group with fewer voters does not survive the restart of one. */
+const VOTERS_MIN = 3;
 
 /** The part of a replica that {@link GroupReadiness} reads. */
 export interface GroupReadinessReplica {
@@ -28,6 +31,8 @@ export interface GroupReadinessDeps {
   readonly id: NodeId;
   replica(group: GroupId): GroupReadinessReplica | undefined;
   layout(): Layout | undefined;
+  /** Returns the committed membership that the group's leader reports, if there is one. */
+  readonly membershipOf: (group: GroupId) => Membership | undefined;
   /** Returns true if every node supports data groups, so that a new cluster will create them. */
   allSupportGroups(): boolean;
 }
@@ -38,6 +43,11 @@ export class GroupReadiness {
   /** The commit index of group 0 when this process first counted in it. */
   #countedAt: number | undefined;
   #hasFirstGroups = false;
+  /**
+   * The groups that had enough voters without this node while it was ready. The node stays ready while it copies one of
+   * them, or the parallel repairs after a failure would take every node out of the load balancer at once.
+   */
+  readonly #independent = new Set<GroupId>();
 
   constructor(deps: GroupReadinessDeps) {
     this.#deps = deps;
@@ -59,9 +69,25 @@ export class GroupReadiness {
     }
     for (const placement of placements) {
       const why = this.#whyNotCountedIn(placement, boot);
-      if (why !== undefined) return `group ${placement.id}: ${why}`;
+      if (why === undefined) {
+        if (placement.nodes.includes(deps.id)) this.#independent.delete(placement.id);
+      } else if (!this.#independent.has(placement.id)) return `group ${placement.id}: ${why}`;
     }
+    this.#noteIndependentGroups(placements);
     return undefined;
+  }
+
+  #noteIndependentGroups(placements: readonly GroupPlacement[]): void {
+    const { id: self, membershipOf } = this.#deps;
+    for (const { id, nodes, leaving } of placements) {
+      if (nodes.includes(self) || leaving.includes(self)) continue;
+      const members = membershipOf(id)?.members;
+      if (members === undefined) continue;
+      let voters = 0;
+      for (const { role } of members) if (role === "voter") voters += 1;
+      if (voters >= VOTERS_MIN) this.#independent.add(id);
+      else this.#independent.delete(id);
+    }
   }
 
   #whyNotCountedIn(placement: GroupPlacement, boot: number): string | undefined {

@@ -4,6 +4,7 @@ import { GROUPS_LEVEL } from "@kqueuey/queue";
 import type { MemberAddress } from "@kqueuey/storage";
 import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import type { Replica } from "../replica.ts";
+import type { GroupTable } from "../routing/group-table.ts";
 import type { Phase } from "../startup/startup.ts";
 import { LEVEL_3, LOGGED_BOOTS } from "../wire/features.ts";
 import { GroupReadiness } from "./group-readiness.ts";
@@ -15,6 +16,7 @@ export interface ReadinessNode {
   readonly layout: Layout | undefined;
   readonly members: readonly MemberAddress[];
   readonly isMetadataCurrent: boolean;
+  readonly groups: Pick<GroupTable, "leaderOf">;
   replica(group: GroupId): Replica | undefined;
   understands(peer: NodeId, feature: string): boolean;
 }
@@ -45,6 +47,7 @@ export class NodeReadiness {
       id,
       replica: (group) => node.replica(group),
       layout: () => node.layout,
+      membershipOf: (group) => node.groups.leaderOf(group)?.membership,
       allSupportGroups: () => node.members.every((each) => node.understands(each.id, LEVEL_3)),
     });
   }
