@@ -100,7 +100,7 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
       {
         summary: "fewer replicas are ready than wanted",
         advice:
-          "start the nodes that are down; after ten minutes, their replicas move to any spare nodes",
+          "start the nodes that are down; kqueuey cluster plan says whether and when their replicas move",
       },
     ),
   ];

@@ -43,7 +43,7 @@ export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offl
 export type { GroupPlacement, Layout } from "./placement/layout.ts";
 export { METADATA_GROUP } from "./placement/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
-export type { Plan, PlanStep } from "./placement/plan.ts";
+export type { DownNode, Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";

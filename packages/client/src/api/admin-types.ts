@@ -162,6 +162,16 @@ export interface PlacementPlan {
   readonly running: readonly PlacementStep[];
   /** The first steps that follow if the cluster stays as it is and the planner runs. */
   readonly next: readonly PlacementStep[];
+  /** The nodes that are down and still have replicas. */
+  readonly down?: readonly {
+    readonly node: number;
+    /** The time until the planner gives up on the node and moves its replicas. It is 0 once that time has passed. */
+    readonly deadInMs: number;
+    /** What happens to the node's replicas, in one sentence. */
+    readonly description: string;
+  }[];
+  /** The first steps that follow `next` if the nodes that are down do not return in time. */
+  readonly later?: readonly PlacementStep[];
 }
 
 /** One step of a {@link PlacementPlan}. */

@@ -289,9 +289,18 @@ function dataCalls(caller: Caller): Pick<AdminClient, DataCall> {
   };
 }
 
-function planOf({ hasGroups, replicas, stopped, running, next }: PlanResponse): PlacementPlan {
+function planOf(response: PlanResponse): PlacementPlan {
+  const { hasGroups, replicas, stopped, running, next, down, later } = response;
   const stepOf = ({ $typeName, $unknown, ...step }: PlanStep): PlacementStep => step;
-  return { hasGroups, replicas, stopped, running: running.map(stepOf), next: next.map(stepOf) };
+  return {
+    hasGroups,
+    replicas,
+    stopped,
+    running: running.map(stepOf),
+    next: next.map(stepOf),
+    down: down.map(({ node, deadInMs, description }) => ({ node, deadInMs, description })),
+    later: later.map(stepOf),
+  };
 }
 
 function isUnknownKey(error: unknown): true {

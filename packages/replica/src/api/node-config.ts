@@ -26,11 +26,14 @@ export interface NodeConfig {
   readonly bootstrap: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
-  /** Shortens the waits of placement, for tests. */
+  /** The waits of placement. */
   readonly placement?: {
     /** A node that is down for this long loses its replicas. The default is ten minutes. */
     readonly deadAfterMs?: number;
-    /** A leader hands over to a more preferred node that has been caught up for this long. The default is 30 s. */
+    /**
+     * A leader hands over to a more preferred node that has been caught up for this long. The default is 30 s, or a
+     * quarter of `deadAfterMs` if that is less.
+     */
     readonly handOverAfterMs?: number;
   };
   readonly store: Partial<GroupStoreLimits>;

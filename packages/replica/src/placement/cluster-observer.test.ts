@@ -59,6 +59,13 @@ describe("ClusterObserver", () => {
     expect(watcher.watch(3).downMs).toBe(3_000);
   });
 
+  test("a follower measures downtime from the last election, as the leader does", () => {
+    const watcher = new Watcher();
+    watcher.watch(100);
+    watcher.role = { role: "follower", leader: nodeId(3), term: term(2) };
+    expect(watcher.watch(3).downMs).toBe(3_000);
+  });
+
   test("a pause of the observer does not count as the peer's downtime", () => {
     const watcher = new Watcher();
     watcher.watch(1);

@@ -1,7 +1,8 @@
 /**
  * Builds the planner's view of the cluster from group 0's membership and settings and from the nodes' reports. It also
  * measures how long each node has been down. Only time in which this node was able to hear from its peers may count,
- * so the measurement skips pauses of this process and restarts when this node becomes the leader of group 0.
+ * so the measurement skips pauses of this process and restarts when group 0 elects a leader. It restarts on every node,
+ * so that they all predict the time at which that leader will act.
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -39,7 +40,7 @@ export class ClusterObserver {
   /** Cancelling a copy frees space. A disk therefore counts as full for a while, or the copy would start again. */
   readonly #fullUntilMs = new Map<NodeId, number>();
   #lastMs: number | undefined;
-  #ledTerm = 0;
+  #leaderTerm = 0;
 
   constructor(deadAfterMs: number, deps: ClusterObserverDeps) {
     this.#deadAfterMs = deadAfterMs;
@@ -51,8 +52,10 @@ export class ClusterObserver {
     const { machine, raft, role } = metadata;
     const elapsedMs = Math.min(nowMs - (this.#lastMs ?? nowMs), INTERVAL_MS_MAX);
     this.#lastMs = nowMs;
-    if (role.role === "leader" && role.term !== this.#ledTerm) this.#downMs.clear();
-    if (role.role === "leader") this.#ledTerm = role.term;
+    if (role.leader !== 0 && role.term !== this.#leaderTerm) {
+      this.#leaderTerm = role.term;
+      this.#downMs.clear();
+    }
     const reports = new Map(this.#deps.reports(nowMs).map((report) => [report.id, report]));
     const addresses = new Map(this.#deps.members.map(({ id, address }) => [id, address]));
     const nodes = new Map<NodeId, NodeView>();

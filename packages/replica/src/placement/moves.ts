@@ -46,7 +46,11 @@ export function nextRepair(layout: Layout, view: ClusterView): MoveStep | undefi
   return cheapest(repairs, ({ up }) => [up])?.step;
 }
 
-/** Returns the move that best spreads a group over zones or, if there is none, that best evens out the replicas. */
+/**
+ * Returns the move that best spreads a group over zones or, if there is none, that best evens out the replicas. All
+ * replicas that stay must be up. The one that moves may be down, and is then preferred, because the group regains a
+ * working replica.
+ */
 export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | undefined {
   const replicas = countReplicas(layout);
   const targets = [...view.nodes.values()]
@@ -54,16 +58,19 @@ export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | u
     .sort((one, other) => replicas(one.id) - replicas(other.id));
   const options: { readonly step: MoveStep; readonly cost: readonly number[] }[] = [];
   for (const { id: group, nodes } of layout.groups) {
-    if (!nodes.every((node) => isUp(view.nodes.get(node)))) continue;
     for (const from of nodes) {
       const others = nodes.filter((node) => node !== from);
+      if (!others.every((node) => isUp(view.nodes.get(node)))) continue;
       const to = leastCrowded(view, targets, { from, others });
       if (to === undefined) continue;
       const zoneChange = countInZone(view, others, to) - countInZone(view, others, from);
       const loadChange = replicas(to) + 1 - replicas(from);
       if (zoneChange > 0 || (zoneChange === 0 && loadChange >= 0)) continue;
       const reason = zoneChange < 0 ? "zones" : "balance";
-      const cost = [zoneChange, loadChange, Number(from === nodes[0])];
+      const isWorking = isUp(view.nodes.get(from));
+      // The target inherits the preference for leadership, which is welcome only if the preferred leader is down.
+      const isPreferred = from === nodes[0];
+      const cost = [zoneChange, Number(isWorking), loadChange, Number(isPreferred === isWorking)];
       options.push({ step: { kind: "move", group, from, to, reason }, cost });
     }
   }

@@ -20,6 +20,8 @@ import { applyStep, type LayoutStep } from "./steps.ts";
 
 const DEAD_AFTER_MS = 600_000;
 const HAND_OVER_AFTER_MS = 30_000;
+/** A cluster that gives up on a node quickly also trusts a returning one quickly. */
+const HAND_OVER_FRACTION_MAX = 0.25;
 const RUN_EVERY_MS = 200;
 /** The number of steps in one version of the layout. It is enough to found a group on every node. */
 const STEPS_MAX = 64;
@@ -49,8 +51,10 @@ export class PlacementController {
     this.#events = events;
     this.#deps = deps;
     this.settings = new PlannerSettingsWriter(deps);
-    this.#handOverAfterMs = config.placement?.handOverAfterMs ?? HAND_OVER_AFTER_MS;
-    this.#observer = new ClusterObserver(config.placement?.deadAfterMs ?? DEAD_AFTER_MS, deps);
+    const { deadAfterMs = DEAD_AFTER_MS, handOverAfterMs } = config.placement ?? {};
+    this.#handOverAfterMs =
+      handOverAfterMs ?? Math.min(HAND_OVER_AFTER_MS, deadAfterMs * HAND_OVER_FRACTION_MAX);
+    this.#observer = new ClusterObserver(deadAfterMs, deps);
   }
 
   /** Does the work that is due. Call it on every tick of the engine. */

@@ -1,7 +1,7 @@
 /** Describes the planner's work for operators. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
-import { type ClusterView, isSettled, isVoter } from "./cluster-view.ts";
+import { type ClusterView, isSettled, isUp, isVoter } from "./cluster-view.ts";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "./layout.ts";
 import { nextVoterStep } from "./metadata-voters.ts";
 import { nextStep } from "./planner.ts";
@@ -24,6 +24,19 @@ export interface PlanStep {
   readonly reason?: MoveReason;
 }
 
+/** A node that is down and still has replicas of data groups. */
+export interface DownNode {
+  readonly node: NodeId;
+  /** The time until the planner gives up on the node. It is 0 if the planner already has. */
+  readonly deadInMs: number;
+  /**
+   * - `moving`: the steps in `next` take all of the node's replicas.
+   * - `waiting`: the steps in `later` take the rest of them.
+   * - `stuck`: some of them cannot move, because their group has no leader or no other node can take them.
+   */
+  readonly outlook: "moving" | "waiting" | "stuck";
+}
+
 /** The state of placement as one node sees it. */
 export interface Plan {
   /** The replication factor. */
@@ -34,18 +47,58 @@ export interface Plan {
   readonly running: readonly PlanStep[];
   /** The first 20 steps that follow if the cluster stays as it is, and if the planner is not stopped. */
   readonly next: readonly PlanStep[];
+  readonly down: readonly DownNode[];
+  /** The steps that follow `next` if the nodes that are down stay down until they are dead. Both share the limit. */
+  readonly later: readonly PlanStep[];
+}
+
+/** The steps that the planner would take, and the state after them. */
+interface Prediction {
+  readonly steps: readonly PlanStep[];
+  readonly layout: Layout;
+  readonly view: ClusterView;
+  /** False if the prediction stopped at its limit. */
+  readonly isComplete: boolean;
 }
 
 const NEXT_STEPS_MAX = 20;
 
 /** Builds the plan. */
 export function describePlan(layout: Layout, view: ClusterView): Plan {
+  const next = predict({ ...layout, isStopped: false }, view, NEXT_STEPS_MAX);
+  const later = predict(next.layout, afterWaiting(next.view), NEXT_STEPS_MAX - next.steps.length);
+  const outlookOf = (node: NodeId): DownNode["outlook"] => {
+    if (!hasReplicas(next.layout, node)) return "moving";
+    return later.isComplete && hasReplicas(later.layout, node) ? "stuck" : "waiting";
+  };
+  const down = [...view.nodes.values()].filter(
+    (node) => !isUp(node) && hasReplicas(layout, node.id),
+  );
   return {
     replicas: layout.replicas,
     isStopped: layout.isStopped,
     running: layout.groups.flatMap((placement) => runningSteps(view, placement)),
-    next: predictSteps({ ...layout, isStopped: false }, view),
+    next: next.steps,
+    down: down.map(({ id, downMs }) => ({
+      node: id,
+      deadInMs: Math.max(0, Math.ceil(view.deadAfterMs - downMs)),
+      outlook: outlookOf(id),
+    })),
+    later: later.steps,
   };
+}
+
+function hasReplicas({ groups }: Layout, node: NodeId): boolean {
+  return groups.some(({ nodes }) => nodes.includes(node));
+}
+
+/** Returns the view in which every node that is down has become dead. */
+function afterWaiting(view: ClusterView): ClusterView {
+  const nodes = new Map(view.nodes);
+  for (const node of view.nodes.values()) {
+    if (!isUp(node)) nodes.set(node.id, { ...node, downMs: view.deadAfterMs });
+  }
+  return { ...view, nodes };
 }
 
 function runningSteps(view: ClusterView, placement: GroupPlacement): PlanStep[] {
@@ -62,12 +115,12 @@ function runningSteps(view: ClusterView, placement: GroupPlacement): PlanStep[] 
 }
 
 /** Runs the planner against a cluster in which every step succeeds. */
-function predictSteps(current: Layout, currentView: ClusterView): PlanStep[] {
+function predict(current: Layout, currentView: ClusterView, stepsMax: number): Prediction {
   const steps: PlanStep[] = [];
   let layout = current;
   let view = currentView;
   let isWaiting = false;
-  while (steps.length < NEXT_STEPS_MAX) {
+  while (steps.length < stepsMax) {
     const voterStep = nextVoterStep(layout, view);
     const step = voterStep === undefined ? nextStep(layout, view) : undefined;
     if (voterStep !== undefined) {
@@ -80,7 +133,7 @@ function predictSteps(current: Layout, currentView: ClusterView): PlanStep[] {
     else view = afterCompletion(view, layout);
     isWaiting = voterStep === undefined && step === undefined;
   }
-  return steps;
+  return { steps, layout, view, isComplete: steps.length < stepsMax };
 }
 
 function describeVoterStep({ kind, node }: VoterStep): PlanStep {

@@ -103,6 +103,24 @@ describe("moving replicas", () => {
     expect(model.counts()[4]).toBe(0);
   });
 
+  test.each([
+    ["aaa", 3],
+    ["aaaaaa", 3],
+    ["aaaaaa", 5],
+  ])(
+    "a node that joins %s (%i replicas) while another is down takes over work from it",
+    (zones, replicas) => {
+      const model = settledModel(zones, replicas);
+      model.set(2, DOWN);
+      const added = model.add("a");
+      model.onChange = (_, before, after) =>
+        expect(model.spareVoters(after)).toBeGreaterThanOrEqual(model.spareVoters(before));
+      expect(movesOf(model.converge())[0]).toMatchObject({ from: 2, to: added, reason: "balance" });
+      expect(model.counts().at(-1)).toBeGreaterThanOrEqual(Math.floor(replicas / 2));
+      expect(model.counts(1).at(-1)).toBe(1);
+    },
+  );
+
   test("a dead node keeps its place while no node with free space can replace it", () => {
     const model = settledModel("abcd");
     model.set(4, { isFull: true });
@@ -213,6 +231,28 @@ describe("the plan", () => {
     expect(describePlan(layout, view).running).toEqual([
       { kind: "move", group: 1, from: 3, to: 4 },
     ]);
+  });
+
+  test("says when the replicas of a node that is down will move, and predicts those moves", () => {
+    const model = settledModel("aaaaaa");
+    model.set(2, DOWN);
+    const { down, next, later } = describePlan(model.layout, model.view);
+    expect(down).toEqual([{ node: 2, deadInMs: 599_000, outlook: "waiting" }]);
+    expect(next).toEqual([]);
+    model.set(2, DEAD);
+    expect(describePlan(model.layout, model.view)).toMatchObject({
+      down: [{ node: 2, deadInMs: 0, outlook: "moving" }],
+      next: later,
+      later: [],
+    });
+    expect(later.filter(({ kind }) => kind === "move")).toEqual(movesOf(model.converge()));
+    expect(describePlan(model.layout, model.view).down).toEqual([]);
+  });
+
+  test("says that the replicas of a node that is down cannot move if no node can take them", () => {
+    const model = settledModel("aaa");
+    model.set(2, DOWN);
+    expect(describePlan(model.layout, model.view).down).toMatchObject([{ outlook: "stuck" }]);
   });
 
   test("predicts the steps that a stopped planner takes when it is resumed", () => {

@@ -100,6 +100,8 @@ export interface ServerConfig {
   /** The minimum election timeout. Each timeout is chosen at random between this and twice this value. */
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
+  /** How long a node may be down before its replicas move to other nodes. */
+  readonly deadAfterMs: number;
   readonly walSegmentBytes: number;
   /** The size of the cache of recently sent bodies, which are served without a disk read. */
   readonly recentBodiesBytesMax: number;
@@ -463,6 +465,11 @@ const shape = {
     { kind: "ms", min: 5, max: 10_000 },
     "60",
     "The interval between the heartbeats of an idle leader.",
+  ),
+  deadAfterMs: numberKey(
+    { kind: "ms", min: 5_000, max: 30 * 86_400_000 },
+    "10m",
+    "How long a node may be down before its replicas move to other nodes. It matters only in a cluster with more nodes than the replication factor. Choose more than a reboot takes, and use the same value on every node.",
   ),
   walSegmentBytes: numberKey(
     { kind: "bytes", min: 16 * MIB, max: 1_024 * MIB },

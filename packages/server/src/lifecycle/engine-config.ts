@@ -36,6 +36,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),
       slowSyncMs: config.electionTimeoutMs,
     },
+    placement: { deadAfterMs: config.deadAfterMs },
     store: { cacheBytesMax: config.recentBodiesBytesMax },
     walSegmentBytes: config.walSegmentBytes,
     requestTimeoutMs: config.requestTimeoutMs,

@@ -32,6 +32,13 @@ test("cluster plan lists the steps in progress before those that follow", async 
   );
 });
 
+test("cluster plan says what happens to a node that is down, instead of that nothing is planned", async () => {
+  const [down, later] = ["node 2 is down", "move"].map((description) => [{ description }]);
+  const { out } = await run({ hasGroups: true, replicas: 3, down, later });
+  expect(out).toContain("running\nnode 2 is down\n\nlater, if the node stays down:\n  move\n");
+  expect(out).not.toContain("no steps are planned");
+});
+
 test.each([
   [["--stop"], ['ChangePlan {"stopped":true}']],
   [["--resume", "--replicas", "5"], ['ChangePlan {"stopped":false,"replicas":5}']],

@@ -12,14 +12,15 @@ interface PlanOptions extends ClusterOptions {
   readonly replicas?: string;
 }
 
-/** Registers `kqueuey cluster plan`. It is hidden while feature level 3 is unreleased. */
+/** Registers `kqueuey cluster plan`. */
 export function addClusterPlan(parent: Command, context: CliContext): void {
   const command = parent
-    .command("plan", { hidden: true })
+    .command("plan")
     .summary("show, stop or resume the moves of replicas between nodes")
     .description(
       "The cluster restores missing replicas, spreads them over zones, and evens out replicas and " +
-        "leaders by itself. This command shows the steps in progress and those that follow.",
+        "leaders by itself. This command shows the steps in progress, those that follow, and when " +
+        "the replicas of a node that is down will move.",
     )
     .addOption(
       new Option("--stop", "start no more moves; those in progress finish").conflicts("resume"),
@@ -50,14 +51,18 @@ async function clusterPlan(context: CliContext, options: PlanOptions): Promise<v
   print(context, options, { json: plan, text: renderPlan(plan) });
 }
 
-function renderPlan({ hasGroups, replicas, stopped, running, next }: PlacementPlan): string {
+function renderPlan(plan: PlacementPlan): string {
+  const { hasGroups, replicas, stopped, running, next, down = [], later = [] } = plan;
   if (!hasGroups) return "every node holds every queue, so there are no replicas to move\n";
   const state = stopped
     ? "the planner is stopped and restores no replicas: run kqueuey cluster plan --resume"
     : "the planner is running";
   const steps =
-    renderSteps("in progress", running) + renderSteps(stopped ? "after --resume" : "next", next);
-  return `replication factor ${replicas}; ${state}\n${steps || "\nno steps are planned\n"}`;
+    renderSteps("in progress", running) +
+    renderSteps(stopped ? "after --resume" : "next", next) +
+    renderSteps(`later, if ${down.length > 1 ? "the nodes stay" : "the node stays"} down`, later);
+  const outlook = down.map(({ description }) => `${escapeControls(description)}\n`).join("");
+  return `replication factor ${replicas}; ${state}\n${outlook}${steps || "\nno steps are planned\n"}`;
 }
 
 function renderSteps(title: string, steps: readonly PlacementStep[]): string {

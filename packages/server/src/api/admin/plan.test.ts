@@ -4,7 +4,7 @@ import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { changePlan, viewPlan } from "./plan.ts";
 
 test("a cluster without data groups has no plan, and rejects a change", async () => {
-  const { engine } = new MemoryCluster().leader;
+  const { engine } = new MemoryCluster({ groups: false }).leader;
   expect(viewPlan(engine)).toEqual({ hasGroups: false });
   await expect(changePlan(engine, { stopped: true })).rejects.toThrow("holds every queue");
 });

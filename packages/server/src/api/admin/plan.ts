@@ -1,6 +1,7 @@
 /** Reads and changes the plan of replica moves for `/members`. The result has the form of `PlanResponse`. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { NodeEngine, PlanStep } from "@kqueuey/replica";
+import type { DownNode, NodeEngine, PlanStep } from "@kqueuey/replica";
+import { formatDuration } from "../../broker/explanation.ts";
 
 /** The part of the engine that plans replica moves. */
 export type Planner = Pick<NodeEngine, "plan" | "configurePlanner">;
@@ -24,13 +25,19 @@ const REASONS: Readonly<Record<NonNullable<PlanStep["reason"]>, string>> = {
 export function viewPlan(planner: Planner): object {
   const plan = planner.plan();
   if (plan === undefined) return { hasGroups: false };
-  const { replicas, isStopped: stopped, running, next } = plan;
+  const { replicas, isStopped: stopped, running, next, down, later } = plan;
   return {
     hasGroups: true,
     replicas,
     stopped,
     running: running.map(viewStep),
     next: next.map(viewStep),
+    down: down.map((each) => ({
+      node: each.node,
+      deadInMs: each.deadInMs,
+      description: `node ${each.node} is down: ${describeOutlook(each, stopped)}`,
+    })),
+    later: later.map(viewStep),
   };
 }
 
@@ -47,6 +54,15 @@ export async function changePlan(planner: Planner, change: PlanChange): Promise<
     });
   });
   return viewPlan(planner);
+}
+
+function describeOutlook({ deadInMs, outlook }: DownNode, isStopped: boolean): string {
+  if (outlook === "stuck") {
+    return "some of its replicas cannot move, because no other node can take them or their group has no quorum; start the node, or add another";
+  }
+  if (isStopped) return "its replicas stay where they are while the planner is stopped";
+  if (outlook === "moving" || deadInMs === 0) return "its replicas are moving to other nodes";
+  return `unless it returns within ${formatDuration(deadInMs)}, its replicas move to other nodes`;
 }
 
 function viewStep(step: PlanStep): object {

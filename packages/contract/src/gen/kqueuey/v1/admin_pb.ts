@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/admin.proto.
  */
 export const file_kqueuey_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzIpABCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwInAKCFBsYW5TdGVwEgwKBGtpbmQYASABKAkSDQoFZ3JvdXAYAiABKA0SEQoEZnJvbRgDIAEoDUgAiAEBEg8KAnRvGAQgASgNSAGIAQESEwoLZGVzY3JpcHRpb24YBSABKAlCBwoFX2Zyb21CBQoDX3RvIuYBCg5LZXlEZXNjcmlwdGlvbhIKCgJpZBgBIAEoCRINCgVhbGxvdxgCIAMoCRIqCgZsaW1pdHMYAyABKAsyFS5rcXVldWV5LnYxLktleUxpbWl0c0gAiAEBEhIKCmNyZWF0ZWRfYXQYBCABKAkSEgoKY3JlYXRlZF9ieRgFIAEoCRIXCgpyb3RhdGVkX2F0GAYgASgJSAGIAQESHQoQb2xkX3NlY3JldF91bnRpbBgHIAEoCUgCiAEBQgkKB19saW1pdHNCDQoLX3JvdGF0ZWRfYXRCEwoRX29sZF9zZWNyZXRfdW50aWwivQEKCUtleUxpbWl0cxIdChBjYWxsc19wZXJfc2Vjb25kGAEgASgESACIAQESHQoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBEgBiAEBEhgKC2Nvbm5lY3Rpb25zGAMgASgESAKIAQESEwoGcXVldWVzGAQgASgESAOIAQFCEwoRX2NhbGxzX3Blcl9zZWNvbmRCEwoRX2J5dGVzX3Blcl9zZWNvbmRCDgoMX2Nvbm5lY3Rpb25zQgkKB19xdWV1ZXMiLwoPTGlzdEtleXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNInIKEExpc3RLZXlzUmVzcG9uc2USKAoEa2V5cxgBIAMoCzIaLmtxdWV1ZXkudjEuS2V5RGVzY3JpcHRpb24SFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEgwKBGF1dGgYAyABKAlCDQoLX25leHRfYWZ0ZXIiGwoNR2V0S2V5UmVxdWVzdBIKCgJpZBgBIAEoCSJHCg5HZXRLZXlSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEgwKBGF1dGgYAiABKAkiZAoQQ3JlYXRlS2V5UmVxdWVzdBIKCgJpZBgBIAEoCRINCgVhbGxvdxgCIAMoCRIqCgZsaW1pdHMYAyABKAsyFS5rcXVldWV5LnYxLktleUxpbWl0c0gAiAEBQgkKB19saW1pdHMiagoRS2V5U2VjcmV0UmVzcG9uc2USJwoDa2V5GAEgASgLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIOCgZzZWNyZXQYAiABKAkSDgoGc2VhbGVkGAMgASgIEgwKBGF1dGgYBCABKAkiSAoQUm90YXRlS2V5UmVxdWVzdBIKCgJpZBgBIAEoCRIYCgtrZWVwX29sZF9tcxgCIAEoBEgAiAEBQg4KDF9rZWVwX29sZF9tcyIeChBSZXZva2VLZXlSZXF1ZXN0EgoKAmlkGAEgASgJIiEKEVJldm9rZUtleVJlc3BvbnNlEgwKBGF1dGgYASABKAkiEwoRUmVzZWFsS2V5c1JlcXVlc3QiNAoSUmVzZWFsS2V5c1Jlc3BvbnNlEhAKCHJlc2VhbGVkGAEgASgNEgwKBGF1dGgYAiABKAkiQgoUU2VjdXJlQ2x1c3RlclJlcXVlc3QSCgoCaWQYASABKAkSEwoGc2VjcmV0GAIgASgJSACIAQFCCQoHX3NlY3JldCI4ChNSZWNvcmRCYWNrdXBSZXF1ZXN0Eg0KBXBsYWNlGAEgASgJEhIKCm1hZGVfYXRfbXMYAiABKAQiFgoUUmVjb3JkQmFja3VwUmVzcG9uc2UiGQoXTGlzdExvc3RNZXNzYWdlc1JlcXVlc3QibgoYTGlzdExvc3RNZXNzYWdlc1Jlc3BvbnNlEg0KBWNvdW50GAEgASgNEikKCG1lc3NhZ2VzGAIgAygLMhcua3F1ZXVleS52MS5Mb3N0TWVzc2FnZRIYChB1bmNoZWNrZWRfZ3JvdXBzGAMgAygNIl4KC0xvc3RNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDQoFZW50cnkYAyABKAQSDgoGb2Zmc2V0GAQgASgNEg0KBWdyb3VwGAUgASgNImMKGkRpc2NhcmRMb3N0TWVzc2FnZXNSZXF1ZXN0EikKCG1lc3NhZ2VzGAEgAygLMhcua3F1ZXVleS52MS5Mb3N0TWVzc2FnZRIRCgRub2RlGAIgASgNSACIAQFCBwoFX25vZGUiHQobRGlzY2FyZExvc3RNZXNzYWdlc1Jlc3BvbnNlMpgMCgxBZG1pblNlcnZpY2USTgoLTGlzdE1lbWJlcnMSHi5rcXVldWV5LnYxLkxpc3RNZW1iZXJzUmVxdWVzdBofLmtxdWV1ZXkudjEuTGlzdE1lbWJlcnNSZXNwb25zZRJRCgxJbnZpdGVNZW1iZXISHy5rcXVldWV5LnYxLkludml0ZU1lbWJlclJlcXVlc3QaIC5rcXVldWV5LnYxLkludml0ZU1lbWJlclJlc3BvbnNlEl0KEFJldm9rZUludml0YXRpb24SIy5rcXVldWV5LnYxLlJldm9rZUludml0YXRpb25SZXF1ZXN0GiQua3F1ZXVleS52MS5SZXZva2VJbnZpdGF0aW9uUmVzcG9uc2USUQoMUmVtb3ZlTWVtYmVyEh8ua3F1ZXVleS52MS5SZW1vdmVNZW1iZXJSZXF1ZXN0GiAua3F1ZXVleS52MS5SZW1vdmVNZW1iZXJSZXNwb25zZRJOCgtEcmFpbk1lbWJlchIeLmtxdWV1ZXkudjEuRHJhaW5NZW1iZXJSZXF1ZXN0Gh8ua3F1ZXVleS52MS5EcmFpbk1lbWJlclJlc3BvbnNlEmMKElRyYW5zZmVyTGVhZGVyc2hpcBIlLmtxdWV1ZXkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBomLmtxdWV1ZXkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USVwoOVXBncmFkZUNsdXN0ZXISIS5rcXVldWV5LnYxLlVwZ3JhZGVDbHVzdGVyUmVxdWVzdBoiLmtxdWV1ZXkudjEuVXBncmFkZUNsdXN0ZXJSZXNwb25zZRI/CgdHZXRQbGFuEhoua3F1ZXVleS52MS5HZXRQbGFuUmVxdWVzdBoYLmtxdWV1ZXkudjEuUGxhblJlc3BvbnNlEkUKCkNoYW5nZVBsYW4SHS5rcXVldWV5LnYxLkNoYW5nZVBsYW5SZXF1ZXN0Ghgua3F1ZXVleS52MS5QbGFuUmVzcG9uc2USRQoITGlzdEtleXMSGy5rcXVldWV5LnYxLkxpc3RLZXlzUmVxdWVzdBocLmtxdWV1ZXkudjEuTGlzdEtleXNSZXNwb25zZRI/CgZHZXRLZXkSGS5rcXVldWV5LnYxLkdldEtleVJlcXVlc3QaGi5rcXVldWV5LnYxLkdldEtleVJlc3BvbnNlEkgKCUNyZWF0ZUtleRIcLmtxdWV1ZXkudjEuQ3JlYXRlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USSAoJUm90YXRlS2V5Ehwua3F1ZXVleS52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ua3F1ZXVleS52MS5LZXlTZWNyZXRSZXNwb25zZRJICglSZXZva2VLZXkSHC5rcXVldWV5LnYxLlJldm9rZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLlJldm9rZUtleVJlc3BvbnNlEksKClJlc2VhbEtleXMSHS5rcXVldWV5LnYxLlJlc2VhbEtleXNSZXF1ZXN0Gh4ua3F1ZXVleS52MS5SZXNlYWxLZXlzUmVzcG9uc2USUAoNU2VjdXJlQ2x1c3RlchIgLmtxdWV1ZXkudjEuU2VjdXJlQ2x1c3RlclJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlElEKDFJlY29yZEJhY2t1cBIfLmtxdWV1ZXkudjEuUmVjb3JkQmFja3VwUmVxdWVzdBogLmtxdWV1ZXkudjEuUmVjb3JkQmFja3VwUmVzcG9uc2USXQoQTGlzdExvc3RNZXNzYWdlcxIjLmtxdWV1ZXkudjEuTGlzdExvc3RNZXNzYWdlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RMb3N0TWVzc2FnZXNSZXNwb25zZRJmChNEaXNjYXJkTG9zdE1lc3NhZ2VzEiYua3F1ZXVleS52MS5EaXNjYXJkTG9zdE1lc3NhZ2VzUmVxdWVzdBonLmtxdWV1ZXkudjEuRGlzY2FyZExvc3RNZXNzYWdlc1Jlc3BvbnNlYgZwcm90bzM");
+  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzItkBCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBGRvd24YBiADKAsyFC5rcXVldWV5LnYxLkRvd25Ob2RlEiMKBWxhdGVyGAcgAygLMhQua3F1ZXVleS52MS5QbGFuU3RlcCJBCghEb3duTm9kZRIMCgRub2RlGAEgASgNEhIKCmRlYWRfaW5fbXMYAiABKA0SEwoLZGVzY3JpcHRpb24YAyABKAkicAoIUGxhblN0ZXASDAoEa2luZBgBIAEoCRINCgVncm91cBgCIAEoDRIRCgRmcm9tGAMgASgNSACIAQESDwoCdG8YBCABKA1IAYgBARITCgtkZXNjcmlwdGlvbhgFIAEoCUIHCgVfZnJvbUIFCgNfdG8i5gEKDktleURlc2NyaXB0aW9uEgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQESEgoKY3JlYXRlZF9hdBgEIAEoCRISCgpjcmVhdGVkX2J5GAUgASgJEhcKCnJvdGF0ZWRfYXQYBiABKAlIAYgBARIdChBvbGRfc2VjcmV0X3VudGlsGAcgASgJSAKIAQFCCQoHX2xpbWl0c0INCgtfcm90YXRlZF9hdEITChFfb2xkX3NlY3JldF91bnRpbCK9AQoJS2V5TGltaXRzEh0KEGNhbGxzX3Blcl9zZWNvbmQYASABKARIAIgBARIdChBieXRlc19wZXJfc2Vjb25kGAIgASgESAGIAQESGAoLY29ubmVjdGlvbnMYAyABKARIAogBARITCgZxdWV1ZXMYBCABKARIA4gBAUITChFfY2FsbHNfcGVyX3NlY29uZEITChFfYnl0ZXNfcGVyX3NlY29uZEIOCgxfY29ubmVjdGlvbnNCCQoHX3F1ZXVlcyIvCg9MaXN0S2V5c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0icgoQTGlzdEtleXNSZXNwb25zZRIoCgRrZXlzGAEgAygLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESDAoEYXV0aBgDIAEoCUINCgtfbmV4dF9hZnRlciIbCg1HZXRLZXlSZXF1ZXN0EgoKAmlkGAEgASgJIkcKDkdldEtleVJlc3BvbnNlEicKA2tleRgBIAEoCzIaLmtxdWV1ZXkudjEuS2V5RGVzY3JpcHRpb24SDAoEYXV0aBgCIAEoCSJkChBDcmVhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQFCCQoHX2xpbWl0cyJqChFLZXlTZWNyZXRSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEg4KBnNlY3JldBgCIAEoCRIOCgZzZWFsZWQYAyABKAgSDAoEYXV0aBgEIAEoCSJIChBSb3RhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEhgKC2tlZXBfb2xkX21zGAIgASgESACIAQFCDgoMX2tlZXBfb2xkX21zIh4KEFJldm9rZUtleVJlcXVlc3QSCgoCaWQYASABKAkiIQoRUmV2b2tlS2V5UmVzcG9uc2USDAoEYXV0aBgBIAEoCSITChFSZXNlYWxLZXlzUmVxdWVzdCI0ChJSZXNlYWxLZXlzUmVzcG9uc2USEAoIcmVzZWFsZWQYASABKA0SDAoEYXV0aBgCIAEoCSJCChRTZWN1cmVDbHVzdGVyUmVxdWVzdBIKCgJpZBgBIAEoCRITCgZzZWNyZXQYAiABKAlIAIgBAUIJCgdfc2VjcmV0IjgKE1JlY29yZEJhY2t1cFJlcXVlc3QSDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSIZChdMaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdCJuChhMaXN0TG9zdE1lc3NhZ2VzUmVzcG9uc2USDQoFY291bnQYASABKA0SKQoIbWVzc2FnZXMYAiADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhgKEHVuY2hlY2tlZF9ncm91cHMYAyADKA0iXgoLTG9zdE1lc3NhZ2USDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRINCgVlbnRyeRgDIAEoBBIOCgZvZmZzZXQYBCABKA0SDQoFZ3JvdXAYBSABKA0iYwoaRGlzY2FyZExvc3RNZXNzYWdlc1JlcXVlc3QSKQoIbWVzc2FnZXMYASADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhEKBG5vZGUYAiABKA1IAIgBAUIHCgVfbm9kZSIdChtEaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2UymAwKDEFkbWluU2VydmljZRJOCgtMaXN0TWVtYmVycxIeLmtxdWV1ZXkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlElEKDEludml0ZU1lbWJlchIfLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVxdWVzdBogLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVzcG9uc2USXQoQUmV2b2tlSW52aXRhdGlvbhIjLmtxdWV1ZXkudjEuUmV2b2tlSW52aXRhdGlvblJlcXVlc3QaJC5rcXVldWV5LnYxLlJldm9rZUludml0YXRpb25SZXNwb25zZRJRCgxSZW1vdmVNZW1iZXISHy5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlcXVlc3QaIC5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEk4KC0RyYWluTWVtYmVyEh4ua3F1ZXVleS52MS5EcmFpbk1lbWJlclJlcXVlc3QaHy5rcXVldWV5LnYxLkRyYWluTWVtYmVyUmVzcG9uc2USYwoSVHJhbnNmZXJMZWFkZXJzaGlwEiUua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GiYua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJXCg5VcGdyYWRlQ2x1c3RlchIhLmtxdWV1ZXkudjEuVXBncmFkZUNsdXN0ZXJSZXF1ZXN0GiIua3F1ZXVleS52MS5VcGdyYWRlQ2x1c3RlclJlc3BvbnNlEj8KB0dldFBsYW4SGi5rcXVldWV5LnYxLkdldFBsYW5SZXF1ZXN0Ghgua3F1ZXVleS52MS5QbGFuUmVzcG9uc2USRQoKQ2hhbmdlUGxhbhIdLmtxdWV1ZXkudjEuQ2hhbmdlUGxhblJlcXVlc3QaGC5rcXVldWV5LnYxLlBsYW5SZXNwb25zZRJFCghMaXN0S2V5cxIbLmtxdWV1ZXkudjEuTGlzdEtleXNSZXF1ZXN0Ghwua3F1ZXVleS52MS5MaXN0S2V5c1Jlc3BvbnNlEj8KBkdldEtleRIZLmtxdWV1ZXkudjEuR2V0S2V5UmVxdWVzdBoaLmtxdWV1ZXkudjEuR2V0S2V5UmVzcG9uc2USSAoJQ3JlYXRlS2V5Ehwua3F1ZXVleS52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ua3F1ZXVleS52MS5LZXlTZWNyZXRSZXNwb25zZRJICglSb3RhdGVLZXkSHC5rcXVldWV5LnYxLlJvdGF0ZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlEkgKCVJldm9rZUtleRIcLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVzcG9uc2USSwoKUmVzZWFsS2V5cxIdLmtxdWV1ZXkudjEuUmVzZWFsS2V5c1JlcXVlc3QaHi5rcXVldWV5LnYxLlJlc2VhbEtleXNSZXNwb25zZRJQCg1TZWN1cmVDbHVzdGVyEiAua3F1ZXVleS52MS5TZWN1cmVDbHVzdGVyUmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USUQoMUmVjb3JkQmFja3VwEh8ua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0GiAua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXNwb25zZRJdChBMaXN0TG9zdE1lc3NhZ2VzEiMua3F1ZXVleS52MS5MaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdExvc3RNZXNzYWdlc1Jlc3BvbnNlEmYKE0Rpc2NhcmRMb3N0TWVzc2FnZXMSJi5rcXVldWV5LnYxLkRpc2NhcmRMb3N0TWVzc2FnZXNSZXF1ZXN0Gicua3F1ZXVleS52MS5EaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message kqueuey.v1.ListMembersRequest
@@ -497,6 +497,20 @@ export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
    * @generated from field: repeated kqueuey.v1.PlanStep next = 5;
    */
   next: PlanStep[];
+
+  /**
+   * The nodes that are down and still have replicas of data groups.
+   *
+   * @generated from field: repeated kqueuey.v1.DownNode down = 6;
+   */
+  down: DownNode[];
+
+  /**
+   * The first steps that follow `next` if the nodes that are down do not return in time.
+   *
+   * @generated from field: repeated kqueuey.v1.PlanStep later = 7;
+   */
+  later: PlanStep[];
 };
 
 /**
@@ -505,6 +519,37 @@ export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
  */
 export const PlanResponseSchema: GenMessage<PlanResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_admin, 18);
+
+/**
+ * @generated from message kqueuey.v1.DownNode
+ */
+export type DownNode = Message<"kqueuey.v1.DownNode"> & {
+  /**
+   * @generated from field: uint32 node = 1;
+   */
+  node: number;
+
+  /**
+   * The time until the planner gives up on the node and moves its replicas. It is 0 once that time has passed.
+   *
+   * @generated from field: uint32 dead_in_ms = 2;
+   */
+  deadInMs: number;
+
+  /**
+   * What happens to the node's replicas, in one sentence.
+   *
+   * @generated from field: string description = 3;
+   */
+  description: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.DownNode.
+ * Use `create(DownNodeSchema)` to create a new message.
+ */
+export const DownNodeSchema: GenMessage<DownNode> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 19);
 
 /**
  * @generated from message kqueuey.v1.PlanStep
@@ -549,7 +594,7 @@ export type PlanStep = Message<"kqueuey.v1.PlanStep"> & {
  * Use `create(PlanStepSchema)` to create a new message.
  */
 export const PlanStepSchema: GenMessage<PlanStep> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 19);
+  messageDesc(file_kqueuey_v1_admin, 20);
 
 /**
  * An access key without its secret. Times are in RFC 3339 format.
@@ -602,7 +647,7 @@ export type KeyDescription = Message<"kqueuey.v1.KeyDescription"> & {
  * Use `create(KeyDescriptionSchema)` to create a new message.
  */
 export const KeyDescriptionSchema: GenMessage<KeyDescription> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 20);
+  messageDesc(file_kqueuey_v1_admin, 21);
 
 /**
  * The limits of an access key. The first three apply per node. An absent limit does not apply.
@@ -636,7 +681,7 @@ export type KeyLimits = Message<"kqueuey.v1.KeyLimits"> & {
  * Use `create(KeyLimitsSchema)` to create a new message.
  */
 export const KeyLimitsSchema: GenMessage<KeyLimits> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 21);
+  messageDesc(file_kqueuey_v1_admin, 22);
 
 /**
  * @generated from message kqueuey.v1.ListKeysRequest
@@ -662,7 +707,7 @@ export type ListKeysRequest = Message<"kqueuey.v1.ListKeysRequest"> & {
  * Use `create(ListKeysRequestSchema)` to create a new message.
  */
 export const ListKeysRequestSchema: GenMessage<ListKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 22);
+  messageDesc(file_kqueuey_v1_admin, 23);
 
 /**
  * @generated from message kqueuey.v1.ListKeysResponse
@@ -693,7 +738,7 @@ export type ListKeysResponse = Message<"kqueuey.v1.ListKeysResponse"> & {
  * Use `create(ListKeysResponseSchema)` to create a new message.
  */
 export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 23);
+  messageDesc(file_kqueuey_v1_admin, 24);
 
 /**
  * @generated from message kqueuey.v1.GetKeyRequest
@@ -710,7 +755,7 @@ export type GetKeyRequest = Message<"kqueuey.v1.GetKeyRequest"> & {
  * Use `create(GetKeyRequestSchema)` to create a new message.
  */
 export const GetKeyRequestSchema: GenMessage<GetKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 24);
+  messageDesc(file_kqueuey_v1_admin, 25);
 
 /**
  * @generated from message kqueuey.v1.GetKeyResponse
@@ -732,7 +777,7 @@ export type GetKeyResponse = Message<"kqueuey.v1.GetKeyResponse"> & {
  * Use `create(GetKeyResponseSchema)` to create a new message.
  */
 export const GetKeyResponseSchema: GenMessage<GetKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 25);
+  messageDesc(file_kqueuey_v1_admin, 26);
 
 /**
  * @generated from message kqueuey.v1.CreateKeyRequest
@@ -761,7 +806,7 @@ export type CreateKeyRequest = Message<"kqueuey.v1.CreateKeyRequest"> & {
  * Use `create(CreateKeyRequestSchema)` to create a new message.
  */
 export const CreateKeyRequestSchema: GenMessage<CreateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 26);
+  messageDesc(file_kqueuey_v1_admin, 27);
 
 /**
  * @generated from message kqueuey.v1.KeySecretResponse
@@ -795,7 +840,7 @@ export type KeySecretResponse = Message<"kqueuey.v1.KeySecretResponse"> & {
  * Use `create(KeySecretResponseSchema)` to create a new message.
  */
 export const KeySecretResponseSchema: GenMessage<KeySecretResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 27);
+  messageDesc(file_kqueuey_v1_admin, 28);
 
 /**
  * @generated from message kqueuey.v1.RotateKeyRequest
@@ -819,7 +864,7 @@ export type RotateKeyRequest = Message<"kqueuey.v1.RotateKeyRequest"> & {
  * Use `create(RotateKeyRequestSchema)` to create a new message.
  */
 export const RotateKeyRequestSchema: GenMessage<RotateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 28);
+  messageDesc(file_kqueuey_v1_admin, 29);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyRequest
@@ -836,7 +881,7 @@ export type RevokeKeyRequest = Message<"kqueuey.v1.RevokeKeyRequest"> & {
  * Use `create(RevokeKeyRequestSchema)` to create a new message.
  */
 export const RevokeKeyRequestSchema: GenMessage<RevokeKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 29);
+  messageDesc(file_kqueuey_v1_admin, 30);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyResponse
@@ -853,7 +898,7 @@ export type RevokeKeyResponse = Message<"kqueuey.v1.RevokeKeyResponse"> & {
  * Use `create(RevokeKeyResponseSchema)` to create a new message.
  */
 export const RevokeKeyResponseSchema: GenMessage<RevokeKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 30);
+  messageDesc(file_kqueuey_v1_admin, 31);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysRequest
@@ -866,7 +911,7 @@ export type ResealKeysRequest = Message<"kqueuey.v1.ResealKeysRequest"> & {
  * Use `create(ResealKeysRequestSchema)` to create a new message.
  */
 export const ResealKeysRequestSchema: GenMessage<ResealKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 31);
+  messageDesc(file_kqueuey_v1_admin, 32);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysResponse
@@ -890,7 +935,7 @@ export type ResealKeysResponse = Message<"kqueuey.v1.ResealKeysResponse"> & {
  * Use `create(ResealKeysResponseSchema)` to create a new message.
  */
 export const ResealKeysResponseSchema: GenMessage<ResealKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 32);
+  messageDesc(file_kqueuey_v1_admin, 33);
 
 /**
  * @generated from message kqueuey.v1.SecureClusterRequest
@@ -917,7 +962,7 @@ export type SecureClusterRequest = Message<"kqueuey.v1.SecureClusterRequest"> & 
  * Use `create(SecureClusterRequestSchema)` to create a new message.
  */
 export const SecureClusterRequestSchema: GenMessage<SecureClusterRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 33);
+  messageDesc(file_kqueuey_v1_admin, 34);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupRequest
@@ -943,7 +988,7 @@ export type RecordBackupRequest = Message<"kqueuey.v1.RecordBackupRequest"> & {
  * Use `create(RecordBackupRequestSchema)` to create a new message.
  */
 export const RecordBackupRequestSchema: GenMessage<RecordBackupRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 34);
+  messageDesc(file_kqueuey_v1_admin, 35);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupResponse
@@ -956,7 +1001,7 @@ export type RecordBackupResponse = Message<"kqueuey.v1.RecordBackupResponse"> & 
  * Use `create(RecordBackupResponseSchema)` to create a new message.
  */
 export const RecordBackupResponseSchema: GenMessage<RecordBackupResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 35);
+  messageDesc(file_kqueuey_v1_admin, 36);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesRequest
@@ -969,7 +1014,7 @@ export type ListLostMessagesRequest = Message<"kqueuey.v1.ListLostMessagesReques
  * Use `create(ListLostMessagesRequestSchema)` to create a new message.
  */
 export const ListLostMessagesRequestSchema: GenMessage<ListLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 36);
+  messageDesc(file_kqueuey_v1_admin, 37);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesResponse
@@ -1002,7 +1047,7 @@ export type ListLostMessagesResponse = Message<"kqueuey.v1.ListLostMessagesRespo
  * Use `create(ListLostMessagesResponseSchema)` to create a new message.
  */
 export const ListLostMessagesResponseSchema: GenMessage<ListLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 37);
+  messageDesc(file_kqueuey_v1_admin, 38);
 
 /**
  * @generated from message kqueuey.v1.LostMessage
@@ -1043,7 +1088,7 @@ export type LostMessage = Message<"kqueuey.v1.LostMessage"> & {
  * Use `create(LostMessageSchema)` to create a new message.
  */
 export const LostMessageSchema: GenMessage<LostMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 38);
+  messageDesc(file_kqueuey_v1_admin, 39);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesRequest
@@ -1070,7 +1115,7 @@ export type DiscardLostMessagesRequest = Message<"kqueuey.v1.DiscardLostMessages
  * Use `create(DiscardLostMessagesRequestSchema)` to create a new message.
  */
 export const DiscardLostMessagesRequestSchema: GenMessage<DiscardLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 39);
+  messageDesc(file_kqueuey_v1_admin, 40);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesResponse
@@ -1083,7 +1128,7 @@ export type DiscardLostMessagesResponse = Message<"kqueuey.v1.DiscardLostMessage
  * Use `create(DiscardLostMessagesResponseSchema)` to create a new message.
  */
 export const DiscardLostMessagesResponseSchema: GenMessage<DiscardLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 40);
+  messageDesc(file_kqueuey_v1_admin, 41);
 
 /**
  * Administers members, access keys, backups and lost messages. Every method requires the right `admin`. Any node accepts
