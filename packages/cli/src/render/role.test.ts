@@ -7,3 +7,7 @@ test("a dead node is shown as unreachable, whether its role comes from the statu
   expect(formatRole({ role: "voter", healthy: false })).toBe("unreachable (voter)");
   expect(formatRole({ role: "voter", healthy: true })).toBe("voter");
 });
+
+test("a node that does not vote in group 0 is shown as a follower", () => {
+  expect(formatRole({ role: "learner", healthy: true })).toBe("follower");
+});

@@ -36,7 +36,7 @@ export function addClusterStatus(parent: Command, context: CliContext): void {
     )
     .option(
       "--check",
-      `exit with ${EXIT_CODE.unavailable} unless there is a leader and all nodes are healthy`,
+      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy and every queue has a leader`,
     );
   addClusterOptions(command, [
     "kqueuey cluster status",

@@ -1,5 +1,6 @@
 /** `kqueuey doctor`: runs health checks against every node and recommends a fix for each problem. */
 import type { ClusterStatus } from "@kqueuey/client";
+import { dataGroupsOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -84,8 +85,10 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   const down = nodes.filter(({ healthy }) => !healthy).map(({ id }) => id);
   const findings: Finding[] = [];
   if (leader === undefined) {
-    const next = "start the nodes that are down: a quorum needs more than half of them";
-    findings.push({ severity: "critical", where, what: "no leader: writes are rejected", next });
+    const next = "start the nodes that are down: a quorum needs more than half of the voters";
+    const hasWorkingQueues = dataGroupsOf(status).some((group) => group.leader !== undefined);
+    const effect = hasWorkingQueues ? "queues cannot be created or changed" : "writes are rejected";
+    findings.push({ severity: "critical", where, what: `no leader: ${effect}`, next });
   } else findings.push({ severity: "ok", where, what: `node ${leader} is the leader` });
   if (down.length > 0) {
     const what = `${down.length === 1 ? "node" : "nodes"} ${down.join(", ")} ${down.length === 1 ? "is" : "are"} unreachable`;
