@@ -17,6 +17,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { CliContext } from "../environment.ts";
 import { runCli } from "../program.ts";
 import { ClientSpy } from "../testing/client-spy.ts";
+import { setUp } from "../testing/command-line.ts";
 import { logTail } from "./log-tail.ts";
 import { planDev } from "./plan.ts";
 import {
@@ -57,7 +58,7 @@ describe("planDev", () => {
     expect(plan.nodes[1]?.args.join(" ")).toBe(
       "serve --cluster-id dev --node-id 2 --client-listen 127.0.0.1:9334 --peer-listen 127.0.0.1:9335 " +
         "--peers 1@127.0.0.1:9325=http://127.0.0.1:9324,2@127.0.0.1:9335=http://127.0.0.1:9334," +
-        "3@127.0.0.1:9345=http://127.0.0.1:9344 --storage-directory /work/.kqueuey/node-2 --log-level info",
+        "3@127.0.0.1:9345=http://127.0.0.1:9344 --storage-directory /work/.kqueuey/node-2 --dead-after-ms 20s --log-level info",
     );
   });
 
@@ -124,6 +125,14 @@ describe("welcomeText", () => {
     expect(text).toContain("curl -s http://127.0.0.1:9324/kqueuey.v1.QueueService/Send ");
     expect(text).toContain('  npx kqueuey send hello "hi"\n');
     expect(text).toContain('new SQSClient({ endpoint: "http://127.0.0.1:9324", region');
+  });
+
+  it("the welcome text mentions replicas only if some nodes do not store a queue", () => {
+    const facts = { leader: 1, replicas: 3, dataDir: "my data" };
+    expect(welcomeText(planDev(OPTIONS, "/x"), facts)).not.toMatch(/replica|group|-node/);
+    const text = welcomeText(planDev({ ...OPTIONS, nodes: 4 }, "/x"), facts);
+    expect(text).toContain("Each queue is stored on 3 of the 4 nodes.");
+    expect(text).toContain("dev --add-node --data-dir 'my data'\n");
   });
 
   it("the examples include --endpoint when the ports are not the defaults", () => {
@@ -251,6 +260,18 @@ describe("dev", () => {
     expect(dev.err()).toContain("The other nodes keep running.");
     expect(dev.err()).toContain(` --storage-directory '${join(directory, "node-2")}' `);
     expect(readState().nodes.map(({ pid }) => pid === null)).toEqual([false, true, false]);
+    dev.stop();
+    expect(await dev.ended).toBe(0);
+  });
+
+  it("dev --kill-node kills a node of the running cluster, and rejects any other id", async () => {
+    const kill = (id: string) => setUp().run("dev", "--kill-node", id, "--data-dir", directory);
+    expect((await kill("2")).err).toContain("no kqueuey dev is running in");
+    const dev = launch(await freeBase());
+    await dev.printed("KQueuey is running");
+    expect((await kill("2")).out).toMatch(/^killed node 2 /);
+    await dev.printed("exited: signal SIGKILL");
+    expect((await kill("2")).err).toContain("does not run node 2; it runs 1, 3");
     dev.stop();
     expect(await dev.ended).toBe(0);
   });

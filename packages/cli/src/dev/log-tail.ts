@@ -1,6 +1,9 @@
 /** Reads the end of a node's log file, to show why the node exited. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
+/** How many lines of a node's log are shown when it fails. */
+export const LOG_LINES_SHOWN = 12;
+
 const TAIL_BYTES = 16_384;
 
 /** Returns the last `lines` lines, indented, or a note if the log is empty. */

@@ -2,20 +2,25 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isMarkedRemoved, readJoinedNode } from "@kqueuey/server";
-import type { DevPlan, PlannedNode } from "./plan.ts";
+import { commonFlags, type DevPlan, type PlannedNode } from "./plan.ts";
 
 /** Returns the plan with joined nodes added and removed nodes left out. */
-export function withMembershipChanges(plan: DevPlan, logLevel: string): DevPlan {
-  const nodes = [...plan.nodes, ...joinedNodes(plan, logLevel)];
-  return { ...plan, nodes: nodes.filter((node) => !isMarkedRemoved(node.dataDirectory)) };
+export function withMembershipChanges(plan: DevPlan): DevPlan {
+  const nodes = [...plan.nodes, ...joinedNodes(plan)];
+  return { ...plan, nodes: nodes.filter((node) => !isRemoved(node)) };
+}
+
+/** A node that was replaced while it was down learns of its removal only at its next start, and then exits. */
+export function isRemoved(node: PlannedNode): boolean {
+  return isMarkedRemoved(node.dataDirectory);
 }
 
 /** Returns the nodes that have a data directory but are not in the plan, sorted by id. */
-export function joinedNodes(plan: DevPlan, logLevel: string): readonly PlannedNode[] {
+export function joinedNodes(plan: DevPlan): readonly PlannedNode[] {
   const names = existsSync(plan.directory) ? readdirSync(plan.directory) : [];
   return names
     .filter((name) => /^node-\d+$/.test(name))
-    .flatMap((name) => joinedNode(plan.directory, name, logLevel))
+    .flatMap((name) => joinedNode(plan.directory, name, plan.logLevel))
     .filter(({ id }) => !plan.nodes.some((node) => node.id === id))
     .sort((one, other) => one.id - other.id);
 }
@@ -29,7 +34,7 @@ function joinedNode(directory: string, name: string, logLevel: string): readonly
     "--client-listen": clientListen,
     "--peer-listen": peerListen,
     "--storage-directory": dataDirectory,
-    "--log-level": logLevel,
+    ...commonFlags(logLevel),
   };
   const node = {
     id,
@@ -44,6 +49,7 @@ function joinedNode(directory: string, name: string, logLevel: string): readonly
   return [node];
 }
 
-function portOf(address: string): number {
+/** Returns the port of a `host:port` address, or of a URL without a path. */
+export function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(":") + 1));
 }

@@ -43,10 +43,7 @@ export function startNode(node: PlannedNode, mainPath: string): NodeProcess {
 /** The size of libuv's thread pool for file I/O, which can only be set when a process starts. */
 const FILE_THREADS = "12";
 
-/**
- * Returns this process's environment without KQUEUEY_ variables, because `dev` configures its nodes only by flags. The
- * switch for data groups has no flag, so it is kept.
- */
+/** Returns this process's environment without KQUEUEY_ variables, because `dev` configures its nodes only by flags. */
 function childEnvironment(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env);
   const inherited = entries.filter(([name]) => !name.startsWith("KQUEUEY_"));

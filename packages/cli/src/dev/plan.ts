@@ -29,6 +29,7 @@ export interface DevPlan {
   readonly clusterId: string;
   /** The absolute path of the data directory. */
   readonly directory: string;
+  readonly logLevel: string;
   readonly nodes: readonly PlannedNode[];
 }
 
@@ -37,7 +38,12 @@ export const DEV_CLUSTER_ID = "dev";
 /** The address on which all `dev` nodes listen. */
 export const DEV_HOST = "127.0.0.1";
 /** The distance between two nodes' ports, chosen to be easy to read: 9324, 9334, 9344. */
-const PORT_STEP = 10;
+export const PORT_STEP = 10;
+/** A developer who kills a node wants to see its replicas move, and would not wait ten minutes for that. */
+const DEAD_AFTER = "20s";
+/** Every node preallocates two WAL segments. At their default size, nine empty nodes would take 1.3 GB. */
+const SMALL_WAL = { "--wal-segment-bytes": "16MiB" };
+const NODES_WITH_DEFAULT_WAL_MAX = 3;
 
 /**
  * Plans the nodes that `options` ask for, below the absolute path `directory`.
@@ -64,7 +70,8 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
       "--peer-listen": peerAddress,
       "--peers": peers,
       "--storage-directory": dataDirectory,
-      "--log-level": options.logLevel,
+      ...(options.nodes > NODES_WITH_DEFAULT_WAL_MAX ? SMALL_WAL : {}),
+      ...commonFlags(options.logLevel),
     };
     return {
       id,
@@ -78,7 +85,12 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
     };
   });
   checkSharedHost(nodes.map((node) => configOf(node.args)));
-  return { clusterId: DEV_CLUSTER_ID, directory, nodes };
+  return { clusterId: DEV_CLUSTER_ID, directory, logLevel: options.logLevel, nodes };
+}
+
+/** Returns the flags that all nodes share, including those that joined later. */
+export function commonFlags(logLevel: string): Readonly<Record<string, string>> {
+  return { "--dead-after-ms": DEAD_AFTER, "--log-level": logLevel };
 }
 
 /** Returns the configuration that a node would load from these arguments. */

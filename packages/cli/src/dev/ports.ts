@@ -12,6 +12,14 @@ export async function checkPorts(plan: DevPlan): Promise<void> {
   }
 }
 
+/** Returns true if a node could listen on the port. */
+export function isPortFree(port: number): Promise<boolean> {
+  return checkPort(port, "--port").then(
+    () => true,
+    () => false,
+  );
+}
+
 function checkPort(port: number, flag: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const server = createServer();

@@ -23,6 +23,9 @@ export interface DevNodeState {
   readonly command: readonly string[];
 }
 
+/** The fields of a node that other commands read from the state file. */
+export type ListedNode = Pick<DevNodeState, "id" | "pid" | "clientUrl" | "peerAddress">;
+
 /** The contents of the state file. */
 export interface DevState {
   readonly clusterId: string;
@@ -53,15 +56,24 @@ export function runningLauncher(path: string): number | undefined {
 
 /** Returns the client addresses in this state file, or undefined if its launcher is not running. */
 export function runningEndpoints(path: string): readonly string[] | undefined {
-  if (runningLauncher(path) === undefined) return undefined;
-  const state = read(path);
-  if (state === undefined || !("nodes" in state) || !Array.isArray(state.nodes)) return undefined;
-  const nodes: readonly unknown[] = state.nodes;
-  const urls = nodes.flatMap((node) => {
-    const isNode = typeof node === "object" && node !== null && "clientUrl" in node;
-    return isNode && typeof node.clientUrl === "string" ? [node.clientUrl] : [];
-  });
+  const urls = listedNodes(path).map(({ clientUrl }) => clientUrl);
   return urls.length === 0 ? undefined : urls;
+}
+
+/** Returns the nodes in this state file. The list is empty if its launcher is not running. */
+export function listedNodes(path: string): readonly ListedNode[] {
+  if (runningLauncher(path) === undefined) return [];
+  const state = read(path);
+  if (state === undefined || !("nodes" in state) || !Array.isArray(state.nodes)) return [];
+  const nodes: readonly unknown[] = state.nodes;
+  return nodes.flatMap((node) => {
+    if (typeof node !== "object" || node === null) return [];
+    if (!("id" in node && "pid" in node && "clientUrl" in node && "peerAddress" in node)) return [];
+    const { id, pid, clientUrl, peerAddress } = node;
+    if (typeof id !== "number" || typeof clientUrl !== "string") return [];
+    if (typeof peerAddress !== "string") return [];
+    return [{ id, pid: typeof pid === "number" && pid > 0 ? pid : null, clientUrl, peerAddress }];
+  });
 }
 
 function read(path: string): object | undefined {

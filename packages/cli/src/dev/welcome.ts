@@ -1,14 +1,22 @@
 /** The text that `kqueuey dev` prints once the cluster is ready: addresses, leader and examples to copy. */
 
 import { DEFAULT_ENDPOINTS } from "../args/values.ts";
+import { shellWord } from "../render/shell-word.ts";
 import type { DevPlan } from "./plan.ts";
 import { DEV_HOST } from "./plan.ts";
+import { DEV_FOLDER } from "./state-file.ts";
 
-/** Renders the welcome text. `dataDir` is the directory as the user typed it. */
-export function welcomeText(
-  plan: DevPlan,
-  facts: { readonly leader: number | undefined; readonly dataDir: string },
-): string {
+/** What the welcome text says besides the plan. */
+export interface WelcomeFacts {
+  readonly leader: number | undefined;
+  /** The number of nodes that store each queue, if it is known. */
+  readonly replicas?: number | undefined;
+  /** The data directory as the user typed it. */
+  readonly dataDir: string;
+}
+
+/** Renders the welcome text. */
+export function welcomeText(plan: DevPlan, facts: WelcomeFacts): string {
   const { leader, dataDir } = facts;
   const urls = plan.nodes.map((node) => node.clientUrl);
   const [url = ""] = urls;
@@ -47,7 +55,20 @@ with the AWS SDK (npm install @aws-sdk/client-sqs):
   const sqs = new SQSClient({ endpoint: "${url}", region: "us-east-1", credentials });
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "hello" }));
   await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: "hi" }));
-
+${scalingText(plan, facts)}
 Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fresh deletes it).
+`;
+}
+
+/** Explains how to experiment with a cluster that spreads its queues. It is empty if every node stores every queue. */
+function scalingText({ nodes }: DevPlan, { dataDir, replicas }: WelcomeFacts): string {
+  if (replicas === undefined || replicas >= nodes.length) return "";
+  const flag = dataDir === DEV_FOLDER ? "" : ` --data-dir ${shellWord(dataDir)}`;
+  return `
+Each queue is stored on ${replicas} of the ${nodes.length} nodes. Run these in another terminal, and watch the console's
+Cluster page restore and even out the replicas:
+
+  npx kqueuey dev --kill-node ${nodes.at(-1)?.id}${flag}
+  npx kqueuey dev --add-node${flag}
 `;
 }

@@ -2,9 +2,10 @@
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { countParser } from "../../args/values.ts";
-import { exampleText } from "../../cluster/cluster-command.ts";
+import { exampleText, print } from "../../cluster/cluster-command.ts";
 import { runDev } from "../../dev/launcher.ts";
 import { withMembershipChanges } from "../../dev/members.ts";
+import { addNode, killNode } from "../../dev/node-controls.ts";
 import { type DevOptions, planDev } from "../../dev/plan.ts";
 import { DEV_FOLDER } from "../../dev/state-file.ts";
 import type { CliContext } from "../../environment.ts";
@@ -13,10 +14,14 @@ interface Options extends DevOptions {
   readonly fresh?: boolean;
   readonly port?: number;
   readonly json?: boolean;
+  readonly addNode?: boolean;
+  readonly killNode?: number;
 }
 
 const PORT_MIN = 1;
 const PORT_MAX = 65_000;
+/** The options that apply only when the cluster starts. */
+const START_OPTIONS = ["fresh", "port", "clientPortBase", "peerPortBase", "nodes", "logLevel"];
 
 /** Registers `kqueuey dev`. */
 export function addDev(parent: Command, context: CliContext): void {
@@ -54,6 +59,16 @@ export function addDev(parent: Command, context: CliContext): void {
         .choices(["error", "warn", "info", "debug"])
         .default("info"),
     )
+    .addOption(
+      new Option("--add-node", "add a node to the cluster that is already running").conflicts(
+        START_OPTIONS,
+      ),
+    )
+    .addOption(
+      new Option("--kill-node <id>", "kill a node of the running cluster, as a crash would")
+        .argParser(countParser(1, 65_535))
+        .conflicts([...START_OPTIONS, "addNode"]),
+    )
     .option("--json", "print the running nodes as JSON, as in dev.json")
     .addHelpText(
       "after",
@@ -61,14 +76,25 @@ export function addDev(parent: Command, context: CliContext): void {
         "kqueuey dev",
         "kqueuey dev --fresh",
         "kqueuey dev --port 19324 --data-dir /tmp/other",
+        "kqueuey dev --kill-node 2",
+        "kqueuey dev --add-node",
       ]),
     )
-    .action((options: Options) => {
-      const { dataDir, fresh, port: first, json } = options;
-      const ports = first === undefined ? {} : { clientPortBase: first, peerPortBase: first + 1 };
-      const initialPlan = planDev({ ...options, ...ports }, resolve(dataDir));
-      const plan =
-        fresh === true ? initialPlan : withMembershipChanges(initialPlan, options.logLevel);
-      return runDev(context, plan, { fresh: fresh === true, dataDir, json: json === true });
-    });
+    .action((options: Options) => dev(context, options));
+}
+
+async function dev(context: CliContext, options: Options): Promise<void> {
+  const { dataDir, fresh, port: first, json } = options;
+  if (options.addNode === true) {
+    const node = await addNode(context, dataDir);
+    print(context, { json }, { json: node, text: `added node ${node.id} at ${node.clientUrl}\n` });
+  } else if (options.killNode !== undefined) {
+    const node = killNode(dataDir, options.killNode);
+    print(context, { json }, { json: node, text: `killed node ${node.id} (pid ${node.pid})\n` });
+  } else {
+    const ports = first === undefined ? {} : { clientPortBase: first, peerPortBase: first + 1 };
+    const initialPlan = planDev({ ...options, ...ports }, resolve(dataDir));
+    const plan = fresh === true ? initialPlan : withMembershipChanges(initialPlan);
+    await runDev(context, plan, { fresh: fresh === true, dataDir, json: json === true });
+  }
 }
