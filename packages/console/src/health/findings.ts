@@ -1,6 +1,7 @@
 /** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
 import {
   type ConditionSeverity,
+  dataGroupsOf,
   describeCondition,
   diagnoseBacklog,
   type GroupStatus,
@@ -37,7 +38,7 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
   const outage = outageOf(status);
   const findings = [
     ...(outage === undefined ? [] : [outage]),
-    ...unreachable.map((node) => unreachableFinding(node, spare)),
+    ...unreachable.map((node) => unreachableFinding(node, status, spare)),
     ...nodes.flatMap(conditionFindings),
     ...groupFindings(status),
   ];
@@ -133,15 +134,17 @@ function metadataOutageOf(group: GroupStatus | undefined): Finding | undefined {
 }
 
 /** The finding for an unreachable node. `spare` is the number of further failures that the cluster can tolerate. */
-function unreachableFinding({ id }: NodeStatus, spare: number): Finding {
+function unreachableFinding({ id }: NodeStatus, status: StatusResponse, spare: number): Finding {
   const others =
     spare > 0
       ? `The cluster is available and can tolerate ${plural(spare, "more failure")}.`
       : "The cluster is available but cannot tolerate another failure.";
-  const advice =
-    spare < 0
-      ? "Restart the node: it catches up automatically."
-      : `${others} Restart the node: it catches up automatically.`;
+  const groups = dataGroupsOf(status);
+  const isEmpty = groups.length > 0 && groups.every(({ replicas }) => !replicas.includes(id));
+  const next = isEmpty
+    ? "Other nodes hold all replicas now. Restart the node, or remove it if it is gone for good."
+    : "Restart the node: it catches up automatically.";
+  const advice = spare < 0 ? next : `${others} ${next}`;
   return { severity: "warning", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
 }
 

@@ -18,6 +18,7 @@ function offered(member: Member, ...others: readonly Member[]): readonly string[
 test("all actions are enabled while all nodes are healthy", () => {
   expect(offered(voter, leader, third)).toEqual(["Transfer leadership", "Drain", "Remove …"]);
   expect(offered(leader, voter, third)).toEqual(["Drain", "Remove …"]);
+  expect(offered({ ...voter, role: "learner" }, leader, third)).toEqual(["Drain", "Remove …"]);
 });
 
 test("an action is disabled if it would break the quorum or make an unreachable node the leader", () => {

@@ -44,7 +44,8 @@ export function actionsFor(member: Member, members: readonly Member[]): readonly
     successText: `${name} was removed`,
     disabledReason: whyNotRemove(member, members),
   };
-  return role === "leader" ? [drain, remove] : [lead, drain, remove];
+  // A learner is a full member that only lacks a vote in group 0, so an explanation would suggest a fault.
+  return role === "leader" || role === "learner" ? [drain, remove] : [lead, drain, remove];
 }
 
 function whyNotLead({ healthy, drained, role }: Member): string | undefined {

@@ -17,7 +17,7 @@ export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode 
   const next = members?.kind === "members" ? members.level : undefined;
   return (
     <section className="panel" aria-label="Cluster">
-      <dl className="facts">
+      <dl className="facts facts--row">
         <Fact name="Cluster">{clusterId}</Fact>
         <Fact name="Leader">
           {leader === undefined ? "no leader" : `node ${leader}, in term ${count(Number(term))}`}

@@ -8,8 +8,9 @@ import {
 import type { ReactNode } from "react";
 import { usePolling } from "../../api/live.ts";
 import { getPlan } from "../../api/members.ts";
+import { sentence } from "../../text/format.ts";
 
-const PLAN_EVERY_MS = 4_000;
+const PLAN_EVERY_MS = 2_000;
 const STEPS_SHOWN = 5;
 
 const REPLICA_STATES = {
@@ -76,13 +77,21 @@ export function Placement({ status }: { readonly status: StatusResponse }): Reac
   );
 }
 
-/** Lists what the planner does next. It shows nothing to an access key without the right `admin`. */
+/**
+ * Lists what the planner does next, and when it replaces the nodes that are down. It shows nothing to an access key
+ * without the right `admin`.
+ */
 function NextSteps(): ReactNode {
   const { value: plan, problem } = usePolling(getPlan, PLAN_EVERY_MS);
   if (plan === undefined || problem !== undefined) return null;
   const steps = [...new Set(plan.next.map(({ description }) => description))];
   return (
     <>
+      {plan.down?.map(({ node, description }) => (
+        <p key={node} className="panel__foot">
+          {sentence(description)}
+        </p>
+      ))}
       {plan.stopped && (
         <p className="panel__foot severity--warning">
           Replicas are not being moved or restored until you run{" "}

@@ -1,7 +1,13 @@
 /** The cluster diagram of the overview page, and the node descriptions that it shares with the cluster page. */
-import { describeCondition, type NodeStatus, type StatusResponse } from "@kqueuey/contract";
+import {
+  dataGroupsOf,
+  describeCondition,
+  type NodeStatus,
+  type StatusResponse,
+  showsGroups,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { bytes, count } from "../../text/format.ts";
+import { bytes, count, plural } from "../../text/format.ts";
 
 /** Draws the leader with a line to each follower. */
 export function ClusterDiagram({ status }: { readonly status: StatusResponse }): ReactNode {
@@ -11,14 +17,14 @@ export function ClusterDiagram({ status }: { readonly status: StatusResponse }):
     <div className={`picture ${leading === undefined ? "picture--leaderless" : ""}`}>
       {leading !== undefined && (
         <ul className="picture__leader" aria-label="Leader">
-          <NodeCard node={leading} leading={leading} />
+          <NodeCard node={leading} status={status} />
         </ul>
       )}
       {leading !== undefined && others.length > 0 && <Wires nodes={others} />}
       {others.length > 0 && (
         <ul className="picture__others" aria-label={leading === undefined ? "Nodes" : "Followers"}>
           {others.map((node) => (
-            <NodeCard key={node.id} node={node} leading={leading} />
+            <NodeCard key={node.id} node={node} status={status} />
           ))}
         </ul>
       )}
@@ -46,10 +52,11 @@ function Wires({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode 
 
 interface NodeCardProps {
   readonly node: NodeStatus;
-  readonly leading: NodeStatus | undefined;
+  readonly status: StatusResponse;
 }
 
-function NodeCard({ node, leading }: NodeCardProps): ReactNode {
+function NodeCard({ node, status }: NodeCardProps): ReactNode {
+  const leading = leaderOf(status);
   const { id, clientUrl, peerAddress, conditions, diskFreeBytes, healthy, zone } = node;
   const isHere = clientUrl === location.origin;
   const state = stateOf(node, leading);
@@ -63,7 +70,10 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
         {node === leading && <span className="tag tag--strong">leader</span>}
         {isHere && <span className="tag">this node</span>}
       </p>
-      <p className="node__state">{zone === "" ? state : `${state}, in zone ${zone}`}</p>
+      <p className="node__state">
+        <span>{zone === "" ? state : `${state}, in zone ${zone}`}</span>
+        {showsGroups(status) && <span>{shareOf(id, status)}</span>}
+      </p>
       <p className="node__address">
         <span>{hostOf(clientUrl || peerAddress)}</span>
         {healthy && diskFreeBytes !== undefined && <span>{bytes(Number(diskFreeBytes))} free</span>}
@@ -78,6 +88,14 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
       ))}
     </li>
   );
+}
+
+/** Describes a node's share of the data groups, which shows that followers of the cluster's leader work too. */
+function shareOf(node: number, status: StatusResponse): string {
+  const groups = dataGroupsOf(status);
+  const held = groups.filter(({ replicas }) => replicas.includes(node)).length;
+  const led = groups.filter(({ leader }) => leader === node).length;
+  return `holds ${plural(held, "group")}, leads ${led}`;
 }
 
 /** Returns the leader, or undefined if there is no healthy one. */
