@@ -8,7 +8,7 @@ groups:
         for: 10s
         labels: { severity: critical }
         annotations:
-          summary: The cluster has no leader, so sends and receives fail.
+          summary: The cluster has no leader, so requests fail.
           description: The quorum is lost because nodes are down or partitioned. Start them, and check the network between them.
       # The three alerts about groups apply only to a cluster that has data groups.
       - alert: KQueueyGroupWithoutLeader
@@ -75,7 +75,8 @@ groups:
           description: Its /readyz endpoint reports the reason. Do not stop another node until it is ready.
       - alert: KQueueyCondition
         # auth.open describes the configuration, so it would fire permanently on a trusted network or behind a TLS proxy.
-        expr: kqueuey_condition{condition!="node.unready", condition!="auth.open"} == 1
+        # node.unready and group.leaderless have alerts of their own.
+        expr: kqueuey_condition{condition!~"auth.open|node.unready|group.leaderless"} == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -114,7 +115,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.peer }} is {{ $value }} Raft log entries behind the leader.
+          summary: Node {{ $labels.peer }} is {{ $value }} Raft log entries behind the leader of group {{ or $labels.group "0" }}.
           description: The node is slow or was down for a long time. Until it has caught up, the cluster tolerates one failure fewer.
       - alert: KQueueyCallsFail
         expr: sum by (job, cluster, namespace, service, operation, code) (rate(kqueuey_calls_failed_total{code=~"UNAVAILABLE|STORAGE_FULL|THROTTLED|INTERNAL"}[5m])) > 1

@@ -1,20 +1,12 @@
 /** Evaluates the alert rules and the dashboard's queries on synthetic series with `promtool test rules`. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { expect, onTestFinished, type TestContext, test } from "vitest";
+import { test } from "vitest";
 import { listAt, textAt } from "../harness/rpc.ts";
-import { run, succeeds } from "../tools/run.ts";
-
-const DEPLOY = fileURLToPath(new URL("../../../deploy", import.meta.url));
+import { DEPLOY, evaluate, expectation, type Series } from "./promtool.ts";
 
 /** A metric with optional labels, and its values in promtool's notation, one per minute. */
 type Metrics = Readonly<Record<string, string>>;
-interface Series {
-  readonly series: string;
-  readonly values: string;
-}
 
 const FOLLOWER = {
   up: "1x30",
@@ -135,24 +127,3 @@ test("every dashboard query has data at a one-minute scrape interval, and keeps 
   const expected = queries.map((query) => expectation(`count(${query}) == bool 2`, ["{}"]));
   await evaluate([{ input_series: input, promql_expr_test: expected }], skip);
 });
-
-/** Expects the query to return the value 1 for exactly these label sets. */
-function expectation(expr: string, labelSets: readonly string[]): object {
-  return {
-    expr,
-    eval_time: "25m30s",
-    exp_samples: labelSets.map((labels) => ({ labels, value: 1 })),
-  };
-}
-
-async function evaluate(tests: readonly object[], skip: TestContext["skip"]): Promise<void> {
-  if (!(await succeeds("promtool", "--version"))) skip("no promtool: apt-get install prometheus");
-  const folder = mkdtempSync(join(tmpdir(), "kqueuey-alerts-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, "test.json");
-  const rules = [join(DEPLOY, "prometheus/alerts.yaml")];
-  const timed = tests.map((each) => ({ interval: "1m", ...each }));
-  writeFileSync(path, JSON.stringify({ rule_files: rules, tests: timed }));
-  const { ok, output } = await run("promtool", ["test", "rules", path]);
-  expect(ok, output).toBe(true);
-}

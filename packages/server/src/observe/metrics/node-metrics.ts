@@ -111,8 +111,11 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   }
   const { failuresTolerated, groups } = clusterHealth(knowledgeOf(engine, reports));
   exposition.add("kqueuey_failures_tolerated", failuresTolerated);
-  for (const group of groups) {
-    if (group.id === CATALOGUE || group.isFounding) continue;
+  const dataGroups = groups.filter(({ id, isFounding }) => id !== CATALOGUE && !isFounding);
+  // The alert rules of earlier releases know no metric of data groups, but they fire for any condition.
+  const isLeaderless = dataGroups.some(({ leader }) => leader === undefined);
+  exposition.add("kqueuey_condition", isLeaderless ? 1 : 0, { condition: "group.leaderless" });
+  for (const group of dataGroups) {
     const labels = { group: String(group.id) };
     exposition.add("kqueuey_group_has_leader", group.leader === undefined ? 0 : 1, labels);
     exposition.add("kqueuey_group_replicas_ready", group.ready.length, labels);

@@ -1,0 +1,135 @@
+/**
+ * Evaluates the alert rules, the dashboard and the KEDA query on the metrics of a real cluster with data groups. Users
+ * keep the files of release 0.2.0 after an upgrade, so those are evaluated too.
+ */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createAdminClient } from "@kqueuey/client";
+import { test } from "vitest";
+import type { Cluster } from "../harness/cluster.ts";
+import { startCluster } from "../harness/fixture.ts";
+import { listAt, textAt } from "../harness/rpc.ts";
+import { until } from "../harness/until.ts";
+import { Workload } from "../harness/workload.ts";
+import { run } from "../tools/run.ts";
+import { DEPLOY, evaluate, expectation, type Series } from "./promtool.ts";
+
+const EARLIER_COMMIT = "ac25d5c";
+const QUEUES = ["orders", "b", "c", "d", "e"];
+const MESSAGES_PER_QUEUE = 7;
+/** The alerts about disks and memory depend on the machine that runs the test. */
+const FIRING =
+  'group by (alertname) (ALERTS{alertstate="firing",alertname!~"KQueuey(Disk|Memory).*"})';
+
+test("the current and the earlier monitoring files count each message once and detect a group without a leader", async ({
+  skip,
+}) => {
+  const current = await readFiles(async (path) => readFileSync(join(DEPLOY, path), "utf8"));
+  const earlier = await readFiles(async (path) => {
+    const shown = await run("git", ["show", `${EARLIER_COMMIT}:deploy/${path}`], { cwd: DEPLOY });
+    return shown.ok ? shown.output : skip(`the git history does not have ${EARLIER_COMMIT}`);
+  });
+  const cluster = await startCluster({ nodes: 5 });
+  const admin = createAdminClient({ endpoints: cluster.endpoints });
+  await until(() => admin.changePlan({ replicas: 3 }), { what: "the planner to start" });
+  const replicas = async () => matching(await scrape(cluster), /^kqueuey_group_leader\{/);
+  await until(
+    async () => {
+      const { running, next } = await admin.getPlan();
+      return running.length + next.length === 0 && (await replicas()).length === 5 * 3;
+    },
+    { what: "five groups of three replicas" },
+  );
+  for (const queue of QUEUES) {
+    const workload = new Workload({ endpoints: cluster.endpoints, queue });
+    await workload.createQueue();
+    await workload.send(MESSAGES_PER_QUEUE);
+  }
+
+  const healthy = await scrapeWhen(
+    cluster,
+    "one leader per group",
+    (series) =>
+      matching(series, /^kqueuey_queue_sent_total/).length === QUEUES.length &&
+      matching(series, /^kqueuey_group_replicas_ready/, "3").length === 5 &&
+      matching(series, /^kqueuey_group_has_leader/, "1").length === 5 &&
+      matching(series, /^kqueuey_ready/, "1").length === 5,
+  );
+  for (const { rules, queries, scalerQuery } of [current, earlier]) {
+    const sumOf = (metric: RegExp) => `sum(${queries.find((query) => metric.test(query))})`;
+    const expected = [
+      `${sumOf(/\(kqueuey_leader\)/)} == bool 1`,
+      `${sumOf(/\(kqueuey_queues\)/)} == bool ${QUEUES.length}`,
+      `${sumOf(/\(kqueuey_messages\)/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
+      `${sumOf(/\(kqueuey_queue_messages\)/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
+      `${scalerQuery} == bool ${MESSAGES_PER_QUEUE}`,
+    ].map((query) => expectation(query, ["{}"]));
+    const tests = [expectation(FIRING, []), ...expected];
+    await evaluate([{ input_series: healthy, promql_expr_test: tests }], skip, rules);
+  }
+
+  // Group 0 has five voters, so it keeps its quorum.
+  const [one, other] = matching(healthy, /^kqueuey_group_leader\{group="1"/);
+  for (const each of [one, other])
+    await cluster.kill(Number(/instance="(\d+)"/.exec(each?.series ?? "")?.[1]));
+  const broken = await scrapeWhen(
+    cluster,
+    "group 1 to lose its leader",
+    (series) =>
+      matching(series, /^kqueuey_group_has_leader\{group="1"/, "0").length === 1 &&
+      matching(series, /^kqueuey_leader/, "1").length === 1,
+  );
+  const fires = (name: string) => [
+    {
+      input_series: broken,
+      promql_expr_test: [
+        expectation(`group(ALERTS{alertstate="firing",${name}})`, ["{}"]),
+        expectation('ALERTS{alertname="KQueueyWithoutLeader"}', []),
+      ],
+    },
+  ];
+  await evaluate(fires('alertname="KQueueyGroupWithoutLeader",group="1"'), skip, current.rules);
+  await evaluate(fires('condition="group.leaderless"'), skip, earlier.rules);
+});
+
+async function readFiles(read: (path: string) => Promise<string>) {
+  const dashboard: unknown = JSON.parse(await read("grafana/kqueuey.json"));
+  return {
+    rules: await read("prometheus/alerts.yaml"),
+    queries: listAt(dashboard, "panels")
+      .flatMap((panel) => listAt(panel, "targets"))
+      .map((target) => textAt(target, "expr")),
+    scalerQuery: /^ +query: (.*)$/m.exec(await read("keda/workers.yaml"))?.[1],
+  };
+}
+
+/** Scrapes the running nodes as the chart's ServiceMonitor would, and repeats each value for half an hour. */
+async function scrape(cluster: Cluster): Promise<Series[]> {
+  const series: Series[] = [];
+  for (const id of cluster.running) {
+    const target = `job="kqueuey",namespace="prod",service="orders",instance="${id}"`;
+    const text = await (await fetch(`${cluster.url(id)}/metrics`)).text();
+    for (const [, name, labels, value] of `${text}\nup 1`.matchAll(/^(\w+)(?:\{(.*)\})? (.+)$/gm)) {
+      const all = labels === undefined ? target : `${labels},${target}`;
+      series.push({ series: `${name}{${all}}`, values: `${value}x30` });
+    }
+  }
+  return series;
+}
+
+function scrapeWhen(
+  cluster: Cluster,
+  what: string,
+  isWanted: (series: readonly Series[]) => boolean,
+): Promise<Series[]> {
+  const probe = () => scrape(cluster).then((series) => isWanted(series) && series);
+  return until(probe, { what });
+}
+
+function matching(all: readonly Series[], pattern: RegExp, value?: string): Series[] {
+  return all.filter(
+    ({ series, values }) =>
+      pattern.test(series) && (value === undefined || values === `${value}x30`),
+  );
+}
