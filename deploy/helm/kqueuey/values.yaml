@@ -1,7 +1,10 @@
-# docs/operate/kubernetes.md describes how to secure, upgrade, repair and restore a release.
+# docs/operate/kubernetes.md describes how to secure, upgrade, resize, repair and restore a release.
 
-# The number of nodes: 3 or 5. It defines the cluster's members, so an upgrade that changes it is rejected.
+# The number of nodes. An upgrade that changes it adds or removes nodes, but never shrinks a cluster below 3.
 nodes: 3
+# Only for `helm template`, which cannot inspect the release: the number of nodes with which the cluster was created.
+# Set it before you first change `nodes`, and never change it.
+initialNodes: null
 
 # The cluster's name, which is recorded on the volumes and must never change. It defaults to RELEASE.NAMESPACE for a new
 # release, and an existing release keeps its name. With `helm template`, which cannot tell them apart, it defaults to
@@ -32,7 +35,8 @@ resources:
   limits: { memory: 1Gi }
 
 # The names of the Secrets for client TLS and peer mTLS, in cert-manager's format: tls.crt, tls.key and, for peers,
-# ca.crt. All nodes share the peer certificate, so it must list all their DNS names: node-1, node-2, node-3.
+# ca.crt. All nodes share the peer certificate, so it must list all their DNS names: node-1, node-2, node-3,
+# and spare ones from node-4 upwards, because every added node gets a new id.
 # The client certificate must list RELEASE, RELEASE.NAMESPACE.svc and the pods: *.RELEASE-nodes.NAMESPACE.svc.
 tls:
   clientSecret: ""

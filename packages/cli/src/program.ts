@@ -27,6 +27,7 @@ import { addMessagePeek } from "./commands/message/peek.ts";
 import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
 import { addSend } from "./commands/message/send.ts";
+import { addStatefulSet } from "./commands/node/statefulset.ts";
 import { addQueueCreate } from "./commands/queue/create.ts";
 import { addQueueDelete } from "./commands/queue/delete.ts";
 import { addQueueList } from "./commands/queue/list.ts";
@@ -173,6 +174,7 @@ function buildProgram(
     namesServerCommand(words) ? buildFullProgram(context) : program,
   );
   addVersion(program, context);
+  addStatefulSet(program, context);
   return program;
 }
 

@@ -19,6 +19,7 @@ export {
 } from "./backup/repository-reader.ts";
 export { backUpTo } from "./backup/repository-writer.ts";
 export { restoreBackup } from "./backup/restore.ts";
+export { readAccessKeys } from "./config/access-keys.ts";
 export type { ConfigOrigin, ConfigSources, LoadedConfig } from "./config/load.ts";
 export { checkSharedHost, loadConfig } from "./config/load.ts";
 export type { Address, PeerConfig } from "./config/parse.ts";
@@ -37,8 +38,9 @@ export { CONFIG_FIELDS } from "./config/spec.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";
+export { hasIdentity } from "./members/founding-check.ts";
 export { joinCluster, readJoinedNode } from "./members/join.ts";
-export { isMarkedRemoved } from "./members/removed-marker.ts";
+export { emptyRemovedDirectory, isMarkedRemoved } from "./members/removed-marker.ts";
 export type { LogFields, Logger, LogOptions, RootLogger } from "./observe/log.ts";
 export { createLogger } from "./observe/log.ts";
 export type { RunningServer, StartOptions } from "./server.ts";

@@ -1,11 +1,12 @@
 /**
  * Runs a Kubernetes control plane on loopback: etcd, the API server and the controller manager. There is no kubelet, so
- * pods are created but never run, and a test reports their status itself.
+ * pods are created but never run, and a test reports their status itself or starts a `Kubelet`.
  */
 import { generateKeyPairSync, randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { httpRequest } from "../harness/http-request.ts";
 import { freePorts } from "../harness/ports.ts";
 import { until } from "../harness/until.ts";
 import { type RunResult, run } from "../tools/run.ts";
@@ -13,13 +14,15 @@ import { type Daemon, startDaemon } from "./daemon.ts";
 
 const START_TIMEOUT_MS = 240_000;
 const CONTROLLERS =
-  "statefulset,disruption,garbagecollector,persistentvolumeclaim-protection-controller";
+  "statefulset,job,disruption,garbagecollector,persistentvolumeclaim-protection-controller";
 
 /** A control plane in a temporary folder. The caller must call `stop`, even if `start` fails. */
 export class ControlPlane {
   readonly folder: string = mkdtempSync(join(tmpdir(), "kqueuey-kubernetes-"));
   readonly #programs: string;
   readonly #daemons: Daemon[] = [];
+  readonly #token = randomUUID();
+  #url = "";
 
   constructor(toolFolder: string) {
     this.#programs = join(toolFolder, "env", "bin");
@@ -28,7 +31,8 @@ export class ControlPlane {
   async start(): Promise<void> {
     const [clientPort, peerPort, apiPort = 0] = await freePorts(3);
     const [etcd, peer] = [clientPort, peerPort].map((port) => `http://127.0.0.1:${port}`);
-    this.#writeCredentials(apiPort);
+    this.#url = `https://127.0.0.1:${apiPort}`;
+    this.#writeCredentials();
     this.#start("etcd", [
       ...["--data-dir=etcd", "--unsafe-no-fsync", `--initial-cluster=default=${peer}`],
       ...[`--listen-client-urls=${etcd}`, `--advertise-client-urls=${etcd}`],
@@ -65,6 +69,20 @@ export class ControlPlane {
     return output;
   }
 
+  /** Reads an object, or changes it with a merge patch. This is much cheaper than starting `kubectl`. */
+  async request(path: string, patch?: object): Promise<unknown> {
+    const { text } = await httpRequest(this.#url + path, {
+      ...(patch === undefined ? {} : { method: "PATCH", body: JSON.stringify(patch) }),
+      headers: {
+        authorization: `Bearer ${this.#token}`,
+        "content-type": "application/merge-patch+json",
+      },
+      ca: readFileSync(join(this.folder, "api", "apiserver.crt")),
+      signal: AbortSignal.timeout(START_TIMEOUT_MS),
+    });
+    return JSON.parse(text);
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.#daemons.map((daemon) => daemon.stop()));
     rmSync(this.folder, { recursive: true, force: true });
@@ -76,11 +94,11 @@ export class ControlPlane {
     return daemon;
   }
 
-  #writeCredentials(apiPort: number): void {
-    const token = randomUUID();
+  #writeCredentials(): void {
+    const token = this.#token;
     const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
     const cluster = {
-      server: `https://127.0.0.1:${apiPort}`,
+      server: this.#url,
       "certificate-authority": join(this.folder, "api", "apiserver.crt"),
     };
     const files = {

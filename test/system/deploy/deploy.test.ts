@@ -15,6 +15,7 @@ const KINDS = ["PodDisruptionBudget", "Service", "Service", "StatefulSet"];
 
 test.for([
   { values: "", kinds: KINDS },
+  { values: "initialNodes=3,nodes=5,accessKeysSecret=keys", kinds: ["Job", ...KINDS] },
   {
     values: "tls.clientSecret=clients,tls.peerSecret=peers,serviceMonitor.enabled=true",
     kinds: [...KINDS, "ServiceMonitor"].toSorted(),
@@ -56,6 +57,19 @@ test("the pods advertise their namespace, and config overrides the chart's setti
     "PEERS=1@orders-0.orders-nodes:9325,2@orders-1.orders-nodes:9325,3@orders-2.orders-nodes:9325",
     "SQS_ACCOUNT=123456789012",
   ]);
+});
+
+test("without lookup, initialNodes keeps the pod template unchanged and adds the scale-down hook", async ({
+  skip,
+}) => {
+  const helm = requireTool(TOOLS.helm, skip);
+  const render = async (values: string) =>
+    readFileSync(await renderChart(helm, CHART, values), "utf8");
+  const [before, after] = [await render("nodes=5"), await render("initialNodes=5,nodes=3")];
+  expect(before).not.toContain("kind: Job");
+  expect(after).toContain(before.replace("replicas: 5", "replicas: 3").trim());
+  expect(after).toContain("helm.sh/hook: pre-rollback,pre-upgrade");
+  await expect(render("initialNodes=5,nodes=2")).rejects.toThrow("cannot shrink below 3");
 });
 
 test("a misspelled field in the chart fails validation", async ({ skip }) => {

@@ -127,28 +127,32 @@ test("deleting the pods ends maintenance mode, although no pod is ready", async 
   expect((await commands()).match(/kqueuey serve/g)).toHaveLength(PODS.length);
 });
 
-test("a new release keeps its cluster id and size through a volume resize and a reinstallation", async ({
+test("a new release keeps its cluster id and peers through a scale-up, a volume resize and a reinstallation", async ({
   skip,
 }) => {
   const { deploy, helm, kubectl, read, report, setting } = await openNamespace("prod", skip);
   await deploy();
   await report(true, PODS);
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
-  await expect(deploy("--set", "nodes=5")).rejects.toThrow("was created with 3");
+  await expect(deploy("--set", "nodes=2")).rejects.toThrow("cannot shrink below 3");
+  const peers = await setting("KQUEUEY_PEERS");
+  await deploy("--set", "nodes=4");
+  await report(true, ["orders-3"]);
 
   const pods = () => read("pods", "{.items[*].metadata.uid}");
   const before = await pods();
-  expect(await deploy("--set", "storage.size=50Gi")).toContain("Grow the volumes");
+  expect(await deploy("--set", "nodes=4,storage.size=50Gi")).toContain("Grow the volumes");
   await kubectl("delete", "statefulset", "orders", "--cascade=orphan");
-  expect(await deploy("--set", "storage.size=50Gi")).not.toContain("WARNING");
+  expect(await deploy("--set", "nodes=4,storage.size=50Gi")).not.toContain("WARNING");
   const size = "{.spec.volumeClaimTemplates[0].spec.resources.requests.storage}";
   expect(await read("statefulset/orders", size)).toBe("50Gi");
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
   expect(await pods()).toBe(before);
 
   await helm("uninstall", "orders");
-  await expect(deploy("--set", "nodes=1")).rejects.toThrow("was created with 3");
-  await deploy();
+  await expect(deploy("--set", "nodes=3")).rejects.toThrow("data-orders-3 exists");
+  await deploy("--set", "nodes=4");
+  expect(await setting("KQUEUEY_PEERS")).toBe(peers);
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
 });
 
@@ -167,7 +171,7 @@ test("a release of the earlier chart keeps its cluster id, its peers and the nam
   await report(false, ["orders-1"]);
   const peers = await setting("KQUEUEY_PEERS");
 
-  await expect(deploy("--set", "nodes=5")).rejects.toThrow("was created with 3");
+  await expect(deploy("--set", "nodes=5")).rejects.toThrow("Upgrade it with nodes=3 first");
   // With this flag, the values that the chart has gained since then have no defaults.
   expect(await deploy("--reuse-values")).toContain("not ready: orders-1.");
   const strategy = (field: string) => read("statefulset/orders", `{.spec.updateStrategy.${field}}`);
@@ -175,10 +179,12 @@ test("a release of the earlier chart keeps its cluster id, its peers and the nam
   await deploy("--reuse-values");
   expect(await strategy("type")).toBe("OnDelete");
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders");
+  await deploy("--reuse-values", "--set", "nodes=5");
   expect(await setting("KQUEUEY_PEERS")).toBe(peers);
   expect(await setting("KQUEUEY_CLIENT_URL")).toBe("https://$(POD_NAME).orders-nodes:9324");
 
   await helm("uninstall", "orders");
-  await deploy();
+  await deploy("--set", "nodes=5,initialNodes=3");
+  expect(await setting("KQUEUEY_PEERS")).toBe(peers);
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders");
 });

@@ -13,9 +13,12 @@ const GO_ENV = { GOTOOLCHAIN: "local", GOFLAGS: "-buildvcs=false" };
 
 /** The Go modules that describe the Kubernetes kinds in `deploy/`, and the files that hold their schemas. */
 const KUBERNETES_SCHEMAS: Readonly<Record<string, readonly string[]>> = {
-  "k8s.io/kubernetes@v1.34.2": ["api__v1", "apis__apps__v1", "apis__policy__v1"].map(
-    (name) => `api/openapi-spec/v3/${name}_openapi.json`,
-  ),
+  "k8s.io/kubernetes@v1.34.2": [
+    "api__v1",
+    "apis__apps__v1",
+    "apis__batch__v1",
+    "apis__policy__v1",
+  ].map((name) => `api/openapi-spec/v3/${name}_openapi.json`),
   "github.com/prometheus-operator/prometheus-operator@v0.85.0": [
     "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
   ],

@@ -7,14 +7,18 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ if .Values.tls.clientSecret }}https{{ else }}http{{ end }}
 {{- end }}
 
+{{- define "kqueuey.url" -}}
+{{ include "kqueuey.scheme" . }}://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:9324
+{{- end }}
+
 {{/*
-The value of KQUEUEY_PEERS, with each pod's stable DNS name: 1@NAME-0.NAME-nodes:9325,2@… Only the pods themselves
-resolve these names, so they need no namespace.
+The value of KQUEUEY_PEERS, with the stable DNS name of each initial pod: 1@NAME-0.NAME-nodes:9325,2@… It never changes.
+Only the pods themselves resolve these names, so they need no namespace.
 */}}
 {{- define "kqueuey.peers" -}}
 {{- $name := .Release.Name -}}
 {{- $peers := list -}}
-{{- range $at := until (int .Values.nodes) -}}
+{{- range $at := until (int (include "kqueuey.installed" . | fromYaml).initialNodes) -}}
 {{- $peers = append $peers (printf "%d@%s-%d.%s-nodes:9325" (add1 $at) $name $at $name) -}}
 {{- end -}}
 {{- join "," $peers -}}
@@ -22,7 +26,7 @@ resolve these names, so they need no namespace.
 
 {{/*
 Describes what is already installed under the release's name, as YAML. A StatefulSet's claim template is immutable and
-its claims outlive it, so their annotations record the cluster's id and size. Earlier charts wrote no annotations,
+its claims outlive it, so their annotations record the cluster's id and initial size. Earlier charts wrote no annotations,
 and used the release's name as the id. `helm template` cannot look anything up, so it must assume such a release.
 */}}
 {{- define "kqueuey.installed" -}}
@@ -31,26 +35,54 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $name -}}
 {{- $claims := lookup "v1" "PersistentVolumeClaim" $namespace "" -}}
 {{- $claim := dict -}}
+{{- $claimed := 0 -}}
 {{- range $claims.items -}}
-{{- if regexMatch (printf "^data-%s-[0-9]+$" (regexQuoteMeta $name)) .metadata.name }}{{ $claim = . }}{{ end -}}
+{{- if regexMatch (printf "^data-%s-[0-9]+$" (regexQuoteMeta $name)) .metadata.name -}}
+{{- $claim = . -}}
+{{- $claimed = max $claimed (add1 (regexFind "[0-9]+$" .metadata.name)) -}}
 {{- end -}}
-{{- $result := dict "connected" (not (empty $claims)) -}}
+{{- end -}}
+{{- $result := dict "connected" (not (empty $claims)) "claimed" $claimed -}}
+{{- /* The pods remain while the StatefulSet is recreated with larger volumes. */ -}}
+{{- $pod := dig "spec" "template" (lookup "v1" "Pod" $namespace (printf "%s-0" $name)) $set -}}
+{{- $initialNodes := .Values.initialNodes | default .Values.nodes -}}
+{{- range (first (dig "spec" "containers" (list dict) $pod)).env -}}
+{{- if and (eq .name "KQUEUEY_PEERS") .value }}{{ $initialNodes = len (splitList "," .value) }}{{ end -}}
+{{- end -}}
 {{- if $set -}}
 {{- $claim = first $set.spec.volumeClaimTemplates -}}
 {{- $_ := set $result "claimTemplate" $claim -}}
-{{- range (first $set.spec.template.spec.containers).env -}}
-{{- if and (eq .name "KQUEUEY_PEERS") .value }}{{ $_ := set $result "nodes" (len (splitList "," .value)) }}{{ end -}}
-{{- end -}}
+{{- $_ := set $result "nodes" $set.spec.replicas -}}
 {{- /* The chart has set an update strategy for as long as it has set minReadySeconds. */ -}}
 {{- $_ := set $result "hasDefaultStrategy" (not $set.spec.minReadySeconds) -}}
 {{- $shortUrl := printf `https://\$\(?POD_NAME\)?\.%s-nodes:` (regexQuoteMeta $name) -}}
 {{- $_ := set $result "hasShortTlsNames" (regexMatch $shortUrl (toJson $set.spec.template)) -}}
 {{- end -}}
 {{- $isNew := and $result.connected (not $claim) -}}
+{{- if $isNew }}{{ $initialNodes = .Values.nodes }}{{ end -}}
 {{- $defaultId := ternary (printf "%s.%s" $name $namespace | trunc 100) $name $isNew -}}
 {{- $_ := set $result "clusterId" (dig "metadata" "annotations" "kqueuey/cluster-id" $defaultId $claim) -}}
-{{- $_ := set $result "nodes" (dig "metadata" "annotations" "kqueuey/nodes" $result.nodes $claim) -}}
+{{- $_ := set $result "initialNodes" (dig "metadata" "annotations" "kqueuey/nodes" $initialNodes $claim | int) -}}
 {{- toYaml $result -}}
+{{- end }}
+
+{{/* Fails if the cluster cannot safely get the size `nodes`. The scale-down hook checks the state of the nodes. */}}
+{{- define "kqueuey.checkSize" -}}
+{{- $installed := include "kqueuey.installed" . | fromYaml -}}
+{{- $nodes := int .Values.nodes -}}
+{{- $current := int $installed.nodes -}}
+{{- $initial := int $installed.initialNodes -}}
+{{- if or (lt $nodes 1) (gt $nodes 64) -}}
+{{- fail (printf "nodes is %v, but it must be from 1 to 64" .Values.nodes) -}}
+{{- else if gt $initial 15 -}}
+{{- fail (printf "a cluster can be created with at most 15 nodes, not %d: install it with fewer, and then raise nodes" $initial) -}}
+{{- else if and (lt $nodes 3) (lt $nodes (max $current $initial)) -}}
+{{- fail (printf "nodes is %d, but a cluster cannot shrink below 3 nodes, because it would tolerate no failure. For a smaller cluster, restore a backup into a new release" $nodes) -}}
+{{- else if and $installed.hasDefaultStrategy (ne $nodes $initial) -}}
+{{- fail (printf "nodes is %d, but this release has %d and comes from an earlier chart. Upgrade it with nodes=%d first, and resize it when all pods run the new version" $nodes $initial $initial) -}}
+{{- else if and (not $installed.claimTemplate) (lt $nodes (int $installed.claimed)) -}}
+{{- fail (printf "nodes is %d, but the claim data-%s-%d exists and may belong to a member. Install the release with its previous number of nodes, and then resize it. If a scale-down left the claim behind, delete it" $nodes .Release.Name (sub (int $installed.claimed) 1)) -}}
+{{- end -}}
 {{- end }}
 
 {{/*

@@ -1,8 +1,6 @@
 {{- $installed := include "kqueuey.installed" . | fromYaml }}
 {{- $settings := include "kqueuey.settings" . | fromYaml }}
-{{- if and $installed.nodes (ne (int $installed.nodes) (int .Values.nodes)) }}
-{{- fail (printf "nodes is %d, but this cluster was created with %d. To change its size, restore a backup into a new release: see docs/operate/kubernetes.md" (int .Values.nodes) (int $installed.nodes)) }}
-{{- end }}
+{{- include "kqueuey.checkSize" . }}
 {{- if not (has (.Values.updateStrategy | default "RollingUpdate") (list "RollingUpdate" "OnDelete")) }}
 {{- fail (printf "updateStrategy must be RollingUpdate or OnDelete, not %v" .Values.updateStrategy) }}
 {{- end }}
@@ -42,21 +40,12 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" "serviceAccountName" }}
-      {{- with get $.Values $field }}
-      {{ $field }}: {{ toJson . }}
+      {{- include "kqueuey.podSettings" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
       {{- end }}
-      {{- end }}
-      # A Service named kqueuey would inject KQUEUEY_* variables, which look like configuration settings.
-      enableServiceLinks: false
       # Must exceed drainTimeoutMs, so that a graceful shutdown can finish.
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 30 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
         {{- range .Values.topologyKeys }}
         - maxSkew: 1
@@ -67,9 +56,10 @@ spec:
         {{- end }}
       containers:
         - name: kqueuey
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # Derives the node id from the pod's ordinal. Ordinals start at 0, and node ids start at 1.
+          {{- include "kqueuey.containerSettings" . | nindent 10 }}
+          # The initial nodes take their ids from the pods' ordinals. Every later pod joins, and the cluster assigns its id.
+          # Nothing here depends on `nodes`, so a resize restarts no pod. Exit code 2 comes from an image that lacks the
+          # join step, or from an invalid setting that the node then reports itself.
           command: [sh, -c]
           args:
             - |
@@ -78,20 +68,14 @@ spec:
               sleep infinity & wait
               {{- else }}
               export KQUEUEY_NODE_ID=$((${POD_NAME##*-} + 1))
+              export KQUEUEY_PEER_ADDRESS="${KQUEUEY_PEER_ADDRESS:-$POD_NAME.{{ .Release.Name }}-nodes:9325}"
+              if [ "$KQUEUEY_NODE_ID" -gt {{ $installed.initialNodes }} ]; then
+                unset KQUEUEY_PEERS
+                export KQUEUEY_JOIN={{ include "kqueuey.url" . }}
+              fi
+              kqueuey statefulset join --endpoint {{ include "kqueuey.url" . }} || [ $? -eq 2 ] || exit 1
               exec kqueuey serve
               {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            {{- range $name, $value := $settings }}
-            - { name: {{ $name }}, value: {{ $value | quote }} }
-            {{- end }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          {{- with .Values.envFrom }}
-          envFrom: {{- toYaml . | nindent 12 }}
-          {{- end }}
           ports:
             - { name: http, containerPort: 9324 }
             - { name: peers, containerPort: 9325 }
@@ -111,45 +95,9 @@ spec:
             failureThreshold: 300
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
-            - { name: tmp, mountPath: /tmp }
-            {{- with .Values.tls.clientSecret }}
-            - { name: tls-clients, mountPath: /tls/clients, readOnly: true }
-            {{- end }}
-            {{- with .Values.tls.peerSecret }}
-            - { name: tls-peers, mountPath: /tls/peers, readOnly: true }
-            {{- end }}
-            {{- with .Values.accessKeysSecret }}
-            - { name: access-keys, mountPath: /secrets/access-keys, readOnly: true }
-            {{- end }}
-            {{- with .Values.sealingKeySecret }}
-            - { name: sealing-key, mountPath: /secrets/sealing-key, readOnly: true }
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-      volumes:
-        - { name: tmp, emptyDir: {} }
-        {{- with .Values.tls.clientSecret }}
-        - { name: tls-clients, secret: { secretName: {{ . }} } }
-        {{- end }}
-        {{- with .Values.tls.peerSecret }}
-        - { name: tls-peers, secret: { secretName: {{ . }} } }
-        {{- end }}
-        {{- with .Values.accessKeysSecret }}
-        - { name: access-keys, secret: { secretName: {{ quote . }} } }
-        {{- end }}
-        {{- with .Values.sealingKeySecret }}
-        - { name: sealing-key, secret: { secretName: {{ quote . }} } }
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+            {{- include "kqueuey.volumeMounts" . | nindent 12 }}
   # The template is immutable, so an upgrade keeps its annotations and its size.
   volumeClaimTemplates:
     - metadata:
@@ -161,7 +109,7 @@ spec:
         {{- else if $installed.connected }}
         annotations:
           kqueuey/cluster-id: {{ $settings.KQUEUEY_CLUSTER_ID | default $installed.clusterId | quote }}
-          kqueuey/nodes: {{ .Values.nodes | quote }}
+          kqueuey/nodes: {{ $installed.initialNodes | quote }}
         {{- end }}
       spec:
         accessModes: [ReadWriteOnce]

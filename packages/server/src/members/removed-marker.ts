@@ -1,6 +1,8 @@
 /** A marker file that records that this node was removed from its cluster, so that its next start fails immediately. */
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
+import { readSmallFile, removeSmallFile, syncFolder, writeSmallFile } from "../host/small-files.ts";
+import { LOST_AND_FOUND } from "../host/staged-directory.ts";
 
 const MARKER_FILE = "removed";
 
@@ -20,4 +22,18 @@ export function markRemoved(directory: string): void {
 /** Returns whether the directory has the marker. */
 export function isMarkedRemoved(directory: string): boolean {
   return readSmallFile(join(directory, MARKER_FILE)) !== undefined;
+}
+
+/**
+ * Deletes the data of a removed node, so that its directory can join the cluster again. It does nothing without the
+ * marker. The marker is deleted last, so that a half-emptied directory is never taken for a member's.
+ */
+export function emptyRemovedDirectory(directory: string): void {
+  if (!isMarkedRemoved(directory)) return;
+  for (const name of readdirSync(directory)) {
+    if (name === MARKER_FILE || name === LOST_AND_FOUND) continue;
+    rmSync(join(directory, name), { recursive: true });
+  }
+  syncFolder(directory);
+  removeSmallFile(join(directory, MARKER_FILE));
 }

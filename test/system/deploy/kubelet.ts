@@ -1,0 +1,210 @@
+/**
+ * Stands in for the kubelet and the cluster DNS of one namespace. It runs the command of each pod as a local process
+ * with a loopback address of its own, restarts it as Kubernetes would, and reports its status to the control plane.
+ * Volumes and Secrets are folders. There is no isolation, and the image is the local build.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { httpRequest } from "../harness/http-request.ts";
+import { at, listAt, textAt } from "../harness/rpc.ts";
+import type { ControlPlane } from "./control-plane.ts";
+
+const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));
+const DNS = new URL("cluster-dns.mjs", import.meta.url).href;
+const POLL_MS = 500;
+const OUTPUT_CHARACTERS_MAX = 6_000;
+/** The last part of the address of a pod without an ordinal. */
+const JOB_HOST = 200;
+
+/** A pod that the kubelet has seen. */
+interface Pod {
+  readonly name: string;
+  readonly manifest: unknown;
+  process: ChildProcess | undefined;
+  /** The status that was last reported. */
+  state: "new" | "unready" | "ready" | "finished";
+}
+
+/** Runs the pods of the release `orders`. The caller must call `stop`. */
+export class Kubelet {
+  readonly folder: string;
+  /** The names of the pods whose containers are kept from running. */
+  readonly suspended: Set<string> = new Set();
+  /** The end of each pod's output, by its name. */
+  readonly output: Map<string, string> = new Map();
+  readonly #plane: ControlPlane;
+  readonly #namespace: string;
+  readonly #subnet = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
+  /** The pods by uid. A deleted pod stays until its process has exited. */
+  readonly #pods = new Map<string, Pod>();
+  #loop: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(plane: ControlPlane, namespace: string) {
+    this.#plane = plane;
+    this.#namespace = namespace;
+    this.folder = join(plane.folder, namespace);
+    mkdirSync(join(this.folder, "bin"), { recursive: true });
+    const script = `#!/bin/sh\nexec node --import "${DNS}" "${CLI}" "$@"\n`;
+    writeFileSync(join(this.folder, "bin", "kqueuey"), script, { mode: 0o755 });
+  }
+
+  /** Returns the IP address of a pod. */
+  addressOf(name: string): string {
+    const ordinal = /^orders-(\d+)$/.exec(name)?.[1];
+    return `${this.#subnet}.${ordinal === undefined ? JOB_HOST : Number(ordinal) + 1}`;
+  }
+
+  /** Starts running pods. `ca` verifies their readiness probes. */
+  start(ca: Buffer): void {
+    this.#loop = (async () => {
+      while (!this.#isStopped) {
+        await this.#reconcile(ca);
+        await pause(POLL_MS);
+      }
+    })();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    try {
+      await this.#loop;
+    } finally {
+      for (const pod of this.#pods.values()) signal(pod, "SIGKILL");
+    }
+  }
+
+  async #reconcile(ca: Buffer): Promise<void> {
+    const listed = listAt(await this.#plane.request(this.#podsPath), "items");
+    const manifests = new Map(listed.map((each) => [textAt(at(each, "metadata"), "uid"), each]));
+    for (const [uid, pod] of this.#pods) {
+      if (manifests.has(uid)) continue;
+      if (pod.process === undefined) this.#pods.delete(uid);
+      else if (pod.state !== "finished") signal(pod, "SIGTERM");
+      pod.state = "finished";
+    }
+    for (const [uid, manifest] of manifests) {
+      const name = textAt(at(manifest, "metadata"), "name");
+      // A pod waits until its predecessor has released the address and the volume.
+      if ([...this.#pods.values()].some((pod) => pod.name === name)) continue;
+      this.#pods.set(uid, { name, manifest, process: undefined, state: "new" });
+    }
+    const running = [...this.#pods.values()].filter(({ state }) => state !== "finished");
+    this.#publishNames(running);
+    for (const pod of running) {
+      if (this.suspended.has(pod.name)) signal(pod, "SIGKILL");
+      else if (pod.process === undefined && pod.state !== "finished") this.#run(pod);
+    }
+    await Promise.all(running.filter((pod) => !isJob(pod)).map((pod) => this.#probe(pod, ca)));
+  }
+
+  get #podsPath(): string {
+    return `/api/v1/namespaces/${this.#namespace}/pods`;
+  }
+
+  #publishNames(pods: readonly Pod[]): void {
+    const names: Record<string, string> = {};
+    for (const { name, state } of pods) {
+      const address = this.addressOf(name);
+      names[`${name}.orders-nodes`] = address;
+      names[`${name}.orders-nodes.${this.#namespace}.svc`] = address;
+      if (state === "ready") names[`orders.${this.#namespace}.svc`] = address;
+    }
+    writeFileSync(join(this.folder, "names.tmp"), JSON.stringify(names));
+    renameSync(join(this.folder, "names.tmp"), join(this.folder, "names.json"));
+  }
+
+  #run(pod: Pod): void {
+    const [container] = listAt(at(pod.manifest, "spec"), "containers");
+    const [command = "", ...args] = ["command", "args"]
+      .flatMap((field) => listAt(container, field))
+      .map(String);
+    const env = this.#environment(pod, container);
+    const child = spawn(command, args, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
+    pod.process = child;
+    const capture = (chunk: unknown): void => {
+      const text = `${this.output.get(pod.name) ?? ""}${String(chunk)}`;
+      this.output.set(pod.name, text.slice(-OUTPUT_CHARACTERS_MAX));
+    };
+    child.stdout.on("data", capture);
+    child.stderr.on("data", capture);
+    child.once("close", (code) => {
+      pod.process = undefined;
+      if (!isJob(pod)) return;
+      pod.state = "finished";
+      void this.#report(pod, { phase: code === 0 ? "Succeeded" : "Failed" });
+    });
+  }
+
+  /** Returns the variables of the image and of the container, with each mount path replaced by its folder. */
+  #environment(pod: Pod, container: unknown): Record<string, string> {
+    const mounts = listAt(container, "volumeMounts").map((mount) => ({
+      path: textAt(mount, "mountPath"),
+      folder: this.#volumeFolder(pod, textAt(mount, "name")),
+    }));
+    const address = this.addressOf(pod.name);
+    const variables: Record<string, string> = {
+      KQUEUEY_CLIENT_LISTEN: `${address}:9324`,
+      KQUEUEY_PEER_LISTEN: `${address}:9325`,
+      KQUEUEY_STORAGE_DIRECTORY: "/data",
+      TMPDIR: "/tmp",
+    };
+    for (const each of listAt(container, "env")) {
+      // The chart's only variable without a value is the pod's name.
+      const value = at(each, "value") === undefined ? pod.name : textAt(each, "value");
+      variables[textAt(each, "name")] = value.replaceAll("$(POD_NAME)", pod.name);
+    }
+    for (const [name, value] of Object.entries(variables)) {
+      const mount = mounts.find(({ path }) => `${value}/`.startsWith(`${path}/`));
+      if (mount !== undefined) variables[name] = mount.folder + value.slice(mount.path.length);
+    }
+    const path = [join(this.folder, "bin"), dirname(process.execPath), "/usr/bin", "/bin"];
+    const names = join(this.folder, "names.json");
+    return { PATH: path.join(delimiter), SYSTEM_TEST_NAMES_FILE: names, ...variables };
+  }
+
+  /** A Secret or a claim is the folder of that name. Any other volume belongs to one pod. */
+  #volumeFolder({ manifest }: Pod, name: string): string {
+    const volumes = listAt(at(manifest, "spec"), "volumes");
+    const volume = volumes.find((each) => textAt(each, "name") === name);
+    const folder = join(
+      this.folder,
+      textAt(at(volume, "secret"), "secretName") ||
+        textAt(at(volume, "persistentVolumeClaim"), "claimName") ||
+        `${name}-${textAt(at(manifest, "metadata"), "uid")}`,
+    );
+    mkdirSync(folder, { recursive: true });
+    return folder;
+  }
+
+  async #probe(pod: Pod, ca: Buffer): Promise<void> {
+    const url = `https://${this.addressOf(pod.name)}:9324/readyz`;
+    const isReady = await httpRequest(url, { ca, signal: AbortSignal.timeout(10_000) }).then(
+      ({ status }) => status === 200,
+      () => false,
+    );
+    const state = isReady ? "ready" : "unready";
+    if (state === pod.state) return;
+    pod.state = state;
+    const conditions = [{ type: "Ready", status: isReady ? "True" : "False" }];
+    await this.#report(pod, { phase: "Running", conditions });
+  }
+
+  async #report({ name }: Pod, status: object): Promise<void> {
+    await this.#plane.request(`${this.#podsPath}/${name}/status`, { status });
+  }
+}
+
+function isJob({ manifest }: Pod): boolean {
+  return textAt(at(manifest, "spec"), "restartPolicy") === "Never";
+}
+
+/** Signals all processes of a pod, which form a process group. */
+function signal({ process: child }: Pod, name: NodeJS.Signals): void {
+  if (child?.pid !== undefined && child.exitCode === null && child.signalCode === null)
+    process.kill(-child.pid, name);
+}

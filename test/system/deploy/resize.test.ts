@@ -1,0 +1,150 @@
+/**
+ * Resizes a secured release with Helm on a real Kubernetes control plane, while `Kubelet` runs its pods as processes.
+ */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { createAdminClient } from "@kqueuey/client";
+import { expect, onTestFailed, onTestFinished, type TestContext, test } from "vitest";
+import { Program } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { Workload } from "../harness/workload.ts";
+import { requireTool } from "../tools/cache.ts";
+import { TOOLS } from "../tools/catalogue.ts";
+import { ControlPlane } from "./control-plane.ts";
+import { Kubelet } from "./kubelet.ts";
+
+const CHART = fileURLToPath(new URL("../../../deploy/helm/kqueuey", import.meta.url));
+const NAMESPACE = "prod";
+const ACCESS_KEY = { id: "emergency", secret: "0123456789abcdef0123456789abcdef" };
+const VALUES = [
+  "accessKeysSecret=keys,sealingKeySecret=keys,tls.clientSecret=node-1,tls.peerSecret=node-1",
+  "drainNotice=0s,config.KQUEUEY_WAL_SEGMENT_BYTES=16MiB",
+].join();
+const BACKLOG_MESSAGES = 100;
+const WAIT_MS = 300_000;
+
+test("a secured release grows from 3 to 5 nodes, shrinks to 3, grows to 4 and rolls back without losing a message", {
+  timeout: 1_200_000,
+}, async ({ skip }) => {
+  const release = await openRelease(skip);
+  const { admin, helm, kubelet, resize, members, waitForNodes } = release;
+  await resize(3);
+  await waitForNodes(3);
+  const firstPods = await release.podIds();
+  const live = await release.fillQueue("live");
+  live.startSenders(1);
+  live.startWorkers(1);
+  const backlogs = [await release.fillQueue("early-1"), await release.fillQueue("early-2")];
+
+  await resize(5);
+  await waitForNodes(5);
+  // New queues go to the groups with the fewest queues, which are those of the new nodes.
+  backlogs.push(await release.fillQueue("late-1"), await release.fillQueue("late-2"));
+
+  kubelet.suspended.add("orders-1");
+  await until(async () => (await admin.listMembers()).nodes[1]?.healthy === false, {
+    what: "node 2 to be down",
+  });
+  await expect(resize(3)).rejects.toThrow("pre-upgrade hooks failed");
+  expect([...kubelet.output.values()].join()).toContain("first repair orders-1 (node 2)");
+  expect(await release.podIds()).toHaveLength(5);
+  expect((await admin.listMembers()).nodes.map(({ role }) => role)).not.toContain("leaving");
+  kubelet.suspended.clear();
+  await waitForNodes(5);
+
+  await resize(3);
+  expect(await members()).toEqual([1, 2, 3]);
+  await waitForNodes(3);
+
+  // The volume of orders-3 still holds the data of a removed node.
+  await resize(4);
+  await waitForNodes(4);
+  expect(await members()).toEqual([1, 2, 3, 6]);
+
+  await helm("rollback", "orders");
+  expect(await members()).toEqual([1, 2, 3]);
+  await waitForNodes(3);
+
+  expect(await release.podIds(), "a resize restarts no pod").toEqual(firstPods);
+  for (const backlog of backlogs) backlog.startWorkers(1);
+  for (const workload of [live, ...backlogs]) {
+    await workload.drain();
+    expect(workload.history.violations()).toEqual([]);
+  }
+});
+
+/** Starts a control plane and a kubelet, and returns the commands that operate on the release `orders`. */
+async function openRelease(skip: TestContext["skip"]) {
+  if (process.platform !== "linux") skip("only Linux has more than one loopback address");
+  const program = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
+  const plane = new ControlPlane(requireTool(TOOLS.controlPlane, skip));
+  const kubelet = new Kubelet(plane, NAMESPACE);
+  onTestFinished(() => kubelet.stop().finally(() => plane.stop()));
+  onTestFailed(() => {
+    for (const [name, output] of kubelet.output) console.log(`--- ${name}\n${output}`);
+  });
+  await plane.start();
+  await plane.kubectl("create", "namespace", NAMESPACE);
+  const ca = await writeSecrets(kubelet);
+  kubelet.start(ca);
+
+  const endpoints = [0, 1, 2].map((at) => `https://${kubelet.addressOf(`orders-${at}`)}:9324`);
+  const access = { endpoints, accessKey: ACCESS_KEY };
+  // The nodes advertise names that only the pods can resolve.
+  const admin = createAdminClient({ ...access, tls: { ca }, discover: false });
+  const helm = async (...args: string[]): Promise<void> => {
+    const { ok, output } = await plane.run(program, [...args, "--namespace", NAMESPACE]);
+    if (!ok) throw new Error(output);
+  };
+  const podIds = async (): Promise<string[]> => {
+    const flags = ["--selector=app.kubernetes.io/name=kqueuey", `--namespace=${NAMESPACE}`];
+    const format = "--output=jsonpath={.items[*].metadata.uid}";
+    return (await plane.kubectl("get", "pods", format, ...flags)).split(" ");
+  };
+  return {
+    admin,
+    helm,
+    kubelet,
+    podIds,
+    resize: (nodes: number) =>
+      helm("upgrade", "--install", "orders", CHART, "--set", `${VALUES},nodes=${nodes}`),
+    members: async () => (await admin.listMembers()).nodes.map(({ id }) => id),
+    /** Waits until the release has this many pods and healthy members, and no replica has to move. */
+    waitForNodes: (count: number) =>
+      until(
+        async () => {
+          const { nodes } = await admin.listMembers();
+          if (nodes.length !== count || nodes.some(({ healthy }) => !healthy)) return false;
+          const { running, next } = await admin.getPlan();
+          return running.length + next.length === 0 && (await podIds()).length === count;
+        },
+        { what: `${count} healthy nodes`, timeoutMs: WAIT_MS },
+      ),
+    fillQueue: async (queue: string) => {
+      const workload = new Workload({ ...access, ca, queue, batch: 5 });
+      onTestFinished(async () => {
+        await Promise.allSettled([workload.stopSenders(), workload.stopWorkers()]);
+      });
+      await workload.createQueue();
+      await workload.send(BACKLOG_MESSAGES);
+      return workload;
+    },
+  };
+}
+
+/** Writes the Secrets `keys` and `node-1`, whose certificate serves all pods, and returns the CA's certificate. */
+async function writeSecrets(kubelet: Kubelet): Promise<Buffer> {
+  const keys = join(kubelet.folder, "keys");
+  mkdirSync(keys);
+  writeFileSync(join(keys, "access-keys.yaml"), `${ACCESS_KEY.id}: ${ACCESS_KEY.secret}\n`);
+  writeFileSync(join(keys, "sealing.key"), Buffer.alloc(32, "sealing").toString("base64"));
+  const names = [
+    `orders.${NAMESPACE}.svc,*.orders-nodes.${NAMESPACE}.svc`,
+    ...[2, 3, 4, 5, 6].map((id) => `node-${id}`),
+    ...[0, 1, 2, 3, 4].map((at) => kubelet.addressOf(`orders-${at}`)),
+  ];
+  const certs = new Program(["certs", `1=${names.join()}`, "--out", kubelet.folder]);
+  expect((await certs.ended()).code, certs.output).toBe(0);
+  return readFileSync(join(kubelet.folder, "ca.crt"));
+}
