@@ -1,6 +1,6 @@
 /** Atomic, durable reads and writes of the small metadata files that the server keeps next to the engine's files. */
 import fs from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 
 /** Returns the file's content, or undefined if it does not exist. */
 export function readSmallFile(path: string): string | undefined {
@@ -20,6 +20,14 @@ export function writeSmallFile(path: string, text: string): void {
 export function removeSmallFile(path: string): void {
   fs.rmSync(path, { force: true });
   syncFolder(dirname(path));
+}
+
+/** Durably removes every file and folder in `folder` whose name is not in `kept`. */
+export function removeAllExcept(folder: string, kept: readonly string[]): void {
+  for (const name of fs.readdirSync(folder)) {
+    if (!kept.includes(name)) fs.rmSync(join(folder, name), { recursive: true });
+  }
+  syncFolder(folder);
 }
 
 /**

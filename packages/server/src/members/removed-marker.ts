@@ -1,7 +1,11 @@
 /** A marker file that records that this node was removed from its cluster, so that its next start fails immediately. */
-import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { readSmallFile, removeSmallFile, syncFolder, writeSmallFile } from "../host/small-files.ts";
+import {
+  readSmallFile,
+  removeAllExcept,
+  removeSmallFile,
+  writeSmallFile,
+} from "../host/small-files.ts";
 import { LOST_AND_FOUND } from "../host/staged-directory.ts";
 
 const MARKER_FILE = "removed";
@@ -30,10 +34,6 @@ export function isMarkedRemoved(directory: string): boolean {
  */
 export function emptyRemovedDirectory(directory: string): void {
   if (!isMarkedRemoved(directory)) return;
-  for (const name of readdirSync(directory)) {
-    if (name === MARKER_FILE || name === LOST_AND_FOUND) continue;
-    rmSync(join(directory, name), { recursive: true });
-  }
-  syncFolder(directory);
+  removeAllExcept(directory, [MARKER_FILE, LOST_AND_FOUND]);
   removeSmallFile(join(directory, MARKER_FILE));
 }
