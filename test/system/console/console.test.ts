@@ -226,6 +226,8 @@ describe("the console", () => {
       if (response.status() === 421) errors.push(`${response.url()} was misdirected`);
     });
     await page.getByText(`ago, in ${folder}`).waitFor();
+    // Every node holds every queue, so the page does not mention groups.
+    await page.getByRole("region", { name: "Placement" }).waitFor({ state: "detached" });
     await nodeOn(page, other)
       .getByText(/ free of /)
       .waitFor();
