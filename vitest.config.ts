@@ -54,7 +54,7 @@ const NATIVE = {
 const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*.test.ts` : path));
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
-const LARGE = ["test/system/cluster/scale-out.test.ts"];
+const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
 
 /** Settings for tests with real processes. The timeouts catch hangs and must hold on a slow machine. */
 const SYSTEM = {

@@ -14,6 +14,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/sdk/java-v2.test.ts",
   "test/system/site/",
   // These are slow, and most need root for network namespaces and disk images.
+  "test/system/cli/dev-scale.test.ts",
   "test/system/cluster/backup-groups.test.ts",
   "test/system/cluster/scale-out.test.ts",
   "test/system/examples/",
