@@ -234,4 +234,21 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     },
     seedsMax: 10,
   },
+  {
+    name: "restore-forgets-received-shipments",
+    promise: "a restored cluster has each message of the backup exactly once",
+    patches: [
+      {
+        file: "replica/src/offline/restore.ts",
+        find: "machine.endLeases();",
+        replace: "machine.endLeases(); machine.forgetDeliveries();",
+      },
+    ],
+    caughtBy: ["restored-backup"],
+    plan: (plan) =>
+      withFaults(withTransfers(plan), { everyMs: 500, faultyMs: 6_000 }, (atMs) => [
+        { kind: "backup", atMs, victim: 1, durationMs: 490 },
+      ]),
+    seedsMax: 10,
+  },
 ];

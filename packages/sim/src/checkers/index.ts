@@ -29,6 +29,7 @@ import { PurgeOnce } from "./purge-once.ts";
 import { QuietFirst } from "./quiet-first.ts";
 import { ReceiveAttempts } from "./receive-attempts.ts";
 import { Responses } from "./responses.ts";
+import { RestoredBackup } from "./restored-backup.ts";
 import { SafeRestart } from "./safe-restart.ts";
 import { StateEquality } from "./state-equality.ts";
 import { StatusSampler } from "./status-sampler.ts";
@@ -82,5 +83,6 @@ export function crossGroupCheckers(groups: ObservedGroups): Checker[] {
     new PurgeOnce(groups),
     new PausedQueues(),
     new BackupInstant(groups),
+    new RestoredBackup(groups),
   ];
 }

@@ -12,6 +12,7 @@ import type { Checker, NodeView } from "../checkers/checker.ts";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
+import type { Backup } from "./backup.ts";
 import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
@@ -81,6 +82,8 @@ export interface FatalExit {
 export interface TakenBackup {
   readonly beganMs: number;
   readonly indexes: ReadonlyMap<GroupId, number>;
+  /** Undefined unless all snapshots were read. */
+  contents: Backup | undefined;
 }
 
 /** Owns the nodes, disks and network of a simulation and exposes the operations that faults use. */

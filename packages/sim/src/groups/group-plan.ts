@@ -9,6 +9,7 @@ import { drawCompoundFaults } from "../nemesis/draw-compound.ts";
 import type { Fault } from "../nemesis/fault.ts";
 import { drawClock, drawMinority, type GroupsPlan, type Plan } from "../plan.ts";
 import { stream } from "../random-streams.ts";
+import type { WorkloadPlan } from "../workload/plan.ts";
 
 /** Small clusters are more frequent, because the cost of a run grows with the square of the number of nodes. */
 const NODE_COUNTS = [3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7, 9];
@@ -33,11 +34,12 @@ export function withDataGroups(plan: Plan, faultyMs: number): Plan {
     ({ kind }) => kind !== "membership",
   );
   const own = drawGroupFaults(stream(seed, "group faults"), size, groups);
-  const faults = [...ordinary, ...own].sort((a, b) => a.atMs - b.atMs);
+  const aimed = drawAimedFaults(stream(seed, "aimed faults"), size, own);
+  const faults = [...ordinary, ...own, ...aimed].sort((a, b) => a.atMs - b.atMs);
   const compound = drawCompoundFaults(seed, size, faults);
   // The planner avoids a disk that was full for as long as it waits for a dead node, and no run lasts ten minutes.
   const hasFullDisks = compound.faults.some(({ kind }) => kind.startsWith("full-disk"));
-  const { workload } = plan;
+  const workload = withWorkFor(aimed, plan.workload);
   const pauses = stream(seed, "queue pauses");
   return {
     ...plan,
@@ -93,6 +95,51 @@ function drawGroupFaults(
     if (startsAtLevel2) faults.push(drawFounderCrash(random, atMs, faultyMs));
   }
   return faults;
+}
+
+/** Draws faults that are aimed at short periods which randomly timed faults would rarely hit. */
+function drawAimedFaults(
+  random: Prng,
+  { nodes, faultyMs }: Pick<Plan, "nodes" | "faultyMs">,
+  others: readonly Fault[],
+): Fault[] {
+  const faults: Fault[] = [];
+  for (const sender of ["reconciler", "courier"] as const) {
+    for (let left = random.pick([0, 0, 1, 3]); left > 0; left--) {
+      const atMs = random.between(1, faultyMs - 1);
+      const delayMs = random.pick([400, 1_500, 3_000]);
+      faults.push({ kind: "late-commands", atMs, sender, delayMs, durationMs: faultyMs });
+    }
+  }
+  for (const other of others) {
+    const { kind, atMs } = other;
+    if ((kind === "join" || kind === "leave") && random.chance(1, 2)) {
+      faults.push({ kind: "admission-crash", atMs, durationMs: faultyMs });
+    }
+    if (kind !== "backup" || typeof other.victim !== "number" || random.chance(1, 2)) continue;
+    // A slow link from the coordinator prolongs the holds, so that they expire or their leader dies.
+    const [from, to] = [other.victim, 1 + (other.victim % nodes)];
+    const delayMs = random.pick([100, 300]);
+    faults.push({ kind: "slow-link", atMs, from, to, delayMs, durationMs: 1_500 });
+    const crashMs = atMs + random.between(delayMs, 4 * delayMs);
+    if (crashMs >= faultyMs || random.chance(1, 2)) continue;
+    const victim = random.between(1, nodes);
+    faults.push({ kind: "crash", atMs: crashMs, victim, power: false, effect: 0, durationMs: 300 });
+  }
+  return faults;
+}
+
+/** Gives the leaders the commands that the `late-commands` faults delay. */
+function withWorkFor(faults: readonly Fault[], workload: WorkloadPlan): WorkloadPlan {
+  const senders = faults.flatMap((fault) => (fault.kind === "late-commands" ? [fault.sender] : []));
+  // A late change is harmful only if the same queue has been changed again.
+  const otherPauseMs = senders.includes("reconciler") ? 100 : workload.otherPauseMs;
+  if (!senders.includes("courier")) return { ...workload, otherPauseMs };
+  const queues = workload.queues.map((queue) => ({
+    ...queue,
+    maximumReceives: Math.min(queue.maximumReceives, 1),
+  }));
+  return { ...workload, otherPauseMs, queues, rates: { ...workload.rates, release: 5_000 } };
 }
 
 function drawFounderCrash(random: Prng, atMs: number, durationMs: number): Fault {

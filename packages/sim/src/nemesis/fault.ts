@@ -343,6 +343,29 @@ export interface FounderCrash {
 }
 
 /**
+ * If a node gets a new replica of an active group within `durationMs`, it is cut off from group 0 and later loses
+ * power. It therefore restarts with a layout that does not list its replica.
+ */
+export interface AdmissionCrash {
+  readonly kind: "admission-crash";
+  readonly atMs: number;
+  readonly durationMs: number;
+}
+
+/**
+ * If a leader has work for another group within `durationMs`, its frames to some nodes are delayed by `delayMs` and it
+ * hands over its leadership. Its commands then arrive after those of its successor.
+ */
+export interface LateCommands {
+  readonly kind: "late-commands";
+  readonly atMs: number;
+  /** The reconciler copies changes of queues, and the courier delivers the messages in an outbox. */
+  readonly sender: "reconciler" | "courier";
+  readonly delayMs: number;
+  readonly durationMs: number;
+}
+
+/**
  * The nodes restart one after another, each as soon as all nodes report ready. They come back as the version with data
  * groups, and the operator then raises the feature level if it is lower.
  */
@@ -360,7 +383,15 @@ export interface Backup {
 }
 
 /** The faults and operator actions that only clusters with data groups have. */
-export type GroupFault = CutGroup | Join | Leave | FounderCrash | Upgrade | Backup;
+export type GroupFault =
+  | CutGroup
+  | Join
+  | Leave
+  | FounderCrash
+  | AdmissionCrash
+  | LateCommands
+  | Upgrade
+  | Backup;
 
 /** Any fault that a plan can contain. */
 export type Fault =

@@ -7,6 +7,7 @@ import type { Violation } from "../checkers/checker.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
 import { describeFault, FAULT_PREFIX } from "../report/timeline.ts";
+import { takeBackup } from "./backups.ts";
 import { fullDisks, outage, slowDisks } from "./cluster-wide.ts";
 import { NemesisContext } from "./context.ts";
 import { DiskReplacer } from "./disk-replacement.ts";
@@ -21,7 +22,7 @@ import {
   wipe,
 } from "./disks.ts";
 import type { CutGroup, Fault, GroupFault } from "./fault.ts";
-import { crashFounder, cutGroup, takeBackup } from "./group-faults.ts";
+import { crashAfterAdmission, crashFounder, cutGroup, delayCommands } from "./group-faults.ts";
 import { GroupOperator } from "./group-operator.ts";
 import {
   breakConnections,
@@ -132,6 +133,8 @@ export class Nemesis {
   /** Injects a fault. Returns false if the budget forbids it or it has no victim. */
   #apply(fault: Fault): boolean {
     if (fault.kind === "founder-crash") return crashFounder(this.#context, fault);
+    if (fault.kind === "admission-crash") return crashAfterAdmission(this.#context, fault);
+    if (fault.kind === "late-commands") return delayCommands(this.#context, fault);
     if (fault.kind === "backup") return takeBackup(this.#context, fault);
     if (fault.kind === "join" || fault.kind === "leave" || fault.kind === "upgrade") {
       return this.#groupOperator.begin(fault);

@@ -1,21 +1,12 @@
 /** Takes backups of a simulated cluster and restores them onto simulated disks. */
-import { assert, monotonic, must, type NodeId } from "@kqueuey/base";
-import { DirectoryRestorer } from "@kqueuey/replica";
+import { assert, must, type NodeId } from "@kqueuey/base";
 import type { SnapshotSender, StoreResult } from "@kqueuey/storage";
-import { NodeClocks, TRUE_CLOCK } from "../../src/cluster/clocks.ts";
+import type { Backup } from "../../src/cluster/backup.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { crc32, digest16 } from "../../src/digests.ts";
+import { restore } from "../../src/cluster/restore-node.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const TIMEOUT_MS = 60_000;
-
-/** A backup in memory. */
-export interface Backup {
-  readonly manifest: Uint8Array;
-  readonly chunks: readonly Uint8Array[];
-  /** In virtual time. */
-  readonly madeAtMs: number;
-}
 
 /** Runs `request` in the engine's next loop iteration and waits for its result. */
 function runInEngine<T>(
@@ -52,50 +43,6 @@ export function backupOf(cluster: SimCluster, node: NodeId): Backup {
     return read.value.slice();
   });
   return { manifest: manifest.slice(), chunks, madeAtMs: cluster.world.nowMs };
-}
-
-/** Restores the backup on a stopped node. Returns "done" or the error message. */
-export function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
-  const disk = cluster.disk(nodeId);
-  const restoration = new DirectoryRestorer(
-    {
-      clusterId: new Uint8Array(16).fill(7),
-      nodeId,
-      members: cluster.ids,
-      manifest: backup.manifest,
-      madeAtMs: new NodeClocks(TRUE_CLOCK).wall(backup.madeAtMs),
-    },
-    { disk: disk.start(), crc32, digest: digest16, random: cluster.random.fork() },
-  );
-  let result = "";
-  restoration.begin((failure) => {
-    if (failure !== undefined) {
-      result = failure.message;
-      return;
-    }
-    let left = backup.chunks.length;
-    backup.chunks.forEach((bytes, number) => {
-      restoration.accept(number, bytes, (taken) => {
-        assert(taken.ok && taken.value.accepted, "the chunk must be accepted");
-        left -= 1;
-        if (left > 0) return;
-        cluster.world.schedule(0, () =>
-          restoration.finish((failed) => {
-            result = failed?.message ?? "done";
-          }),
-        );
-      });
-    });
-  });
-  const tick = (): void => {
-    if (result !== "") return;
-    restoration.tick(monotonic(cluster.world.nowMs));
-    cluster.world.schedule(10, tick);
-  };
-  tick();
-  cluster.world.runUntil(() => result !== "", TIMEOUT_MS);
-  disk.crash("process");
-  return result;
 }
 
 /** Replaces the data of a node with a backup, and starts the node again. */

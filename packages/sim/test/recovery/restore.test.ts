@@ -3,7 +3,8 @@ import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { repeatedRestores, restoredNode } from "../../planted/scenarios/restore.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { backupOf, clusterFromBackup, restartFromBackup, restore } from "../harness/backups.ts";
+import { restore } from "../../src/cluster/restore-node.ts";
+import { backupOf, clusterFromBackup, restartFromBackup } from "../harness/backups.ts";
 import { CorruptibleCluster } from "../harness/corruptible-cluster.ts";
 import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 

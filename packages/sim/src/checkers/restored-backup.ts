@@ -1,0 +1,158 @@
+/**
+ * Restores one backup of the run onto a new cluster, usually of another size. Each group must start with the messages
+ * that the model had at its snapshot. The cluster must then settle and complete the transfers between groups that were
+ * in progress, without losing or duplicating a message.
+ */
+import { type GroupId, must } from "@kqueuey/base";
+import type { QueueMachine } from "@kqueuey/queue";
+import type { Message } from "../auditor/model.ts";
+import type { Backup } from "../cluster/backup.ts";
+import { GROUP, SimCluster, type TakenBackup } from "../cluster/cluster.ts";
+import { restore } from "../cluster/restore-node.ts";
+import { groupConfigOf } from "../groups/node-config.ts";
+import { whyUnsettled } from "../groups/settled-layout.ts";
+import type { MessageId } from "../history/event.ts";
+import type { Checker, Violation } from "./checker.ts";
+import type { ObservedGroups } from "./observed-groups.ts";
+import { ViolationList } from "./violation-list.ts";
+
+const NODE_COUNTS = [1, 3, 3, 4, 5];
+const GROUPS = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 500, startsAtLevel2: false };
+const SETTLE_LIMIT_MS = 60_000;
+const POLL_INTERVAL_MS = 50;
+/** Messages with a shorter retention may expire in the restored cluster. */
+const LASTING_RETENTION_MS = 3_600_000;
+
+/** What the model says about a backup. */
+interface Expected {
+  readonly backup: Backup;
+  /** The number of messages in each group, including its outboxes. */
+  readonly counts: ReadonlyMap<GroupId, number>;
+  /** The number of messages once all transfers have completed. */
+  readonly total: number;
+  /** The number of messages that are still in an outbox although they have arrived in the other group. */
+  readonly unsettled: number;
+}
+
+/** Starts a cluster from a backup at the end of the run. */
+export class RestoredBackup implements Checker {
+  readonly name = "restored-backup";
+  readonly promise = "a restored cluster has each message of the backup exactly once";
+  readonly #violations = new ViolationList(this.name, this.promise);
+  readonly #groups: ObservedGroups;
+
+  constructor(groups: ObservedGroups) {
+    this.#groups = groups;
+  }
+
+  get violations(): readonly Violation[] {
+    return this.#violations.list;
+  }
+
+  ended(): void {
+    const all = this.#groups.cluster.backups.flatMap((taken) => this.#expectedOf(taken) ?? []);
+    // A restore costs about a fifth of a run, so only the backup with the most transfers to complete is restored.
+    const expected = all.toSorted((a, b) => a.unsettled - b.unsettled).at(-1);
+    const what = expected && this.#check(expected);
+    if (what !== undefined) {
+      this.#violations.report(`the backup made at ${expected?.backup.madeAtMs}: ${what}`);
+    }
+  }
+
+  #expectedOf({ indexes, contents: backup }: TakenBackup): Expected | undefined {
+    if (backup === undefined) return undefined;
+    const counts = new Map<GroupId, number>();
+    /** The last queue that each message had reached. */
+    const latest = new Map<MessageId, { readonly atMs: number; readonly isPresent: boolean }>();
+    for (const [group, index] of indexes) {
+      const { auditor, log } = must(this.#groups.audits.get(group), "the group's model");
+      const isPresent = ({ leftAt }: Message): boolean => leftAt === 0 || leftAt > index;
+      const arrived = auditor.rules.messages.filter(({ arrivedAt }) => arrivedAt <= index);
+      counts.set(group, arrived.filter(isPresent).length);
+      for (const message of arrived) {
+        const atMs = log.timeOf(message.arrivedAt);
+        if (atMs < (latest.get(message.id)?.atMs ?? 0)) continue;
+        latest.set(message.id, { atMs, isPresent: isPresent(message) });
+      }
+    }
+    const total = [...latest.values()].filter(({ isPresent }) => isPresent).length;
+    return { backup, counts, total, unsettled: sum([...counts.values()]) - total };
+  }
+
+  #check({ backup, counts, total }: Expected): string | undefined {
+    const { random, world } = this.#groups.cluster;
+    const nodes = random.pick(NODE_COUNTS);
+    const first = new FirstStates();
+    const cluster = new SimCluster({
+      seed: random.nextU32(),
+      nodes,
+      observers: [first.observerOf(GROUP)],
+      groups: {
+        configOf: (id) => groupConfigOf(id, nodes, GROUPS),
+        observersOf: (group) => [first.observerOf(group)],
+      },
+    });
+    cluster.world.runFor(world.nowMs);
+    for (const id of cluster.ids) {
+      const result = restore(cluster, id, backup);
+      if (result !== "done") return `node ${id} of ${nodes} was not restored: ${result}`;
+    }
+    cluster.startAll();
+    const why = settle(cluster);
+    if (why !== undefined) return `the cluster of ${nodes} nodes did not settle: ${why}`;
+    for (const [group, count] of counts) {
+      const found = first.counts.get(group);
+      if (found !== count) return `group ${group} starts with ${found} messages, not ${count}`;
+    }
+    const found = sum(leadingMachines(cluster).map((machine) => messagesOf(machine)));
+    const isRight = found === total || (found < total && first.mayShrink);
+    return isRight ? undefined : `the restored cluster has ${found} messages, not ${total}`;
+  }
+}
+
+/** Records the state of each group when its first replica has been loaded. */
+class FirstStates {
+  readonly counts = new Map<GroupId, number>();
+  /** True if messages may expire, or if a purge or a deletion may not have reached its data group yet. */
+  mayShrink = false;
+
+  observerOf(group: GroupId): Checker {
+    const stepped: Checker["stepped"] = ({ replica: { machine } }) => {
+      if (this.counts.has(group)) return;
+      this.counts.set(group, messagesOf(machine));
+      const retentions = machine.queueIds().map((id) => machine.attributes(id)?.retentionMs ?? 0);
+      this.mayShrink ||= Math.min(...retentions) < LASTING_RETENTION_MS;
+      this.mayShrink ||= machine.remoteQueues.unconfirmed.size + machine.unfinished(1).length > 0;
+    };
+    return { name: "first-state", promise: "the state is recorded", violations: [], stepped };
+  }
+}
+
+/** Runs until the layout has settled and all outboxes are empty. Returns the obstacle if that takes too long. */
+function settle(cluster: SimCluster): string | undefined {
+  let why: string | undefined = "it has not started";
+  for (let ms = 0; ms < SETTLE_LIMIT_MS && why !== undefined; ms += POLL_INTERVAL_MS) {
+    cluster.world.runFor(POLL_INTERVAL_MS);
+    const [exit] = cluster.fatalExits;
+    if (exit !== undefined) return `node ${exit.node} exited: ${exit.reason}`;
+    why = whyUnsettled(cluster);
+    const isMoving = leadingMachines(cluster).some((machine) => messagesOf(machine, "outbox") > 0);
+    if (isMoving) why ??= "messages stay in an outbox";
+  }
+  const broken = leadingMachines(cluster).map((machine) => machine.checkInvariants());
+  return why ?? broken.find((what) => what !== undefined);
+}
+
+function leadingMachines(cluster: SimCluster): QueueMachine[] {
+  return cluster.activeGroups.flatMap((group) => cluster.leadingReplica(group)?.machine ?? []);
+}
+
+function messagesOf(machine: QueueMachine, only?: "outbox"): number {
+  const views = machine.queueIds().flatMap((id) => machine.describe(id) ?? []);
+  const others = views.map(({ available, inFlight, delayed }) => available + inFlight + delayed);
+  return sum(views.map(({ outbox }) => outbox)) + (only === undefined ? sum(others) : 0);
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
