@@ -12,8 +12,12 @@ const HELP = `Counts the frames, bytes and disk writes per message in simulated 
 
 Exit codes: 0 the counts differ by at most 10%, 1 a measurement failed, 2 invalid command line, 3 they differ by more.
 `;
-const HEADER = `| Nodes | Settled after | Per message: frames | bytes | writes | Idle, per node and second: frames | bytes | writes | Per message with idle: frames | bytes | writes |
-|---|---|---|---|---|---|---|---|---|---|---|`;
+const SECTIONS = ["Per message", "Idle, per node and second", "Per message with idle"];
+const COLUMNS = [
+  "Nodes",
+  "Settled after",
+  ...SECTIONS.flatMap((section) => [`${section}: frames`, "bytes", "writes"]),
+];
 const SPREAD_MAX = 0.1;
 
 process.exitCode = main();
@@ -31,7 +35,7 @@ function main(): number {
     process.stdout.write(HELP);
     return 0;
   }
-  console.log(HEADER);
+  console.log(`| ${COLUMNS.join(" | ")} |\n${"|---".repeat(COLUMNS.length)}|`);
   const results: Traffic[] = [];
   for (const nodes of sizes) {
     const traffic = measureTraffic(nodes);
