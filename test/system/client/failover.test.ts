@@ -55,9 +55,9 @@ describe("the client", () => {
     for (let round = 0; round < 2; round += 1) {
       const goal = ids.size + 200;
       await until(() => ids.size >= goal, { what: "200 more sends" });
-      const leader = await cluster.leader();
+      const leader = await cluster.leader({ queue: "more" });
       await cluster.kill(leader);
-      await cluster.leader({ except: leader });
+      await cluster.leader({ queue: "more", except: leader });
       cluster.start(leader);
       await cluster.leader();
     }

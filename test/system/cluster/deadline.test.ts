@@ -1,5 +1,6 @@
 /** Tests that leases keep their deadlines and their receipt handles across a failover. */
 import { describe, expect, test } from "vitest";
+import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
@@ -10,18 +11,21 @@ const LATE_MS = 6_000;
 
 const shared = shareCluster();
 
+/** Creates a queue, and returns its leader and a workload that calls only the other nodes. */
+async function useFollowers(cluster: Cluster, queue: string, visibilityTimeoutMs: number) {
+  await new Workload({ endpoints: cluster.endpoints, queue }).createQueue({ visibilityTimeoutMs });
+  const oldLeader = await cluster.leader({ queue });
+  const others = cluster.running.filter((id) => id !== oldLeader);
+  const workload = new Workload({ endpoints: others.map((id) => cluster.url(id)), queue });
+  return { oldLeader, others, workload };
+}
+
 describe("leases across a failover", () => {
   test.each(["kill", "pause"] as const)(
     "a lease expires neither early nor much too late after a leader %s",
     async (fault) => {
       const cluster = await shared();
-      const oldLeader = await cluster.leader();
-      const others = cluster.running.filter((id) => id !== oldLeader);
-      const workload = new Workload({
-        endpoints: others.map((id) => cluster.url(id)),
-        queue: fault,
-      });
-      await workload.createQueue({ visibilityTimeoutMs: LEASE_MS });
+      const { oldLeader, others, workload } = await useFollowers(cluster, fault, LEASE_MS);
       await workload.send(10);
       const first = await workload.receive(10);
       expect(first).toHaveLength(10);
@@ -29,7 +33,7 @@ describe("leases across a failover", () => {
 
       if (fault === "kill") await cluster.kill(oldLeader);
       else cluster.pause(oldLeader);
-      await cluster.leader({ ids: others });
+      await cluster.leader({ queue: fault, ids: others });
 
       // The redelivery shows that the lease expired. The history checker verifies that it did not expire early.
       const redelivered = new Map<string, number>();
@@ -52,13 +56,7 @@ describe("leases across a failover", () => {
 
   test("a receipt handle from before a failover can still acknowledge its message", async () => {
     const cluster = await shared();
-    const oldLeader = await cluster.leader();
-    const others = cluster.running.filter((id) => id !== oldLeader);
-    const workload = new Workload({
-      endpoints: others.map((id) => cluster.url(id)),
-      queue: "work",
-    });
-    await workload.createQueue({ visibilityTimeoutMs: 60_000 });
+    const { oldLeader, workload } = await useFollowers(cluster, "work", 60_000);
     await workload.send(10);
     const deliveries = await workload.receive(10);
     await cluster.kill(oldLeader);

@@ -15,13 +15,16 @@ function peakMemory(pid: number): number {
 
 test("many concurrent 1 MB messages through a follower all succeed, with bounded memory, and small ones still succeed", async () => {
   const cluster = await startCluster({ flags: ["--request-timeout-ms", "30s"] });
-  const leader = await cluster.leader();
-  const follower = cluster.running.find((id) => id !== leader) ?? leader;
+  const leaders: number[] = [];
+  for (const QueueName of ["large", "small"]) {
+    await callSqs(cluster.url(1), "CreateQueue", { QueueName });
+    leaders.push(await cluster.leader({ queue: QueueName }));
+  }
+  const follower = cluster.running.find((id) => !leaders.includes(id)) ?? 0;
   const callFollower = (
     action: string,
     input: Readonly<Record<string, unknown>>,
   ): Promise<RawResponse> => callSqs(cluster.url(follower), action, input);
-  for (const QueueName of ["large", "small"]) await callFollower("CreateQueue", { QueueName });
   const runConcurrently = async (
     call: () => Promise<RawResponse>,
   ): Promise<{ readonly large: readonly RawResponse[]; readonly small: readonly number[] }> => {

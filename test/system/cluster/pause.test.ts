@@ -15,10 +15,10 @@ test("a paused leader that resumes after a failover steps down without violating
   workload.startWorkers(2);
   await waitForMoreSends(workload, 500);
 
-  const oldLeader = await cluster.leader();
+  const oldLeader = await cluster.leader({ queue: "work" });
   cluster.pause(oldLeader);
   const others = cluster.running.filter((id) => id !== oldLeader);
-  const next = await cluster.leader({ ids: others });
+  const next = await cluster.leader({ queue: "work", ids: others });
   expect(next).not.toBe(oldLeader);
   await waitForMoreSends(workload, 500);
 
@@ -28,8 +28,8 @@ test("a paused leader that resumes after a failover steps down without violating
     queue: "work",
   });
   expect(response).toMatchObject({ queue: "work" });
-  const leader = await cluster.leader();
-  expect((await cluster.status(oldLeader)).leader).toBe(leader);
+  // All nodes, including the resumed one, must agree on the leader again.
+  await cluster.leader({ queue: "work" });
   await waitForMoreSends(workload, 500);
   await workload.drain();
   expect(workload.history.violations()).toEqual([]);
@@ -39,13 +39,14 @@ test("a paused follower causes no election and catches up when it resumes", asyn
   const cluster = await shared();
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "later" });
   await workload.createQueue();
-  const leader = await cluster.leader();
+  const group = await cluster.groupOf("later");
+  const leader = await cluster.leader({ group });
   const follower = cluster.otherThan(leader);
   cluster.pause(follower);
   const active = cluster.running.filter((id) => id !== follower);
   const busy = new Workload({ endpoints: active.map((id) => cluster.url(id)), queue: "later" });
   for (let round = 0; round < 20; round += 1) await busy.send(50);
-  expect(await cluster.leader({ ids: active })).toBe(leader);
+  expect(await cluster.leader({ group, ids: active })).toBe(leader);
   cluster.resume(follower);
   await cluster.leader();
   expect(await busy.depth()).toEqual({ available: 1_000, inFlight: 0, delayed: 0 });

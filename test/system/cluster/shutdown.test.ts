@@ -2,37 +2,60 @@
 import { expect, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
 import { readinessOf } from "../harness/readiness.ts";
-import { listAt } from "../harness/rpc.ts";
+import { call, listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
-test("on SIGTERM the leader transfers leadership before an election timeout, and no message is lost", async () => {
+test("on SIGTERM a node transfers every group that it leads before an election timeout, and no call fails", async () => {
   const cluster = await startCluster({ flags: ["--election-timeout-ms", "5000"] });
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-  await workload.createQueue();
-  workload.startSenders(1);
-  workload.startWorkers(1);
-  await until(() => workload.history.acknowledgedCount >= 200, { what: "the first 200 sends" });
-
+  // This node leads a data group too, because each node is the preferred leader of one.
   const oldLeader = await cluster.leader();
   const others = cluster.running.filter((id) => id !== oldLeader);
+  const endpoints = others.map((id) => cluster.url(id));
+  const queues = ["a", "b", "c"];
+  const workloads = queues.map((queue) => new Workload({ endpoints, queue, batch: 5 }));
+  for (const workload of workloads) {
+    await workload.createQueue();
+    workload.startSenders(1);
+    workload.startWorkers(1);
+  }
+  const waitForMoreSends = async (): Promise<void> => {
+    for (const { history } of workloads) {
+      const goal = history.acknowledgedCount + 25;
+      await until(() => history.acknowledgedCount >= goal, { what: "more sends on every queue" });
+    }
+  };
+  await waitForMoreSends();
+  const leaders = await Promise.all(queues.map((queue) => cluster.leader({ queue })));
+  expect(leaders).toContain(oldLeader);
+
   const signalledMs = performance.now();
   cluster.program(oldLeader).signal("SIGTERM");
-  await cluster.leader({ ids: others });
+  await until(
+    async () => {
+      const { groups } = await cluster.status(others[0] ?? 0);
+      return groups.every(({ leader }) => others.includes(leader));
+    },
+    { what: "the other nodes to lead all groups" },
+  );
   const tookMs = performance.now() - signalledMs;
   expect(await cluster.program(oldLeader).ended()).toEqual({ code: 0, signal: null });
 
   // Without a leadership transfer, an election would start after five seconds at the earliest.
   expect(tookMs).toBeLessThan(4_000);
-  await workload.drain();
-  expect(workload.history.violations()).toEqual([]);
+  await waitForMoreSends();
+  await Promise.all(workloads.map((workload) => workload.drain()));
+  for (const { history, retriedErrors } of workloads) {
+    expect(history.violations()).toEqual([]);
+    expect(retriedErrors).toEqual([]);
+  }
 });
 
 test("a node that shuts down ends its long polls instead of leaving them hanging", async () => {
   const cluster = await startCluster();
-  const leader = await cluster.leader();
-  const workload = new Workload({ endpoints: [cluster.url(leader)], queue: "work" });
+  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue();
+  const leader = await cluster.leader({ queue: "work" });
   const poll = fetch(`${cluster.url(leader)}/kqueuey.v1.QueueService/Receive`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -40,7 +63,7 @@ test("a node that shuts down ends its long polls instead of leaving them hanging
   });
   // The long poll must reach the node before the signal. A response to a later request on the same connection pool
   // shows that the first one was read.
-  await workload.receive(1, { waitMs: 200 });
+  await call(cluster.url(leader), "QueueService/Receive", { queue: "work", waitMs: 200 });
   cluster.program(leader).signal("SIGTERM");
   const response = await poll;
   expect([200, 503]).toContain(response.status);
@@ -52,15 +75,15 @@ test("a node that shuts down ends its long polls instead of leaving them hanging
 test("a node that shuts down fails /readyz but accepts new connections during the drain notice", async () => {
   const times = ["--drain-notice-ms", "300000", "--drain-timeout-ms", "300000"];
   const cluster = await startCluster({ flags: times });
-  const leader = await cluster.leader();
+  await new Workload({ endpoints: cluster.endpoints, queue: "work" }).createQueue();
+  const leader = await cluster.leader({ queue: "work" });
   const url = cluster.url(leader);
   const others = cluster.running.filter((id) => id !== leader);
-  await new Workload({ endpoints: [url], queue: "work" }).createQueue();
   cluster.program(leader).signal("SIGTERM");
   await until(async () => (await readinessOf(url)).status === 503, {
     what: "/readyz to return 503",
   });
-  await cluster.leader({ ids: others });
+  await cluster.leader({ queue: "work", ids: others });
 
   const sent = await fetch(`${url}/kqueuey.v1.QueueService/Send`, {
     method: "POST",

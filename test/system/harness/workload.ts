@@ -34,6 +34,8 @@ export interface Depth {
 /** Sends, receives and acknowledges messages on one queue. Senders and workers can be started again after a stop. */
 export class Workload {
   readonly history: History = new History();
+  /** The errors of the attempts that failed and were retried. */
+  readonly retriedErrors: string[] = [];
   readonly #options: WorkloadOptions;
   readonly #batch: number;
   readonly #attempt: CallOptions;
@@ -196,6 +198,7 @@ export class Workload {
       } catch (error) {
         const permanent = error instanceof CallFailure && !error.retryable;
         if (permanent || performance.now() > deadlineMs) throw error;
+        this.retriedErrors.push(String(error));
       }
       this.#endpointIndex += 1;
       await pause(RETRY_MS);

@@ -3,6 +3,7 @@
  */
 import SQS from "aws-sdk/clients/sqs.js";
 import { describe, expect, test } from "vitest";
+import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { CREDENTIALS, startSigningCluster } from "./scenario.ts";
 
 const COUNT = 60;
@@ -24,7 +25,7 @@ function attributes(number: number): SQS.MessageBodyAttributeMap {
 describe("aws-sdk v2", () => {
   test("the JavaScript SDK v2 sends, receives and deletes over the Query protocol while the leader is killed", async () => {
     const cluster = await startSigningCluster();
-    const leader = await cluster.leader();
+    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
     const sqs = client(cluster.url(cluster.otherThan(leader)));
     const { QueueUrl = "" } = await sqs
       .createQueue({
@@ -33,6 +34,7 @@ describe("aws-sdk v2", () => {
         tags: { team: "a & b" },
       })
       .promise();
+    expect(await cluster.groupOf("v2")).toBe(FIRST_DATA_GROUP);
     expect((await sqs.listQueues({ QueueNamePrefix: "v" }).promise()).QueueUrls).toEqual([
       QueueUrl,
     ]);

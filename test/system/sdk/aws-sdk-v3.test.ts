@@ -12,6 +12,7 @@ import {
 } from "@aws-sdk/client-sqs";
 import { Producer } from "sqs-producer";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { CREDENTIALS, certificates, startSecureCluster, startSigningCluster } from "./scenario.ts";
 
 function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSClient {
@@ -51,10 +52,11 @@ describe("@aws-sdk/client-sqs", () => {
 describe("sqs-producer", () => {
   test("sqs-producer sends 1,000 messages over TLS while the leader is killed", async () => {
     const cluster = await startSecureCluster("produced");
-    const leader = await cluster.leader();
+    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
     const ca = readFileSync(join(await certificates(), "ca.crt"));
     const sqs = client(cluster.url(cluster.otherThan(leader)), CREDENTIALS, ca);
     const { QueueUrl = "" } = await sqs.send(new CreateQueueCommand({ QueueName: "produced" }));
+    expect(await cluster.groupOf("produced")).toBe(FIRST_DATA_GROUP);
     const producer = Producer.create({ queueUrl: QueueUrl, sqs });
     const batch = (part: number): { id: string; body: string }[] =>
       Array.from({ length: 500 }, (_, at) => ({ id: `${part}-${at}`, body: `job ${part}-${at}` }));

@@ -9,6 +9,7 @@ import {
   SQSClient,
 } from "@aws-sdk/client-sqs";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { CREDENTIALS, startSigningCluster } from "./scenario.ts";
 
 const GROUPS = 7;
@@ -67,9 +68,10 @@ async function remove(sqs: SQSClient, QueueUrl: string, messages: Message[]): Pr
 describe("FIFO queues across a failover", () => {
   test("group order and deduplication ids survive a failover", async () => {
     const cluster = await startSigningCluster();
-    const leader = await cluster.leader();
+    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
     const sqs = client(cluster.url(cluster.otherThan(leader)));
     const QueueUrl = await createFifo(sqs, "orders.fifo");
+    expect(await cluster.groupOf("orders.fifo")).toBe(FIRST_DATA_GROUP);
     const first = await sendAll(sqs, QueueUrl, { from: 0, to: MESSAGES / 2 });
     const received: Message[] = [];
     const receiveAndDelete = async (): Promise<void> => {
@@ -104,9 +106,10 @@ describe("FIFO queues across a failover", () => {
 
   test("a group stays locked across a failover, and a repeated receive attempt id returns the same messages", async () => {
     const cluster = await startSigningCluster();
-    const leader = await cluster.leader();
+    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
     const sqs = client(cluster.url(cluster.otherThan(leader)));
     const QueueUrl = await createFifo(sqs, "locked.fifo");
+    expect(await cluster.groupOf("locked.fifo")).toBe(FIRST_DATA_GROUP);
     for (const body of ["1", "2", "3"]) {
       const message = { QueueUrl, MessageBody: body, MessageGroupId: "g" };
       await sqs.send(new SendMessageCommand(message));

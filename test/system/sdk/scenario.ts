@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFailed, onTestFinished } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
+import { type Cluster, FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { ClientProgram } from "./client-program.ts";
@@ -90,7 +90,7 @@ export async function runScenario(
   options: { readonly cwd: string; readonly killLeader: boolean },
 ): Promise<void> {
   const cluster = await startSecureCluster("scenario");
-  const leader = await cluster.leader();
+  const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
   const env = {
     ...clientEnv(cluster.url(cluster.otherThan(leader))),
     AWS_CA_BUNDLE: join(await certificates(), "ca.crt"),

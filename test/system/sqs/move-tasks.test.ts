@@ -105,11 +105,13 @@ async function drain(client: SQSClient, queue: string, count: number): Promise<s
 describe("message move tasks", () => {
   test("a move task redrives 2,000 dead letters exactly once although the leader is killed midway", async () => {
     const cluster = await shared();
-    const leader = await cluster.leader();
-    const client = sdk(cluster.url(cluster.otherThan(leader)));
     const count = 2_000;
-    await createQueues(client);
-    await fillDeadLetterQueue(client, count);
+    const filler = sdk(cluster.url(1));
+    await createQueues(filler);
+    await fillDeadLetterQueue(filler, count);
+    // The leader of the source queue's group runs the task.
+    const leader = await cluster.leader({ queue: "dead" });
+    const client = sdk(cluster.url(cluster.otherThan(leader)));
 
     await client.send(
       new StartMessageMoveTaskCommand({

@@ -17,6 +17,7 @@ const shared = shareCluster();
 describe("one queue through several nodes", () => {
   test("the 60-second purge limit holds on all nodes and after a failover, and a retried purge is not counted again", async () => {
     const cluster = await shared();
+    // Group 0 decides about purges, whichever group holds the queue.
     const oldLeader = await cluster.leader();
     const follower = cluster.otherThan(oldLeader);
     await callSqs(cluster.url(oldLeader), "CreateQueue", { QueueName: "q" });

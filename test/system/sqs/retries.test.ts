@@ -19,9 +19,9 @@ async function retryWhileUnavailable(call: () => Promise<RawResponse>): Promise<
 describe("SDK retries", () => {
   test("after a failover, a retried send or receive returns the result of the first attempt", async () => {
     const cluster = await startCluster();
-    const oldLeader = await cluster.leader();
+    await callSqs(cluster.url(1), "CreateQueue", { QueueName: "q" });
+    const oldLeader = await cluster.leader({ queue: "q" });
     const follower = cluster.otherThan(oldLeader);
-    await callSqs(cluster.url(follower), "CreateQueue", { QueueName: "q" });
     const send = (node: number, id: string, body: string): Promise<RawResponse> => {
       const headers = { "amz-sdk-invocation-id": id };
       return callSqs(

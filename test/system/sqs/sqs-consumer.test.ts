@@ -7,6 +7,7 @@ import {
 } from "@aws-sdk/client-sqs";
 import { Consumer } from "sqs-consumer";
 import { expect, onTestFinished, test } from "vitest";
+import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 
@@ -14,7 +15,7 @@ const MESSAGES = 300;
 
 test("sqs-consumer processes a whole queue although the leader is killed", async () => {
   const cluster = await startCluster();
-  const oldLeader = await cluster.leader();
+  const oldLeader = await cluster.leader({ group: FIRST_DATA_GROUP });
   const client = new SQSClient({
     endpoint: cluster.url(cluster.otherThan(oldLeader)),
     region: "us-east-1",
@@ -25,6 +26,7 @@ test("sqs-consumer processes a whole queue although the leader is killed", async
   const { QueueUrl = "" } = await client.send(
     new CreateQueueCommand({ QueueName: "jobs", Attributes: { VisibilityTimeout: "5" } }),
   );
+  expect(await cluster.groupOf("jobs")).toBe(FIRST_DATA_GROUP);
   for (let first = 0; first < MESSAGES; first += 10) {
     const Entries = Array.from({ length: 10 }, (_, index) => ({
       Id: String(index),
