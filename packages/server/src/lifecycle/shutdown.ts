@@ -50,11 +50,17 @@ const POLL_INTERVAL_MS = 10;
 export async function drainNode(node: ShutdownSteps, times: ShutdownOptions): Promise<void> {
   const beganMs = performance.now();
   const leftMs = (): number => Math.max(0, beganMs + times.drainMs - performance.now());
+  const handOver = (): Promise<void> => {
+    node.resign();
+    return until(() => node.hasSuccessor(), Math.min(SUCCESSOR_WAIT_MS, leftMs()));
+  };
   node.goAway();
-  node.resign();
-  await until(() => node.hasSuccessor(), Math.min(SUCCESSOR_WAIT_MS, leftMs()));
+  await handOver();
+  const hasHandedOver = node.hasSuccessor();
   const noticeLeftMs = beganMs + times.noticeMs - performance.now();
   await until(() => !node.hasQuorum(), Math.min(noticeLeftMs, leftMs()));
+  // During the notice period, a data group may have returned to this node, which is still its preferred leader.
+  if (hasHandedOver && !node.hasSuccessor()) await handOver();
   let isClosed = false;
   const closed = node.close(leftMs()).then(() => {
     isClosed = true;
