@@ -19,7 +19,8 @@ function setUp(
   const groups = [{ id: 0, leader: 1, ready: [1, 2, 3] }, ...dataGroups];
   const depsOf = (self: number): LostHandlerDeps => ({
     self,
-    groups: () => groups.map((group) => ({ isFounding: false, ...group })),
+    groups: () =>
+      groups.map((group) => ({ isFounding: false, hasQuorum: group.ready.length > 0, ...group })),
     forward: (to, request) => createLostHandler(depsOf(to)).handle(request),
     replica: (id) => ({
       isLeader: groups.find((group) => group.id === id)?.leader === self,
@@ -101,6 +102,17 @@ test("GET /lostz lists the lost messages of every group, and names the groups wi
     count: 3,
     messages: [MESSAGE, { ...MESSAGE, group: 1 }, { ...MESSAGE, group: 2 }],
     uncheckedGroups: [3],
+  });
+});
+
+test("GET /lostz waits for a group that is electing a leader", async () => {
+  const electing = { id: 1, ready: [1, 2] };
+  const response = setUp([electing]).call("GET");
+  Object.assign(electing, { leader: 2 });
+  expect(JSON.parse(String((await response).body))).toEqual({
+    isLeader: true,
+    count: 2,
+    messages: [MESSAGE, { ...MESSAGE, group: 1 }],
   });
 });
 

@@ -7,6 +7,7 @@
  *
  * Callers that predate data groups send only `entry` and `offset`, so the node looks up the group of such a message.
  */
+import { setTimeout as pause } from "node:timers/promises";
 import { type GroupId, groupId, logIndex, type NodeId, nodeId } from "@kqueuey/base";
 import type { GroupSummary } from "@kqueuey/contract";
 import type { Replica } from "@kqueuey/replica";
@@ -24,6 +25,9 @@ const MESSAGES_MAX = 1_000;
 const OFFSET_MAX = 0xffff_ffff;
 /** The number of groups that are asked at once, which stays below the relay's limit. */
 const GROUPS_AT_ONCE = 8;
+/** How long a list waits for elections. Older callers would take a partial list for a complete one. */
+const ELECTION_WAIT_MS = 5_000;
+const RETRY_MS = 100;
 
 const groupSchema = z.number().int().min(0).max(65_535);
 const refSchema = z.object({
@@ -46,7 +50,7 @@ interface LostList {
   readonly messages: readonly Ref[];
   readonly uncheckedGroups?: readonly number[];
 }
-type Group = Pick<GroupSummary, "id" | "leader" | "ready" | "isFounding">;
+type Group = Pick<GroupSummary, "id" | "leader" | "ready" | "isFounding" | "hasQuorum">;
 
 /** Dependencies of the `/lostz` handler. */
 export interface LostHandlerDeps {
@@ -112,14 +116,13 @@ async function withDataGroups(
   const messages = [...own.messages];
   const get = { ...request, method: "GET", body: new Uint8Array() };
   const uncheckedGroups: number[] = [];
+  const untilMs = performance.now() + ELECTION_WAIT_MS;
   let { count } = own;
   for (let at = 0; at < groups.length; at += GROUPS_AT_ONCE) {
     const some = groups.slice(at, at + GROUPS_AT_ONCE);
-    const responses = await Promise.all(
-      some.map(({ id, leader }) => callReplica(deps, get, { group: id, node: leader })),
-    );
+    const lists = await Promise.all(some.map(({ id }) => askLeader(deps, get, id, untilMs)));
     for (const [index, { id: group }] of some.entries()) {
-      const list = listSchema.safeParse(parseJson(Buffer.from(responses[index]?.body ?? ""))).data;
+      const list = lists[index];
       if (list === undefined) uncheckedGroups.push(group);
       count += list?.count ?? 0;
       const listed = list?.messages.slice(0, MESSAGES_MAX - messages.length) ?? [];
@@ -127,6 +130,23 @@ async function withDataGroups(
     }
   }
   return { count, messages, ...(uncheckedGroups.length === 0 ? {} : { uncheckedGroups }) };
+}
+
+/** Returns the list of a group's leader. While the group has a quorum but no leader, it retries until `untilMs`. */
+async function askLeader(
+  deps: LostHandlerDeps,
+  request: PlainRequest,
+  group: number,
+  untilMs: number,
+): Promise<LostList | undefined> {
+  for (;;) {
+    const summary = deps.groups().find(({ id }) => id === group);
+    const response = await callReplica(deps, request, { group, node: summary?.leader });
+    const list = listSchema.safeParse(parseJson(Buffer.from(response?.body ?? ""))).data;
+    const mayWait = summary?.hasQuorum === true && !request.signal.aborted;
+    if (list !== undefined || !mayWait || performance.now() >= untilMs) return list;
+    await pause(RETRY_MS);
+  }
 }
 
 function isLocated(ref: Ref): ref is LocatedRef {
