@@ -51,12 +51,12 @@ test("replacing a dead node and removing the leader under load loses no message"
   await waitForMoreSends();
 
   const leader = await cluster.leader();
-  const dead = cluster.otherThan(leader);
+  // The queue's leader is either the node that dies or the one that is removed.
+  const queueLeader = await cluster.leader({ queue: "work" });
+  const dead = queueLeader === leader ? cluster.otherThan(leader) : queueLeader;
   await cluster.kill(dead);
   const rejected = kqueuey(cluster, "cluster", "remove", String(cluster.otherThan(leader)));
-  await expect(rejected).rejects.toThrow(
-    "are not a quorum, so the cluster would become unavailable",
-  );
+  await expect(rejected).rejects.toThrow(/UNSAFE.*are not a quorum/s);
   const invitation = await kqueuey(cluster, "cluster", "replace", String(dead));
   expect(numberAt(invitation, "node")).toBe(4);
   const [clientPort, peerPort] = await freePorts(2);
@@ -75,6 +75,9 @@ test("replacing a dead node and removing the leader under load loses no message"
   ];
   const first = serve(joinFlags);
   await waitForVoter(cluster, 4);
+  // An operator may stop another node now, so the new one must have its replicas.
+  const { groups } = await cluster.status(await cluster.leader());
+  expect(groups.filter(({ replicas }) => replicas.includes(4))).toEqual(groups);
   await waitForMoreSends();
   const risk =
     "2 of 3 voters are in zone rack-a: if it fails, the cluster loses its quorum until the zone recovers";

@@ -94,6 +94,48 @@ test("a node joins as a learner, and only if it supports the cluster's level", a
   expect(members.list().find((member) => member.id === replaces)?.role).toBe("leaving");
 });
 
+test("the successor of a dead node is listed as a voter only when it votes in every data group", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const members = membersOf(cluster);
+  const { engine, settings } = cluster.leader;
+  const dead = cluster.follower;
+  const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+  const token = await invitations.create({ node: 4, replaces: dead.id, endsMs: 1 });
+  await invitations.redeem(token, "a");
+  cluster.crash(dead);
+  cluster.advance(3_000);
+  await members.remove(dead.id);
+  const added = cluster.addNode();
+  const roles = new Set<string | undefined>();
+  cluster.advanceUntil("the successor is a voter", () => {
+    const member = members.list().find(({ id }) => id === added.id);
+    if (member?.healthy === true) roles.add(member.role);
+    return member?.role === "voter";
+  });
+  expect([...roles]).toEqual(["joining", "voter"]);
+  for (const { id } of must(engine.layout, "a layout").groups) {
+    const membership = engine.groups.leaderOf(id)?.membership;
+    expect(membership?.members).toContainEqual(expect.objectContaining({ id: 4, role: "voter" }));
+  }
+});
+
+test("a node that is added to a cluster of one is listed as a voter only when it votes in every data group", async () => {
+  const cluster = new MemoryCluster({ nodes: 1 });
+  const members = membersOf(cluster);
+  const { engine, settings } = cluster.leader;
+  const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+  await invitations.redeem(await invitations.create({ node: 2, endsMs: 1 }), "a");
+  cluster.addNode();
+  cluster.advanceUntil("the new node has joined", () => {
+    return ["voter", "learner"].includes(members.list()[1]?.role ?? "");
+  });
+  expect(members.list()[1]?.role).toBe("voter");
+  const first = must(engine.layout?.groups[0], "a group").id;
+  const { membership } = must(engine.replica(first), "a replica").raft.status();
+  const roles = membership.members.map(({ role }) => role);
+  expect(roles).toEqual(["voter", "voter"]);
+});
+
 test("the zone risk names a data group whose voters share a zone, although group 0's do not", async () => {
   const cluster = new MemoryCluster({ nodes: 4 });
   const added = cluster.addNode();

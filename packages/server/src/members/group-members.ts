@@ -1,12 +1,17 @@
 /**
- * What a change of the members means for the data groups: which groups a node holds, whether each keeps its quorum
- * without that node, and whether each survives the loss of a zone. See docs/internals/groups/routing.md.
+ * What a change of the members means for the data groups: which groups a node holds, whether a new node has its
+ * replicas yet, whether each group keeps its quorum without a node, and whether each survives the loss of a zone. See
+ * docs/internals/groups/routing.md.
  */
 import { type GroupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { majoritySize } from "@kqueuey/raft";
 import type { Layout, NodeEngine } from "@kqueuey/replica";
+import type { Invitation } from "./invitations.ts";
 import { type NodeZone, zoneRisk } from "./zones.ts";
+
+/** The number of voters that the planner keeps in group 0, unless the replication factor is higher. */
+export const METADATA_VOTERS = 5;
 
 /** A member of the cluster that is not being removed. */
 export interface StayingNode extends NodeZone {
@@ -19,6 +24,40 @@ export function groupsOn(layout: Layout, id: number): readonly GroupId[] {
   return layout.groups
     .filter(({ nodes, leaving }) => nodes.includes(node) || leaving.includes(node))
     .map((placement) => placement.id);
+}
+
+/**
+ * Gives an invited node the role `joining` until the cluster has the redundancy that the node was added for. Operators
+ * and scripts stop the next node once the new one is a voter, and group 0 promotes it long before the data is copied.
+ * Moves that only even out the load do not count, because no group lacks a replica during them.
+ */
+export function withJoiningRoles<Member extends { readonly id: number; readonly role: string }>(
+  members: readonly Member[],
+  invited: readonly Invitation[],
+  { layout, groups }: Pick<NodeEngine, "layout" | "groups">,
+): readonly Member[] {
+  if (layout === undefined) return members;
+  const voters = members.filter(({ role }) => role === "voter" || role === "leader").length;
+  const votesEverywhere = (node: number): boolean =>
+    layout.groups.every(({ id: group, state, nodes }) => {
+      if (state !== "active") return true;
+      const committed = groups.leaderOf(group)?.membership?.members;
+      if (committed !== undefined)
+        return committed.some(({ id, role }) => id === node && role === "voter");
+      // The group is changing its members or has no leader, so the node's own report decides.
+      const replicas = groups.reportOf(nodeId(node))?.replicas;
+      if (replicas === undefined) return nodes.includes(nodeId(node));
+      return replicas.some((replica) => replica.group === group && replica.isCounted);
+    });
+  const isJoining = ({ id, role }: Member): boolean => {
+    const invitation = invited.find(({ node }) => node === id);
+    if (invitation === undefined || (role !== "voter" && role !== "learner")) return false;
+    if (role === "learner" && voters < METADATA_VOTERS && !layout.isStopped) return true;
+    const { replaces } = invitation;
+    if (replaces !== undefined && groupsOn(layout, replaces).length > 0) return true;
+    return members.length <= layout.replicas && !votesEverywhere(id);
+  };
+  return members.map((member) => (isJoining(member) ? { ...member, role: "joining" } : member));
 }
 
 /**

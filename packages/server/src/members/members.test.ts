@@ -115,7 +115,7 @@ test.each([true, false])(
     cluster.advance(5_000);
     await new Replacements(members, { info: () => undefined, warn: () => undefined }).check();
     const roleOf = (node: number) => members.list().find(({ id }) => id === node)?.role;
-    const roles = groups ? ["leaving", "learner"] : ["voter", "joining"];
+    const roles = groups ? ["leaving", "joining"] : ["voter", "joining"];
     expect([roleOf(replaced), roleOf(newcomer)]).toEqual(roles);
     for (const { raft } of cluster.leader.engine.replicas()) {
       const voters = raft.membership.membership.members.filter(({ role }) => role === "voter");

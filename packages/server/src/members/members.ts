@@ -23,18 +23,19 @@ import { isServing } from "./drain-controller.ts";
 import {
   groupsOn,
   groupZoneRisk,
+  METADATA_VOTERS,
   requireQuorumsWithout,
   spreadOverZones,
+  withJoiningRoles,
 } from "./group-members.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import type { NodeSecurity } from "./node-security.ts";
+import { SerialQueue } from "./serial-queue.ts";
 import { zoneRisk } from "./zones.ts";
 
 /** How long one request waits for a node's replicas to move. The caller repeats the request until they have. */
 const MOVE_WAIT_MS = 700;
-/** The number of voters that the planner keeps in group 0, unless the replication factor is higher. */
-const METADATA_VOTERS = 5;
 
 /** A member as the leader sees it. */
 export interface MemberView {
@@ -144,6 +145,11 @@ export class Members {
   }
 
   list(): readonly MemberView[] {
+    return withJoiningRoles(this.#list(), this.#invitations.redeemed, this.#deps.engine);
+  }
+
+  /** Lists the members with their roles in group 0. */
+  #list(): readonly MemberView[] {
     const { engine, monotonicMs, settings } = this.#deps;
     const status = this.#changes.status();
     const reports = engine.reports(monotonicMs());
@@ -333,7 +339,7 @@ export class Members {
       if (this.#isMember(node) && !this.#isLeaving(node))
         await settings.put(LEAVING + replaces, "yes");
     }
-    const empty = this.list().find(({ id }) => this.#isLeaving(id) && this.#replicasOn(id) === 0);
+    const empty = this.#list().find(({ id }) => this.#isLeaving(id) && this.#replicasOn(id) === 0);
     if (empty === undefined) return undefined;
     if (empty.role !== "leader") {
       await this.remove(empty.id);
@@ -367,7 +373,7 @@ export class Members {
         `node ${id} is the last voter and holds the only replica of the data`,
       );
     }
-    const others = this.list().filter((each) => each.id !== id);
+    const others = this.#list().filter((each) => each.id !== id);
     const serving = this.#serving();
     if (serving.length === 1 && serving[0]?.id === id && others.some(({ healthy }) => healthy)) {
       const why = `the other nodes are drained, so no node would serve clients without node ${id}`;
@@ -393,7 +399,7 @@ export class Members {
   #requireQuorumsWithout(id: number): void {
     const { layout, groups } = this.#deps.engine;
     if (layout === undefined) return;
-    const healthy = new Set(this.list().flatMap((each) => (each.healthy ? [each.id] : [])));
+    const healthy = new Set(this.#list().flatMap((each) => (each.healthy ? [each.id] : [])));
     const isHealthy = (node: number): boolean => healthy.has(node);
     const staying = this.#stayingWithout(id);
     requireQuorumsWithout({ id, healthy: isHealthy(id) }, { layout, groups, staying, isHealthy });
@@ -471,7 +477,7 @@ export class Members {
 
   /** The nodes to which clients are routed. */
   #serving(): readonly MemberView[] {
-    return this.list().filter(
+    return this.#list().filter(
       ({ healthy, drained, role }) => healthy && !drained && role !== "leaving",
     );
   }
@@ -537,7 +543,7 @@ export class Members {
 
   #stayingWithout(id: number): readonly MemberView[] {
     const stays = (node: number): boolean => this.#isMember(node) && !this.#isLeaving(node);
-    return this.list().filter((each) => each.id !== id && stays(each.id));
+    return this.#list().filter((each) => each.id !== id && stays(each.id));
   }
 
   #voters(): readonly number[] {
@@ -550,7 +556,7 @@ export class Members {
   }
 
   #isHealthy(id: number): boolean {
-    return this.list().some((each) => each.id === id && each.healthy);
+    return this.#list().some((each) => each.id === id && each.healthy);
   }
 
   #isRemoved(id: number): boolean {
@@ -572,17 +578,6 @@ export class Members {
     const reserved = [this.#reservedId, ...this.#invitations.reservedIds];
     this.#reservedId = Math.max(...known, ...removed, ...reserved) + 1;
     return this.#reservedId;
-  }
-}
-
-/** Runs tasks one at a time, in order, whether or not the previous one failed. */
-class SerialQueue {
-  #last: Promise<unknown> = Promise.resolve();
-
-  run<T>(task: () => Promise<T>): Promise<T> {
-    const done = this.#last.then(task);
-    this.#last = done.catch(() => undefined);
-    return done;
   }
 }
 
