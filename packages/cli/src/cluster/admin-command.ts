@@ -11,7 +11,11 @@ import { errorToJson, renderJson } from "../render/json.ts";
 import { type ClusterOptions, CommandExit, reportWaiting } from "./cluster-command.ts";
 
 /** Creates the admin client for the cluster that the options select. */
-export function adminFor(context: CliContext, options: ClusterOptions): Required<AdminClient> {
+export function adminFor(
+  context: CliContext,
+  options: ClusterOptions,
+  onWaiting: (why: Error) => void = (why) => reportWaiting(context, options, why),
+): Required<AdminClient> {
   const target = targetOf(context, options);
   const accessKey = accessKeyOf(context, target);
   const ca = caOf(context, options);
@@ -20,7 +24,7 @@ export function adminFor(context: CliContext, options: ClusterOptions): Required
     ...(accessKey === undefined ? {} : { accessKey }),
     ...(ca === undefined ? {} : { tls: { ca } }),
     ...(options.timeout === undefined ? {} : { timeoutMs: options.timeout }),
-    onWaiting: (why) => reportWaiting(context, options, why),
+    onWaiting,
   });
 }
 

@@ -65,3 +65,40 @@ test.each([
   const result = await t.run("cluster", "remove", "1", "-e", clientUrl);
   expect(result).toMatchObject({ code: 0, out: expect.stringContaining("removed node 1") });
 });
+
+/** Starts a stub that keeps the removal of node 4 pending until it has reported `plans`, one per request. */
+async function startRemoval(plans: readonly object[]): Promise<string> {
+  let reported = 0;
+  const { url, close } = await startAdminNode((request, response) => {
+    const message = "node 4 is being removed, but it still has replicas of 2 groups";
+    if (request.url?.endsWith("/GetPlan") === true)
+      response.end(JSON.stringify(plans[reported++] ?? {}));
+    else if (reported > plans.length) response.end(JSON.stringify({ votersAfter: 3 }));
+    else response.writeHead(503).end(JSON.stringify({ code: "UNAVAILABLE", message }));
+  });
+  onTestFinished(close);
+  return url;
+}
+
+const MOVE = { kind: "move", from: 4, to: 1 };
+
+test("cluster remove reports how many replicas are left to move", async () => {
+  const url = await startRemoval([
+    { running: [MOVE], next: [MOVE, { kind: "move", from: 2, to: 3 }] },
+    { next: [MOVE], stopped: true },
+  ]);
+  const { code, err } = await setUp().run("cluster", "remove", "4", "-e", url);
+  expect(code).toBe(0);
+  expect(err.split("\n")).toEqual([
+    "node 4 is being removed: 2 replicas left to move",
+    "node 4 is being removed: 1 replica left to move; the planner is stopped: run kqueuey cluster plan --resume",
+    "",
+  ]);
+});
+
+test("cluster remove stops waiting for the replicas after --timeout", async () => {
+  const url = await startRemoval(Array.from({ length: 1_000 }, () => ({ running: [MOVE] })));
+  const { code, err } = await setUp().run("cluster", "remove", "4", "-e", url, "--timeout", "2s");
+  expect(code).toBe(4);
+  expect(err).toContain("it still has replicas of 2 groups");
+});

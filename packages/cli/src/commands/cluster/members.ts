@@ -3,17 +3,16 @@
  * or its feature level (the version of the replicated features that all nodes have agreed to use).
  */
 
-import type { AdminClient, ClusterMember } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import type { ClusterMember } from "@kqueuey/client";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { countParser, parseDuration } from "../../args/values.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { CLEAR_LINE, truncateToScreen } from "../../render/progress.ts";
 import { shellWord } from "../../render/shell-word.ts";
-import { formatCount, formatTime } from "../../render/table.ts";
+import { formatTime } from "../../render/table.ts";
+import { followJoin, removeAndWait } from "./member-progress.ts";
 
 const node = countParser(1, 65_535);
 
@@ -21,10 +20,6 @@ interface InviteOptions extends ClusterOptions {
   readonly expires: number;
   readonly follow?: boolean;
 }
-
-const POLL_INTERVAL_MS = 500;
-/** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
-const JOIN_GRACE_MS = 10_000;
 
 /** Registers `kqueuey cluster invite`. */
 export function addClusterInvite(parent: Command, context: CliContext): void {
@@ -188,50 +183,8 @@ async function invite(
     command: command.replaceAll(/\s*\\\n\s*/g, " ").trim(),
   };
   print(context, options, { json, text });
-  if (options.follow !== true) return;
-  try {
-    await waitForVoter(context, options, admin, nodeId);
-  } catch (error) {
-    if (context.errIsTerminal === true) context.err(CLEAR_LINE);
-    throw error;
-  }
-}
-
-/** Reports a joining node's progress until it is a voter. Ctrl-C stops waiting but does not cancel the invitation. */
-async function waitForVoter(
-  context: CliContext,
-  options: InviteOptions,
-  admin: AdminClient,
-  id: number,
-): Promise<void> {
-  const isTerminal = context.errIsTerminal === true;
-  const deadlineMs = context.nowMs() + options.expires + JOIN_GRACE_MS;
-  let lastStep = "";
-  const report = (step: string, rest = ""): void => {
-    // A terminal gets one line that is updated on every poll; a log gets each step once.
-    if (isTerminal) context.err(`${CLEAR_LINE}${truncateToScreen(context, step + rest)}`);
-    else if (step !== lastStep) context.err(`${step}\n`);
-    lastStep = step;
-  };
-  for (;;) {
-    const { nodes } = await admin.listMembers({ signal: context.signal });
-    const node = nodes.find((each) => each.id === id);
-    if (node === undefined && context.nowMs() > deadlineMs) {
-      const next = "create another with kqueuey cluster invite";
-      const text = `the invitation expired before node ${id} joined: ${next}`;
-      throw new KQueueyError("ACCESS_DENIED", text);
-    }
-    if (node === undefined) report(`waiting for node ${id} to join`);
-    else if (node.role === "joining" || (node.role === "learner" && !node.healthy)) {
-      report(`node ${id} is catching up`, `: ${formatCount(node.behind)} entries behind`);
-    } else {
-      report(node.role === "learner" ? `node ${id} has joined` : `node ${id} is a voter`);
-      if (isTerminal) context.err("\n");
-      return;
-    }
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
-    context.signal.throwIfAborted();
-  }
+  if (options.follow === true)
+    await followJoin(context, admin, { id: nodeId, expiresInMs: options.expires });
 }
 
 /**
@@ -318,10 +271,9 @@ async function remove(
   removed: number,
 ): Promise<void> {
   const dryRun = options.dryRun === true;
-  const { votersAfter, mayFailAfter, risk } = await adminFor(context, options).removeMember(
-    removed,
-    { dryRun, signal: context.signal },
-  );
+  const { votersAfter, mayFailAfter, risk } = dryRun
+    ? await adminFor(context, options).removeMember(removed, { dryRun, signal: context.signal })
+    : await removeAndWait(context, options, removed);
   const voters = votersAfter === 1 ? "one voter is" : `${votersAfter} voters are`;
   const tolerance =
     mayFailAfter === 0 ? "none of them may fail" : `${mayFailAfter} of them may fail`;
