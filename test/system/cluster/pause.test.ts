@@ -24,9 +24,14 @@ test("a paused leader that resumes after a failover steps down without violating
 
   // The resumed node still considers itself the leader, and must not act on that.
   cluster.resume(oldLeader);
-  const response = await call(cluster.url(oldLeader), "QueueService/DescribeQueue", {
-    queue: "work",
-  });
+  const response = await until(
+    () =>
+      call(cluster.url(oldLeader), "QueueService/DescribeQueue", { queue: "work" }).catch(
+        // The node rejects calls until it has confirmed its copy of the metadata. Any other error fails the test.
+        (error: unknown) => (String(error).includes("has not caught up") ? undefined : error),
+      ),
+    { what: "a response from the resumed node" },
+  );
   expect(response).toMatchObject({ queue: "work" });
   // All nodes, including the resumed one, must agree on the leader again.
   await cluster.leader({ queue: "work" });

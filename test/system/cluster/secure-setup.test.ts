@@ -1,12 +1,13 @@
-/** Runs the section "Set up a secure cluster" of docs/operate/security.md against three real nodes. */
+/** Runs the section "Set up a secure cluster" of docs/operate/security.md against real nodes. */
 import { expect, test } from "vitest";
-import { call } from "../harness/rpc.ts";
+import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { codeBlock, SecureSite } from "../harness/secure-site.ts";
+import { until } from "../harness/until.ts";
 import { succeeds } from "../tools/run.ts";
 
 const NODE_IDS = [1, 2, 3];
 
-test("the documented secure cluster serves a client with a key through a follower over TLS, and rejects one without", async ({
+test("the documented secure cluster serves a client with a key over TLS through a follower and through a node without a replica, and rejects one without", async ({
   skip,
 }) => {
   if (!(await succeeds("curl", "--version"))) return skip("curl is not installed");
@@ -23,10 +24,10 @@ test("the documented secure cluster serves a client with a key through a followe
   expect(await site.shell(createKeys)).toContain("KQUEUEY_ACCESS_KEY=admin:");
   // The page continues in the same shell, so later commands need the variables that this step exported.
   const variables = createKeys.match(/^export .*$/gm)?.join("\n") ?? "";
-  const findLeader = async (): Promise<number> => {
-    const status = await site.shell(`${variables}\nkqueuey cluster status --json`);
-    return Number(/"leader":\s*(\d+)/.exec(status)?.[1]);
-  };
+  const admin = async (command: string): Promise<unknown> =>
+    JSON.parse(await site.shell(`${variables}\nkqueuey ${command} --json`));
+  const findLeader = async (): Promise<number> =>
+    numberAt(await admin("queue show orders"), "leader");
   const leader = await findLeader();
   expect(NODE_IDS).toContain(leader);
   const follower = leader === 2 ? 3 : 2;
@@ -42,4 +43,52 @@ test("the documented secure cluster serves a client with a key through a followe
     call(`https://${site.address(follower)}`, "QueueService/Send", send, { ca: site.ca }),
   ).rejects.toMatchObject({ status: 401, message: expect.stringMatching(/unauthenticated/i) });
   await expect(fetch(`http://${site.address(follower)}/readyz`)).rejects.toThrow();
+
+  await useNodeWithoutReplica(site, admin);
 });
+
+/** Adds node 4, then sends, receives and dead-letters a message through it, and revokes an access key there. */
+async function useNodeWithoutReplica(
+  site: SecureSite,
+  admin: (command: string) => Promise<unknown>,
+): Promise<void> {
+  await admin("queue create failed");
+  await admin("queue create jobs --dead-letter-queue failed --maximum-receives 1");
+  // While the planner is stopped, it moves no replica of the existing groups to the new node.
+  await admin("cluster plan --stop");
+  await site.join(4, textAt(await admin("cluster invite"), "command"));
+  const url = `https://${site.address(4)}`;
+  const [jobs, failed] = await Promise.all(
+    ["jobs", "failed"].map((queue) => admin(`queue show ${queue} --endpoint ${url}`)),
+  );
+  expect([jobs, failed]).toMatchObject([{ replicas: NODE_IDS }, { replicas: NODE_IDS }]);
+  expect(numberAt(jobs, "raftGroup")).not.toBe(numberAt(failed, "raftGroup"));
+
+  const key = await admin(`key create worker --allow send:jobs,receive --endpoint ${url}`);
+  const options = { ca: site.ca, accessKey: { id: "worker", secret: textAt(key, "secret") } };
+  const send = (queue: string): Promise<unknown> =>
+    call(url, "QueueService/Send", { queue, messages: [{ text: "poison" }] }, options);
+  const receive = async (queue: string): Promise<readonly unknown[]> => {
+    const request = { queue, visibilityTimeoutMs: 1_000, waitMs: 500 };
+    return listAt(await call(url, "QueueService/Receive", request, options), "messages");
+  };
+  // A follower applies a change of the access keys shortly after the leader has responded.
+  await until(() => receive("jobs"), { what: "node 4 to accept the new access key" });
+  await send("jobs");
+  await expect(send("orders")).rejects.toMatchObject({ code: "ACCESS_DENIED" });
+  expect(await receive("jobs")).toMatchObject([{ text: "poison" }]);
+  const deadLetter = await until(
+    async () => {
+      await receive("jobs");
+      return (await receive("failed"))[0];
+    },
+    { what: "the dead letter" },
+  );
+  expect(deadLetter).toMatchObject({ text: "poison" });
+
+  await admin(`key revoke worker --endpoint ${url}`);
+  await expect
+    .poll(() => receive("jobs").catch((error: unknown) => error))
+    .toMatchObject({ status: 401 });
+  await expect(send("jobs")).rejects.toMatchObject({ status: 401 });
+}

@@ -135,16 +135,7 @@ async function replaceDeadLeader(site: SecureSite, admin: Administrator): Promis
   await admin("cluster transfer 3");
   await site.node(3).kill();
   const printed = textAt(await admin("cluster replace 3"), "command");
-  await site.shell("kqueuey certs 4=10.0.0.4; cp sealing.key access-keys.yaml certs/node-4");
-  site.copyCertificates(4);
-  // For a cluster on loopback, the command names other ports and paths than it would for a real machine.
-  const command = printed
-    .replaceAll(new RegExp(site.pathOn(0, "/").replace("machine-0", "machine-\\d"), "g"), "/")
-    .replace(/--client-listen \S+/, "--client-listen 10.0.0.4:9324")
-    .replace(/--peer-listen \S+/, "--peer-listen 10.0.0.4:9325")
-    .replace(/--storage-directory \S+/, "--storage-directory /var/lib/kqueuey");
-  site.start(4, command);
-  await site.waitUntilReady(4);
+  await site.join(4, printed);
   await until(
     async () => {
       const nodes = listAt(await admin("cluster nodes"), "nodes");

@@ -128,6 +128,22 @@ export class SecureSite {
     this.#nodes.set(id, new Program(args, { env, cwd: this.folder, program: this.#program }));
   }
 
+  /** Issues the certificate of a new node, and runs on its machine the join command that an invitation printed. */
+  async join(id: number, printed: string): Promise<void> {
+    await this.shell(
+      `kqueuey certs ${id}=10.0.0.${id}; cp sealing.key access-keys.yaml certs/node-${id}`,
+    );
+    this.copyCertificates(id);
+    // For a cluster on loopback, the command names other ports and paths than it would for a real machine.
+    const command = printed
+      .replaceAll(new RegExp(this.pathOn(0, "/").replace("machine-0", "machine-\\d"), "g"), "/")
+      .replace(/--client-listen \S+/, `--client-listen 10.0.0.${id}:9324`)
+      .replace(/--peer-listen \S+/, `--peer-listen 10.0.0.${id}:9325`)
+      .replace(/--storage-directory \S+/, "--storage-directory /var/lib/kqueuey");
+    this.start(id, command);
+    await this.waitUntilReady(id);
+  }
+
   /** Returns the current or most recent process on machine `id`. */
   node(id: number): Program {
     const node = this.#nodes.get(id);
