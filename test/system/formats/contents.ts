@@ -1,6 +1,6 @@
 /** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
-import type { Client, Message } from "@kqueuey/client";
+import type { Client, Message, QueueDescription } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 
 const RETENTION_MS = 1_209_600_000;
@@ -25,13 +25,17 @@ export interface Notes {
   readonly step: string;
   /** The deduplication key of a message that was sent to `bulk` and acknowledged. Older fixtures do not have it. */
   readonly key?: string;
+  /** The id of a dead letter on its way from the queue `failing` to `failed`, in fixtures with data groups. */
+  readonly deadLetterId?: string;
 }
 
 /** Decodes the metadata of a fixture. */
 export function notesOf(value: unknown): Notes {
-  const hasKey = typeof value === "object" && value !== null && "key" in value;
+  const key = textAt(value, "key");
+  const deadLetterId = textAt(value, "deadLetterId");
   return {
-    ...(hasKey ? { key: textAt(value, "key") } : {}),
+    ...(key === "" ? {} : { key }),
+    ...(deadLetterId === "" ? {} : { deadLetterId }),
     writtenAtMs: numberAt(value, "writtenAtMs"),
     held: listAt(value, "held").filter((receipt) => typeof receipt === "string"),
     step: textAt(value, "step"),
@@ -85,12 +89,11 @@ function order(number: number): { body: string; attributes: Record<string, strin
 
 /** Throws unless everything that `populate` stored is present and unchanged. */
 export async function checkContents(client: Client, notes: Notes): Promise<void> {
-  const { queues } = await client.listQueues();
-  assert.deepEqual(queues, ["bulk", "dead", "orders", "steps.fifo"]);
-  const described = await client.describeQueue("orders");
-  const { visibilityTimeoutMs, retentionMs, deadLetter } = described.attributes;
-  assert.deepEqual({ visibilityTimeoutMs, retentionMs, deadLetter }, ATTRIBUTES);
-  assert.deepEqual(described.tags, { team: "a" });
+  const { deadLetterId } = notes;
+  const described = await checkQueues(
+    client,
+    deadLetterId === undefined ? [] : ["failed", "failing"],
+  );
   const waiting = MESSAGES + AFTER_CHECKPOINT - DELETED - IN_FLIGHT;
   assert.deepEqual([described.available, described.inFlight], [waiting, IN_FLIGHT]);
 
@@ -104,8 +107,50 @@ export async function checkContents(client: Client, notes: Notes): Promise<void>
   const outcomes = await orders.tombstone([...received, ...notes.held]);
   assert.ok(outcomes.every(({ outcome }) => outcome === "effective"));
   await checkFifo(client, notes.step);
-  if (notes.key === undefined) return;
-  await client.queue("bulk").send({ body: "twice", deduplicationId: notes.key });
+  if (notes.key !== undefined) await checkKey(client, notes.key);
+  if (deadLetterId !== undefined) await checkDeadLetter(client, deadLetterId);
+}
+
+/** Throws unless a cluster that was restored from a backup has all messages. A restore ends every lease. */
+export async function checkRestoredContents(client: Client, notes: Notes): Promise<void> {
+  await checkQueues(client, []);
+  const count = MESSAGES + AFTER_CHECKPOINT - DELETED;
+  const orders = await client.queue("orders").receive({ maxMessages: 1_000 });
+  assert.deepEqual(
+    orders.map((message) => numberOf(message)).toSorted((a, b) => a - b),
+    Array.from({ length: count }, (_, i) => DELETED + i),
+  );
+  const steps = await client.queue("steps.fifo").receive({ maxMessages: 20 });
+  for (const group of ["a", "b"]) {
+    assert.deepEqual(
+      steps.filter(({ groupId }) => groupId === group).map(({ text }) => text),
+      Array.from({ length: 10 }, (_, i) => `${group}${i}`),
+    );
+  }
+  if (notes.key !== undefined) await checkKey(client, notes.key);
+}
+
+/** Checks the list of queues and the definition of `orders`, and returns that queue's description. */
+async function checkQueues(client: Client, others: readonly string[]): Promise<QueueDescription> {
+  const { queues } = await client.listQueues();
+  assert.deepEqual(queues, ["bulk", "dead", ...others, "orders", "steps.fifo"]);
+  const described = await client.describeQueue("orders");
+  const { visibilityTimeoutMs, retentionMs, deadLetter } = described.attributes;
+  assert.deepEqual({ visibilityTimeoutMs, retentionMs, deadLetter }, ATTRIBUTES);
+  assert.deepEqual(described.tags, { team: "a" });
+  return described;
+}
+
+async function checkDeadLetter(client: Client, messageId: string): Promise<void> {
+  const received = await client.queue("failed").receive({ maxMessages: 10, waitMs: 20_000 });
+  assert.deepEqual(
+    received.map(({ id, text, deadLetterSource }) => [id, text, deadLetterSource]),
+    [[messageId, "dead letter", "failing"]],
+  );
+}
+
+async function checkKey(client: Client, key: string): Promise<void> {
+  await client.queue("bulk").send({ body: "twice", deduplicationId: key });
   assert.equal((await client.describeQueue("bulk")).available, 0);
 }
 

@@ -1,16 +1,19 @@
-/** Starts the current version on data directories that earlier versions wrote. */
+/** Starts the current version on data directories and backups that earlier versions wrote. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
+import { identityFlags } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
+import { Program } from "../harness/node-process.ts";
 import { numberAt } from "../harness/rpc.ts";
-import { checkContents, notesOf } from "./contents.ts";
-import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
+import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
+import { BACKUP_FILE, BACKUP_FOLDER, CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { unpack } from "./packed-folders.ts";
 
 const WALL_CLOCK = new URL("../lab/wall-clock.mjs", import.meta.url).href;
+const CLOCK_FILE = "clock";
 
 const RESTORED_FOLDER = new URL("./restored/", import.meta.url);
 
@@ -22,6 +25,17 @@ describe("disk format compatibility", () => {
     const { cluster, notes } = await startFixture(new URL(file, DATA_FOLDER), 3);
     await using client = createClient({ endpoints: cluster.endpoints });
     await checkContents(client, notesOf(notes));
+  });
+
+  test.each(readdirSync(BACKUP_FOLDER))("the backup %s restores all its messages", async (file) => {
+    const { cluster, notes } = await prepareFixture(new URL(file, BACKUP_FOLDER), 1);
+    const args = ["restore", join(cluster.folder, BACKUP_FILE), ...identityFlags(cluster, 1)];
+    const restore = new Program(args, { env: clockOf(cluster.folder) });
+    expect((await restore.ended()).code, restore.output).toBe(0);
+    cluster.startAll();
+    await cluster.leader();
+    await using client = createClient({ endpoints: cluster.endpoints });
+    await checkRestoredContents(client, notesOf(notes));
   });
 
   // Each of these fixtures is the directory of one node just after `kqueuey restore`, before its first start. The
@@ -37,21 +51,37 @@ describe("disk format compatibility", () => {
   );
 });
 
-/** Starts a cluster on a fixture's directories. The nodes' clocks are shifted to one minute after it was written. */
-async function startFixture(
-  file: URL,
-  nodes: number,
-): Promise<{ cluster: Cluster; notes: unknown }> {
-  const clockFile = (folder: string): string => join(folder, "clock");
-  const env = (folder: string) => ({
-    NODE_OPTIONS: `--import ${WALL_CLOCK}`,
-    SYSTEM_TEST_CLOCK_FILE: clockFile(folder),
-  });
-  const cluster = await prepareCluster({ id: CLUSTER_ID, nodes, env });
-  const notes = unpack(readFileSync(file), cluster.folder);
+interface Fixture {
+  readonly cluster: Cluster;
+  readonly notes: unknown;
+}
+
+/** Starts a cluster on a fixture's directories. */
+async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
+  const fixture = await prepareFixture(file, defaultNodes);
+  fixture.cluster.startAll();
+  await fixture.cluster.leader();
+  return fixture;
+}
+
+/**
+ * Unpacks a fixture into the folder of a new cluster, whose clocks are shifted to one minute after it was written.
+ * `defaultNodes` is the cluster's size unless the fixture names one.
+ */
+async function prepareFixture(file: URL, defaultNodes: number): Promise<Fixture> {
+  const { notes, writeTo } = unpack(readFileSync(file));
+  const nodes = numberAt(notes, "nodes") || defaultNodes;
+  const cluster = await prepareCluster({ id: CLUSTER_ID, nodes, env: clockOf });
+  writeTo(cluster.folder);
   const offsetMs = numberAt(notes, "writtenAtMs") + 60_000 - Date.now();
-  writeFileSync(clockFile(cluster.folder), String(offsetMs));
-  cluster.startAll();
-  await cluster.leader();
+  writeFileSync(join(cluster.folder, CLOCK_FILE), String(offsetMs));
   return { cluster, notes };
+}
+
+/** Returns the environment that makes a process use the shifted clock of the cluster in `folder`. */
+function clockOf(folder: string): Record<string, string> {
+  return {
+    NODE_OPTIONS: `--import ${WALL_CLOCK}`,
+    SYSTEM_TEST_CLOCK_FILE: join(folder, CLOCK_FILE),
+  };
 }

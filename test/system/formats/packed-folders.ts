@@ -42,17 +42,20 @@ export function pack(folder: string, notes: unknown): Uint8Array {
   return brotliCompressSync(Buffer.concat([line, ...contents]), { params });
 }
 
-/** Writes the packed files below `folder` and returns the notes. */
-export function unpack(packed: Uint8Array, folder: string): unknown {
+/** Returns the notes of a packed folder, and a function that writes its files below `folder`. */
+export function unpack(packed: Uint8Array): { notes: unknown; writeTo: (folder: string) => void } {
   const all = brotliDecompressSync(packed);
-  let at = all.indexOf("\n") + 1;
-  const { notes, files }: Header = JSON.parse(all.toString("utf8", 0, at));
-  for (const { path, bytes, kept } of files) {
-    const file = join(folder, path);
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, all.subarray(at, at + kept));
-    truncateSync(file, bytes);
-    at += kept;
-  }
-  return notes;
+  const start = all.indexOf("\n") + 1;
+  const { notes, files }: Header = JSON.parse(all.toString("utf8", 0, start));
+  const writeTo = (folder: string): void => {
+    let at = start;
+    for (const { path, bytes, kept } of files) {
+      const file = join(folder, path);
+      mkdirSync(dirname(file), { recursive: true });
+      writeFileSync(file, all.subarray(at, at + kept));
+      truncateSync(file, bytes);
+      at += kept;
+    }
+  };
+  return { notes, writeTo };
 }
