@@ -133,7 +133,7 @@ export class DemoCluster {
   }
 }
 
-/** Asks a node for a group's leader with a plain JSON request. Returns undefined if it knows none or does not respond. */
+/** Asks a node for a group's leader in plain JSON. Returns undefined if it knows none or does not respond. */
 async function fetchLeader(endpoint: string, group: number): Promise<number | undefined> {
   try {
     const response = await fetch(`${endpoint}/kqueuey.v1.ClusterService/Status`, {

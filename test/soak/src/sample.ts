@@ -30,7 +30,7 @@ export interface Sample {
   readonly p99Ms: number | undefined;
   /** The number of messages in the queue, according to the ledger. */
   readonly backlog: number;
-  /** The highest term that any node reported for the queue's group, or 0 if none responded. Each election increases it. */
+  /** The highest reported term of the queue's group, or 0 if none responded. Each election increases it. */
   readonly term: number;
   /** The leader of that term, or 0 if no node knows it. */
   readonly leader: number;
