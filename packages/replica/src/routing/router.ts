@@ -501,9 +501,10 @@ export class Router {
 
   #expire(call: Call): void {
     const seconds = Math.round(this.#timeoutMs / 100) / 10;
+    const voters = call.group === 0 ? "the nodes" : `the replicas of group ${call.group}`;
     this.#end(
       call,
-      `no leader responded within ${seconds} s: an election is in progress or a majority of the nodes is down; retry the request`,
+      `no leader responded within ${seconds} s: an election is in progress or a majority of ${voters} is down; retry the request`,
     );
   }
 
