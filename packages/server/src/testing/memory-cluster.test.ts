@@ -35,3 +35,11 @@ test("a follower's replica is stale until time advances, but its reads are consi
   cluster.advance(1_000);
   expect(isReplicated()).toBe(true);
 });
+
+test("advancing in the longest steps causes no election in any group", () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const terms = (): number[] => [...cluster.node.engine.replicas()].map(({ role }) => role.term);
+  const before = terms();
+  cluster.advance(300_000);
+  expect(terms()).toEqual(before);
+});

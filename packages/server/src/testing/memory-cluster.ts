@@ -58,8 +58,8 @@ const ELECTION_MS_MAX = 60_000;
  * their proper order.
  */
 const STEPS_MAX = 500;
-/** The longest step for a cluster of several nodes. After a longer silence, followers would start an election. */
-const MULTI_NODE_STEP_MS_MAX = 200;
+/** The longest step for a cluster of several nodes. It is just below the shortest election timeout, which is 600 ms. */
+const MULTI_NODE_STEP_MS_MAX = 500;
 /** Far more iterations than any call needs. Reaching it means that the engine is in a livelock. */
 const ITERATIONS_MAX = 100_000;
 
