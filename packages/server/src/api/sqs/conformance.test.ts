@@ -11,15 +11,15 @@ import { ACTION_NAMES } from "./actions/registry.ts";
 
 const ROWS = BEHAVIOURS.map((row) => [row.action, row.behaviour, row] as const);
 
-/** On three nodes, each call goes to the next node. Time does not advance between calls, so two have stale replicas. */
+/** Each call goes to the next node. Time does not advance between calls, so the followers have stale replicas. */
 const CALLERS: Readonly<Record<string, () => SqsCaller | Promise<SqsCaller>>> = {
   "one node": () => new SqsCaller(),
-  "three nodes": () => new SqsCaller({ cluster: new MemoryCluster({ nodes: 3 }) }),
   "three nodes without data groups": () =>
     new SqsCaller({ cluster: new MemoryCluster({ nodes: 3, groups: false }) }),
-  "a node without replicas": async () => {
+  "two nodes without replicas": async () => {
     const cluster = new MemoryCluster({ nodes: 3 });
-    return new SqsCaller({ cluster, through: [await addNodeWithoutReplicas(cluster)] });
+    const through = [await addNodeWithoutReplicas(cluster), await addNodeWithoutReplicas(cluster)];
+    return new SqsCaller({ cluster, through });
   },
 };
 
