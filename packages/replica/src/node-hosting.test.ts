@@ -69,6 +69,7 @@ describe("founding a group", () => {
       groupOf(frame) !== abandoned && decodeFrame(frame.bytes)?.kind !== "groups";
     group.addPlacement([3, 1, 2]);
     group.until("the founder leads", () => group.status(3, abandoned)?.role === "leader");
+    group.until("node 1 has opened the group", () => group.status(1, abandoned) !== undefined);
     expect(group.status(1, abandoned)).toMatchObject({ probation: true, lastIndex: 0 });
 
     cluster.kill(group.node(3));
