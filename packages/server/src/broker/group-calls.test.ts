@@ -1,4 +1,4 @@
-/** Tests pauses, request ids and leader hints for a queue in a data group, at a node that has no replica of that group. */
+/** Tests pauses, request ids and leader hints at a node that has no replica of the queue's data group. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { startRpcServer } from "../../test/rpc/rpc-server.ts";

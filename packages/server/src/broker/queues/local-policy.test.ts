@@ -41,6 +41,10 @@ test.each<[string, string, (broker: Broker) => Promise<unknown>]>([
     });
     const enforced = change(broker).then(() => localPolicy(engine, queue));
     await expect.poll(() => localPolicy(cluster.leader.engine, queue)).toBe(Policy);
+    // Let the call finish, unless it waits for this node's replica.
+    await new Promise((resolve) => {
+      setImmediate(resolve);
+    });
     lag.mockRestore();
     cluster.advance(1_500);
     expect(await enforced).toBe(Policy);
