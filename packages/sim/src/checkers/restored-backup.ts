@@ -4,7 +4,8 @@
  * in progress, without losing or duplicating a message.
  */
 import { type GroupId, must } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
+import { type QueueMachine, SETTING_PREFIX } from "@kqueuey/queue";
+import { LEAVING } from "@kqueuey/replica";
 import type { Message } from "../auditor/model.ts";
 import type { Backup } from "../cluster/backup.ts";
 import { GROUP, SimCluster, type TakenBackup } from "../cluster/cluster.ts";
@@ -12,6 +13,8 @@ import { restore } from "../cluster/restore-node.ts";
 import { groupConfigOf } from "../groups/node-config.ts";
 import { whyUnsettled } from "../groups/settled-layout.ts";
 import type { MessageId } from "../history/event.ts";
+import { deleteSteps } from "../workload/commands.ts";
+import { RequestIds } from "../workload/request-ids.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -130,17 +133,35 @@ class FirstStates {
 
 /** Runs until the layout has settled and all outboxes are empty. Returns the obstacle if that takes too long. */
 function settle(cluster: SimCluster): string | undefined {
+  const ids = new RequestIds(0);
   let why: string | undefined = "it has not started";
   for (let ms = 0; ms < SETTLE_LIMIT_MS && why !== undefined; ms += POLL_INTERVAL_MS) {
     cluster.world.runFor(POLL_INTERVAL_MS);
     const [exit] = cluster.fatalExits;
     if (exit !== undefined) return `node ${exit.node} exited: ${exit.reason}`;
+    cancelRemovals(cluster, ids);
     why = whyUnsettled(cluster);
     const isMoving = leadingMachines(cluster).some((machine) => messagesOf(machine, "outbox") > 0);
     if (isMoving) why ??= "messages stay in an outbox";
   }
   const broken = leadingMachines(cluster).map((machine) => machine.checkInvariants());
   return why ?? broken.find((what) => what !== undefined);
+}
+
+/**
+ * A restore keeps the settings that mark nodes as leaving, and the planner then takes the replicas from the new nodes
+ * with the same ids. This deletes those settings, as an operator does by undoing a drain.
+ */
+function cancelRemovals(cluster: SimCluster, ids: RequestIds): void {
+  const leader = cluster.leader();
+  const machine = cluster.leadingReplica()?.machine;
+  if (leader === undefined || machine === undefined) return;
+  for (const { name } of machine.settings(LEAVING)) {
+    const id = must(machine.findQueue(SETTING_PREFIX + name), "the setting's record").queueId;
+    for (const { request } of deleteSteps({ name, id, group: GROUP }, () => ids.next())) {
+      cluster.engine(leader)?.call(GROUP, request, () => undefined);
+    }
+  }
 }
 
 function leadingMachines(cluster: SimCluster): QueueMachine[] {
