@@ -16,6 +16,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   // These are slow, and most need root for network namespaces and disk images.
   "test/system/cli/dev-scale.test.ts",
   "test/system/cluster/backup-groups.test.ts",
+  "test/system/cluster/recover-group.test.ts",
   "test/system/cluster/scale-out.test.ts",
   "test/system/examples/",
   "test/system/faults/",

@@ -9,6 +9,7 @@ export type {
   BackupStream,
   ClusterMember,
   ClusterMembers,
+  GroupRecovery,
   Invitation,
   LostMessage,
   LostMessages,

@@ -42,6 +42,8 @@ const ROUTES: { readonly [M in AdminMethod]: (request: AdminRequest<M>) => Admin
   upgradeCluster: () => changeMembers({ action: "upgrade" }),
   getPlan: () => ({ method: "GET", path: "/members", query: "view=plan", servedBy: "leader" }),
   changePlan: ({ stopped, replicas }) => changeMembers({ action: "plan", stopped, replicas }),
+  recoverGroup: ({ group, from, empty }) =>
+    changeMembers({ action: "recover", group, from, empty }),
   listKeys: ({ after, limit }) => ({
     method: "GET",
     path: "/access/keys",

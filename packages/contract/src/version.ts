@@ -86,7 +86,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 14,
-    schemas: "4d3784e62553692f",
+    schemas: "3eb8314282498615",
     summary:
       "AdminService, duplicates and warnings in send responses, expired messages in queue statistics, Raft groups.",
   },

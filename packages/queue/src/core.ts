@@ -63,6 +63,7 @@ export const STEP = {
   task: 17,
   layout: 18,
   ship: 28,
+  recover: 34,
 } as const;
 
 /** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */

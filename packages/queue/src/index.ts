@@ -142,6 +142,7 @@ export {
   packReceipts,
   RECEIPT_PART_BYTES,
 } from "./commands/receipt.ts";
+export { encodeRecoverGroup } from "./commands/recover-command.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export {
   DELIVERY,

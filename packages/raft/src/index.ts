@@ -64,6 +64,7 @@ export type * from "./message.ts";
 export { majoritySize } from "./quorum/majority.ts";
 export { Raft, RECORDED_BOOT_MAX } from "./raft.ts";
 export type * from "./ready.ts";
+export type { Refounding } from "./refound.ts";
 export type * from "./results.ts";
 export type * from "./types.ts";
 export { ENTRY_KIND_CODES, entryKindOf } from "./types.ts";

@@ -9,6 +9,8 @@ import {
   type MonotonicMs,
   type NodeId,
   type Random,
+  type Term,
+  term,
   unreachable,
 } from "@kqueuey/base";
 import { handlePreVoteResponse, handleTimeoutNow, handleVoteResponse } from "./candidate.ts";
@@ -39,6 +41,7 @@ import {
 import type { RaftMessage } from "./message.ts";
 import type { EntriesRequest, Ready, SoftState } from "./ready.ts";
 import { mayApply, mustWrite, takeCommitted, takeWrite, trimLog } from "./ready-builder.ts";
+import { type Refounding, refound } from "./refound.ts";
 import { handleEntriesRead, handleSnapshotSent, sendAppends } from "./replication.ts";
 import type {
   MembershipChange,
@@ -174,6 +177,12 @@ export class Raft {
   stepDownFor(reason: StepDownReason): TransferResult {
     const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : transferToBestSuccessor(this.#core, lead, reason);
+  }
+
+  /** Makes this node the only voter after a permanent loss of quorum. If it returns false, call it again later. */
+  refound(nowMs: MonotonicMs, refounding: Refounding): boolean {
+    this.#advanceClock(nowMs);
+    return refound(this.#core, refounding);
   }
 
   /** Reports that the write of `Ready.writeId` is durable. Writes complete in order, so all earlier ones are too. */
@@ -343,6 +352,16 @@ export class Raft {
   /** The index of the last entry, durable or not. */
   get lastIndex(): LogIndex {
     return logIndex(this.#core.log.lastIndex);
+  }
+
+  /** The term of the last entry. */
+  get lastTerm(): Term {
+    return term(this.#core.log.lastTerm);
+  }
+
+  /** The current term, durable or not. */
+  get term(): Term {
+    return this.#core.term;
   }
 
   /** Returns a status report for operators, metrics and tests. It allocates, so hot paths use the getters. */

@@ -38,8 +38,8 @@ export {
 } from "./metadata/queue-routing.ts";
 export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
-export type { Salvage } from "./offline/salvage.ts";
-export { DirectoryVerifier, type VerifiedQueue, type VerifyResult } from "./offline/verify.ts";
+export type { Salvage, VerifiedQueue } from "./offline/salvage.ts";
+export { DirectoryVerifier, type VerifyResult } from "./offline/verify.ts";
 export type { GroupPlacement, Layout } from "./placement/layout.ts";
 export { METADATA_GROUP } from "./placement/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
@@ -47,6 +47,7 @@ export type { DownNode, Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
+export type { Recovery } from "./recovery/group-recovery.ts";
 export type { Replica } from "./replica.ts";
 export type { RequestHandle } from "./routing/router.ts";
 export {

@@ -258,6 +258,7 @@ export class NodeEngine {
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
+    this.#replicas.followEras(this.#startup.storage?.boot);
     if (nowMs >= this.#nextTickMs) this.#tick();
     this.#responseBudget.tick(nowMs);
     this.#router.run(nowMs);
@@ -290,6 +291,11 @@ export class NodeEngine {
   /** Stops or resumes the planner, or sets the replication factor. `done` gets no failure if that is committed. */
   configurePlanner(settings: PlannerSettings, done: (failed: Failure | undefined) => void): void {
     this.#placement.settings.write(settings, done);
+  }
+
+  /** Assesses or recovers a data group that has lost its quorum. */
+  get recovery(): Pick<PlacementController["recovery"], "request"> {
+    return this.#placement.recovery;
   }
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
@@ -489,6 +495,7 @@ export class NodeEngine {
       table: this.groups,
       metadata: () => this.#replicas.get(groupId(0)),
       replicas: () => this.replicas(),
+      superseded: () => this.#replicas.superseded(),
       boot: () => this.#startup.storage?.boot,
       others: () => this.#addressBook.others,
       nowMs: () => this.#nowMs,
@@ -503,6 +510,7 @@ export class NodeEngine {
       addressBook: this.#addressBook,
       repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
+      isOfOtherEra: (peer, group) => this.#replicas.isOfOtherEra(peer, group),
       onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
       groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),

@@ -2,7 +2,7 @@
  * The open replicas of one node, at most one for each group. The set constructs each replica together with the
  * callbacks (`ReplicaDeps`) that connect it to the rest of the engine, and drives all of them.
  */
-import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
+import { type GroupId, type MonotonicMs, must, type NodeId, type WallTimeMs } from "@kqueuey/base";
 import type { SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
@@ -13,9 +13,16 @@ import { LostEntriesDetector } from "./health/lost-entries.ts";
 import type { PeerStatusTracker } from "./health/peer-status.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
 import { SharedBudgets } from "./leader/shared-budgets.ts";
-import { type Layout, LayoutCache, METADATA_GROUP } from "./placement/layout.ts";
+import {
+  type GroupPlacement,
+  type Layout,
+  LayoutCache,
+  METADATA_GROUP,
+} from "./placement/layout.ts";
 import type { PausedQueues } from "./receives/paused-queues.ts";
 import type { ResponseBudget } from "./receives/response-budget.ts";
+import { areErasDifferent, eraOfPlacement, eraOfTerm, startOfEra } from "./recovery/era.ts";
+import { refoundingOf } from "./recovery/refounding.ts";
 import { Replica } from "./replica.ts";
 import { createGroupSenders } from "./routing/group-senders.ts";
 import type { GroupTable } from "./routing/group-table.ts";
@@ -31,7 +38,7 @@ export interface ReplicaSetDeps {
   readonly paused: PausedQueues;
   readonly responseBudget: ResponseBudget;
   readonly peers: PeerStatusTracker;
-  readonly groups: Pick<GroupTable, "leaderOf" | "reportOf">;
+  readonly groups: Pick<GroupTable, "leaderOf" | "reportOf" | "setFirstTerms">;
   /** Returns the other nodes of the cluster. */
   otherNodes(): readonly NodeId[];
   understands(peer: NodeId, feature: string): boolean;
@@ -56,6 +63,14 @@ export class ReplicaSet {
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
+  /** The replicas of an earlier era than the layout's. They do not run, and are kept until the new era has copies. */
+  readonly #superseded = new Map<GroupId, Replica>();
+  /** The last era that this process has begun in each group. It must not begin one twice. */
+  readonly #foundedEras = new Map<GroupId, number>();
+  /** The placements of the groups that have been recovered, and the layout from which they were taken. */
+  #recovered: { readonly layout?: Layout; readonly placements: readonly GroupPlacement[] } = {
+    placements: [],
+  };
   readonly #stores = new Map<GroupId, GroupStore>();
   readonly #lostEntries = new WeakMap<Replica, LostEntriesDetector>();
   /** The highest incarnation that a removed replica of each group had. */
@@ -77,6 +92,15 @@ export class ReplicaSet {
     return this.#replicas.values();
   }
 
+  superseded(): Iterable<Replica> {
+    return this.#superseded.values();
+  }
+
+  voterCount(group: GroupId): number {
+    const members = this.#deps.groups.leaderOf(group)?.membership?.members ?? [];
+    return members.filter(({ role }) => role === "voter").length;
+  }
+
   /** The layout according to this node's replica of group 0. */
   get layout(): Layout | undefined {
     return this.#layout.get(this.#replicas.get(METADATA_GROUP)?.machine.layout);
@@ -95,14 +119,59 @@ export class ReplicaSet {
 
   /** Ends the requests of a data group's replica and stops running it. */
   remove(group: GroupId): void {
-    const replica = this.#replicas.get(group);
+    const replica = this.#find(group);
     if (replica === undefined) return;
     const before = this.#droppedIncarnations.get(group) ?? 0;
     this.#droppedIncarnations.set(group, Math.max(before, replica.raft.status().incarnation));
     this.#replicas.delete(group);
+    this.#superseded.delete(group);
     this.#stores.delete(group);
     replica.close();
     this.#deps.removed(group);
+  }
+
+  /**
+   * Stops the replicas whose groups have been recovered, and refounds those for which the layout names this process.
+   * A later process must not refound a group, because it cannot know what an earlier one did on a disk that was lost.
+   */
+  followEras(boot: number | undefined): void {
+    const { layout } = this;
+    if (layout === undefined) return;
+    if (layout !== this.#recovered.layout) {
+      const placements = layout.groups.filter((each) => eraOfPlacement(each) > 0);
+      this.#recovered = { layout, placements };
+      const terms = placements.map(
+        (each) => [each.id, startOfEra(eraOfPlacement(each)).term] as const,
+      );
+      this.#deps.groups.setFirstTerms(new Map(terms));
+    }
+    for (const placement of this.#recovered.placements) {
+      const { id: group, founder } = placement;
+      const era = eraOfPlacement(placement);
+      const replica = this.#find(group);
+      if (replica === undefined || eraOfTerm(replica.raft.term) >= era) continue;
+      const isFounder = founder.node === this.#config.id && founder.boot === boot;
+      if (
+        isFounder &&
+        this.#foundedEras.get(group) !== era &&
+        this.#refound(replica, placement, layout)
+      )
+        continue;
+      if (replica.raft.term === 0 || !this.#replicas.delete(group)) continue;
+      this.#superseded.set(group, replica);
+      replica.close();
+    }
+  }
+
+  /**
+   * Returns true if a frame for a group must be ignored, because the sender's replica may be of another era than this
+   * node's. Raft messages need no such check, because they carry their terms.
+   */
+  isOfOtherEra(peer: NodeId, group: GroupId): boolean {
+    const own = group === METADATA_GROUP ? undefined : this.#find(group)?.raft.term;
+    if (own === undefined) return false;
+    const theirs = this.#deps.groups.reportOf(peer)?.replicas.find((each) => each.group === group);
+    return theirs === undefined ? eraOfTerm(own) > 0 : areErasDifferent(own, theirs.term);
   }
 
   /**
@@ -151,12 +220,31 @@ export class ReplicaSet {
     return more;
   }
 
+  #find(group: GroupId): Replica | undefined {
+    return this.#replicas.get(group) ?? this.#superseded.get(group);
+  }
+
+  #refound(replica: Replica, placement: GroupPlacement, layout: Layout): boolean {
+    const { group, raft } = replica;
+    const metadata = must(this.#replicas.get(METADATA_GROUP), "group 0 has the layout").machine;
+    const { lastIndex: entry } = raft;
+    const refounding = refoundingOf(placement, { metadata, layout, wallMs: this.#deps.wallMs() });
+    if (!replica.refound(refounding, this.#deps.nowMs())) return false;
+    this.#foundedEras.set(group, eraOfPlacement(placement));
+    this.#superseded.delete(group);
+    this.#replicas.set(group, replica);
+    this.#deps.events.log("warn", "group.recovered", { group, entry });
+    return true;
+  }
+
   #findLostEntries(replica: Replica): ReturnType<LostEntriesDetector["find"]> {
     const { group } = replica;
     const progress = this.#deps.otherNodes().flatMap((peer) => {
       const reports = this.#deps.groups.reportOf(peer)?.replicas;
       const report = reports?.find((each) => each.group === group);
-      return report === undefined ? [] : [[peer, report] as const];
+      return report === undefined || this.isOfOtherEra(peer, group)
+        ? []
+        : [[peer, report] as const];
     });
     const detector = this.#lostEntries.get(replica) ?? new LostEntriesDetector();
     this.#lostEntries.set(replica, detector);
@@ -187,7 +275,6 @@ export class ReplicaSet {
       later: (task) => node.later(task),
       call: node.call,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
-      layout: () => this.layout,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),
@@ -205,7 +292,7 @@ export class ReplicaSet {
         loadMachine(store, (result) =>
           node.later(() => {
             if (!isOpen()) return;
-            const replica = this.#replicas.get(group);
+            const replica = this.#find(group);
             if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
             else node.loadFailed(result);
             node.stateLoaded();

@@ -20,7 +20,7 @@ import type {
 } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
 import { type GrantedOutcome, type QueueMachine, readMatchVector } from "@kqueuey/queue";
-import type { Entry, Raft, RaftMessage, Ready, SoftState } from "@kqueuey/raft";
+import type { Entry, Raft, RaftMessage, Ready, Refounding, SoftState } from "@kqueuey/raft";
 import type {
   BodyRef,
   CheckpointMeta,
@@ -47,6 +47,7 @@ import {
 } from "./leader/leader-tasks.ts";
 import { Leadership } from "./leader/leadership.ts";
 import { ReceiveRegistry } from "./receives/receive-handler.ts";
+import { areErasDifferent } from "./recovery/era.ts";
 import { LostBodies } from "./repair/lost-bodies.ts";
 import { CheckpointScheduler, type MaintenanceContext } from "./snapshot/checkpoint-scheduler.ts";
 import { HoldSnapshot } from "./snapshot/hold-snapshot.ts";
@@ -98,6 +99,8 @@ export class Replica {
   /** Defined exactly while this replica is the leader. */
   #leadership: Leadership | undefined;
   #role: SoftState;
+  /** True from a refounding until the election that follows it. A snapshot would undo the refounding. */
+  #isRefounding = false;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
 
@@ -297,6 +300,7 @@ export class Replica {
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
+    if (this.group !== 0 && areErasDifferent(message.term, this.#raft.term)) return;
     // A delayed admission must not give an empty replica the vote of the one that this process dropped.
     if (message.kind === "readmit" && message.incarnation <= this.#deps.droppedIncarnation) return;
     const admitted =
@@ -378,7 +382,13 @@ export class Replica {
     this.#snapshotReceiver.loaded();
   }
 
-  /** Ends all requests, because the replica is being dropped. It must not be run afterwards. */
+  /** Makes this replica the only voter of its group's next era. If it returns false, call it again later. */
+  refound(refounding: Refounding, nowMs: MonotonicMs): boolean {
+    this.#isRefounding = this.#raft.refound(nowMs, refounding);
+    return this.#isRefounding;
+  }
+
+  /** Ends all requests, because the replica is dropped or superseded. It may run again only after `refound`. */
   close(): void {
     this.#roleChanged({ role: "follower", leader: 0, term: this.#role.term });
     this.#checkpoints.cancelSnapshots();
@@ -477,6 +487,7 @@ export class Replica {
     this.#role = state;
     this.#store.setLeading(state.role === "leader", state.term);
     if (state.role === "leader" && previous === undefined) {
+      this.#isRefounding = false;
       this.#clock.startLeading(state.term, this.#nowMs);
       this.#leadership = this.#createLeadership();
     } else if (state.role !== "leader" && previous !== undefined) {
@@ -502,7 +513,7 @@ export class Replica {
 
   #beginInstall(meta: CheckpointMeta): boolean {
     const group = decodeGroupMeta(meta.membership);
-    if (group === undefined) return false;
+    if (group === undefined || this.#isRefounding) return false;
     const { index, term } = meta;
     const begun = this.#raft.beginSnapshotInstall({ index, term, ...group });
     // A rejected snapshot must not clear the flag, because an earlier one may still be loading.

@@ -25,7 +25,6 @@ import { encodeCommand, recordBytes, type TestCommand } from "../../queue/test/c
 import { type EngineReply, failure } from "../src/api/engine-request.ts";
 import { Courier } from "../src/courier/courier.ts";
 import type { PendingCommand } from "../src/leader/proposals.ts";
-import type { Layout } from "../src/placement/layout.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */
@@ -137,7 +136,6 @@ export class TestGroup extends Log {
             harness.network.push({ to, command: request.command, done });
         },
         metadata: () => harness.catalogueCopy,
-        layout: () => harness.layout,
       },
     });
   }
@@ -145,7 +143,6 @@ export class TestGroup extends Log {
 
 export class CourierHarness {
   nowMs = 1_000;
-  layout: Layout | undefined = undefined;
   /** The copy of group 0 that the couriers read. It changes only in `refreshCatalogue`. */
   readonly catalogueCopy: QueueMachine = new QueueMachine({ group: groupId(0) });
   /** The messages whose bodies cannot be read. */

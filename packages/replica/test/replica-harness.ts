@@ -254,7 +254,6 @@ export class ReplicaHarness {
       paused: new PausedQueues(),
       released: () => undefined,
       metadata: () => undefined,
-      layout: () => undefined,
       others: () => this.others,
       understands: () => true,
       sendRaft: (message, clusterTime, estimatedTime) =>

@@ -77,12 +77,15 @@ test("a backup through one address has every job of every group, and restores to
 
   const partial = await run(["recover", source.node(1).directory], "", 2);
   expect(partial.output).toContain("has no replica of data group");
+  const combined = join(source.folder, "combined.kq");
+  await run(["recover", ...source.nodes.map(({ directory }) => directory), "--to", combined]);
 
   // Each node of the first restored cluster has every group, so the third backup can be recovered from one of them.
   for (const [location, nodes] of [
     [file, 2],
     [repository, 1],
     [recovered, 1],
+    [combined, 1],
   ] as const) {
     const target = await prepareCluster({ nodes });
     for (const { id } of target.nodes)

@@ -38,6 +38,18 @@ export interface AdminClient {
       readonly replicas?: number | undefined;
     },
   ): Promise<PlacementPlan>;
+  /**
+   * Assesses a data group that has permanently lost its quorum. With `from`, the most advanced survivor, the group
+   * continues from that node and loses what only the lost nodes had. With `empty`, if there is no survivor, it loses all
+   * its messages. Rejects with `UNSAFE` while the group has a leader or a reachable quorum.
+   */
+  recoverGroup?(
+    group: number,
+    options?: CallOptions & {
+      readonly from?: number | undefined;
+      readonly empty?: boolean | undefined;
+    },
+  ): Promise<GroupRecovery>;
 
   /** Returns one page of access keys, ordered by id. `limit` is 1 to 1,000. Default: 1,000. */
   listKeys(
@@ -252,4 +264,23 @@ export interface LostMessages {
   readonly messages: readonly LostMessage[];
   /** The Raft groups that could not be checked because they have no leader, if there are any. */
   readonly uncheckedGroups?: readonly number[];
+}
+
+/** The state of a data group that lost its quorum. */
+export interface GroupRecovery {
+  readonly group: number;
+  /** False if the group was only assessed. */
+  readonly recovered: boolean;
+  /** The reachable replicas that had data, with their last log entries. The most advanced one comes first. */
+  readonly survivors: readonly {
+    readonly node: number;
+    readonly term: number;
+    readonly entry: number;
+  }[];
+  /** The group's nodes that were unreachable or had no data. */
+  readonly lostNodes: readonly number[];
+  /** The nodes of the recovered group. */
+  readonly nodes: readonly number[];
+  /** The names of the group's queues. */
+  readonly queues: readonly string[];
 }

@@ -46,6 +46,8 @@ const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
   upgradeCluster: "repeatable",
   getPlan: "none",
   changePlan: "repeatable",
+  // A retry is refused once the group has a leader again.
+  recoverGroup: "repeatable",
   listKeys: "none",
   getKey: "none",
   createKey: "once",
@@ -169,7 +171,9 @@ function memberCalls(
   };
 }
 
-function planCalls(caller: Caller): Required<Pick<AdminClient, "getPlan" | "changePlan">> {
+function planCalls(
+  caller: Caller,
+): Required<Pick<AdminClient, "getPlan" | "changePlan" | "recoverGroup">> {
   return {
     async getPlan(options) {
       return planOf(await caller.call("getPlan", {}, options));
@@ -181,6 +185,18 @@ function planCalls(caller: Caller): Required<Pick<AdminClient, "getPlan" | "chan
         ...(replicas === undefined ? {} : { replicas }),
       };
       return planOf(await caller.call("changePlan", fields, options));
+    },
+    async recoverGroup(group, options = {}) {
+      const { from, empty = false } = options;
+      const fields = { group, empty, ...(from === undefined ? {} : { from }) };
+      const response = await caller.call("recoverGroup", fields, options);
+      const { recovered, lostNodes, nodes, queues } = response;
+      const survivors = response.survivors.map(({ node, term, entry }) => ({
+        node,
+        term: Number(term),
+        entry: Number(entry),
+      }));
+      return { group, recovered, survivors, lostNodes, nodes, queues };
     },
   };
 }

@@ -22,7 +22,7 @@ import {
 import type { CatalogueState } from "../commands/outcome.ts";
 import type { QueueId } from "../ids.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
-import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../snapshot/units.ts";
+import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
 import { RemoteIndex } from "./remote-index.ts";
 import { decodeRemoteQueue, encodeRemoteQueue, type RemoteQueue } from "./remote-queue.ts";
 import { SETTING_PREFIX } from "./setting-prefix.ts";
@@ -195,7 +195,7 @@ export class Catalogue {
       .map(([, record]) => record);
   }
 
-  units(): Iterable<Unit> {
+  units(): readonly CatalogueRecord[] {
     return sortedEntries(this.#byId).map(([, record]) => record);
   }
 

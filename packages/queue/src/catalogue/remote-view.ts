@@ -2,7 +2,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../commands/sync-commands.ts";
 import type { QueueId } from "../ids.ts";
-import type { Catalogue } from "./catalogue.ts";
+import type { Catalogue, CatalogueEntry } from "./catalogue.ts";
 import type { RemoteQueue } from "./remote-queue.ts";
 
 /** The queues whose messages are in data groups. */
@@ -31,6 +31,11 @@ export class RemoteQueuesView {
   /** Returns undefined for a queue that is in group 0, is not created yet, or is completely deleted. */
   get(queueId: QueueId): RemoteQueue | undefined {
     return this.#catalogue.byId(queueId)?.remote;
+  }
+
+  /** Returns the catalogue entries of a data group, in any state, ordered by id. It reads the whole catalogue. */
+  entriesOf(group: GroupId): readonly CatalogueEntry[] {
+    return this.#catalogue.units().filter((record) => record.group === group);
   }
 
   /** Returns the command that brings the queue's data group to the current version. */

@@ -34,6 +34,7 @@ import {
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
 import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
+import { readRecoverGroup } from "./recover-command.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { readDeliver, readRecall, readResults, readShip } from "./transfer-commands.ts";
 
@@ -56,6 +57,7 @@ const WITHOUT_QUEUE: ReadonlySet<CommandKind> = new Set([
   "openSession",
   "hold",
   "endHold",
+  "recoverGroup",
   "initCluster",
   "raiseLevel",
   "setLayout",
@@ -144,6 +146,9 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
       if (level < 2 || level > LEVEL_MAX) reader.fail();
       return 1;
     }
+    case "recoverGroup":
+      readRecoverGroup(reader);
+      return 1;
     case "setLayout":
       return walkLayout(reader);
     case "createQueue":

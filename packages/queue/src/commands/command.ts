@@ -48,6 +48,7 @@ export const COMMAND = {
   recall: 31,
   hold: 32,
   endHold: 33,
+  recoverGroup: 34,
 } as const;
 
 /** The name of a command. */

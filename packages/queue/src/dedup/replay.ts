@@ -98,6 +98,7 @@ function outcomeOf(
     case "initCluster":
     case "hold":
     case "endHold":
+    case "recoverGroup":
     case "ship":
     case "settleShipment":
     case "recall":

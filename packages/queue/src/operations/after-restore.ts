@@ -15,7 +15,7 @@ import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/state-transitions.ts";
-import { QueueState } from "../queue.ts";
+import { type QueuePage, QueueState } from "../queue.ts";
 import { undoLease } from "./settle.ts";
 
 /** The cluster setting that holds the lineage. Older versions replicate it like any other setting. */
@@ -49,6 +49,16 @@ export function lineageOf(core: Core): string {
 
 /** Completes a restore. It runs before anything else in the first entry, while `core.wall` is the backup's time. */
 export function completeRestore(core: Core, backupId: string, wallMs: number): void {
+  advanceCounters(core, wallMs);
+  // Only group 0 may assign queue ids, which a setting needs, and nodes compare only its lineage.
+  if (core.group === 0) storeLineage(core, `${backupId}/${wallMs}`);
+  core.chain.number(wallMs);
+  core.restoredFrom = undefined;
+  core.restoreCompletedIndex = core.appliedIndex;
+}
+
+/** Advances the queue ids, fencing tokens and sequence numbers past all that were issued before `wallMs`. */
+export function advanceCounters(core: Core, wallMs: number): void {
   const times = { backupMs: core.wall, nowMs: wallMs < CLOCK_END_MS ? wallMs : 0 };
   core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
   for (const queue of core.queues.values()) {
@@ -57,11 +67,6 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
     queue.nextToken = advanced(queue.nextToken, TOKENS, times);
     queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, times);
   }
-  // Only group 0 may assign queue ids, which a setting needs, and nodes compare only its lineage.
-  if (core.group === 0) storeLineage(core, `${backupId}/${wallMs}`);
-  core.chain.number(wallMs);
-  core.restoredFrom = undefined;
-  core.restoreCompletedIndex = core.appliedIndex;
 }
 
 function advanced(
@@ -97,10 +102,10 @@ function storeLineage(core: Core, lineage: string): void {
   core.queueChanges += 1;
 }
 
-/** Undoes every lease and restores the receive counts. */
-export function endAllLeases(core: Core): void {
+/** Undoes every lease and restores the receive counts. The order of `pages` affects the order of redelivery. */
+export function endAllLeases(core: Core, pages: Iterable<QueuePage> = core.pool.all()): void {
   // Iterate over a copy, because dead-lettering a message may allocate a page in another queue.
-  for (const page of [...core.pool.all()]) {
+  for (const page of [...pages]) {
     if (page.purged) continue;
     core.touch(page.queue);
     for (let slot = 0; slot < page.used && page.live > 0; slot++) {

@@ -18,6 +18,7 @@ import {
   applySet,
 } from "./queues.ts";
 import { applyReceive } from "./receive.ts";
+import { applyRecoverGroup } from "./recover-group.ts";
 import { applyConfirmSync, applyToRemoteQueue } from "./remote-admin.ts";
 import { applySend } from "./send.ts";
 import { applySendFifo } from "./send-fifo.ts";
@@ -74,6 +75,9 @@ export function dispatch(core: Core, call: Call): void {
       return;
     case "endHold":
       applyEndHold(core, call);
+      return;
+    case "recoverGroup":
+      applyRecoverGroup(core, call);
       return;
     case "openSession":
       applyOpenSession(core, call);

@@ -9,7 +9,6 @@ import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ClockAnchor } from "../clock/clock-anchor.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
 import type { SharedBudgets } from "../leader/shared-budgets.ts";
-import type { Layout } from "../placement/layout.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
@@ -55,8 +54,6 @@ export interface ReplicaDeps extends DedupSyncDeps {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   /** Returns this node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
-  /** Returns the layout according to that copy. */
-  layout(): Layout | undefined;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

@@ -145,19 +145,4 @@ describe("the courier", () => {
     harness.settle();
     expect([harness.contents(target).length, harness.network.length]).toEqual([2, 2]);
   });
-
-  test("a shipment to a group that the layout has dropped is abandoned", () => {
-    const { harness, source, target } = setUp();
-    harness.refreshCatalogue();
-    deadLetters(harness, source, "a");
-    harness.delete(target);
-    harness.layout = { version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups: [] };
-    harness.settle({ down: 2 });
-    harness.refreshCatalogue();
-    harness.settle({ down: 2 });
-    expect(harness.group(1).machine.transfers.inFlight.size).toBe(1);
-    harness.layout = { ...harness.layout, nextGroup: 3 };
-    harness.settle({ down: 2 });
-    expect(harness.group(1).machine.available(queueId(source))).toBe(1);
-  });
 });

@@ -17,7 +17,6 @@ import {
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
-import type { Layout } from "../placement/layout.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
@@ -36,7 +35,6 @@ export interface CourierNode {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   /** Returns the node's copy of group 0, which may be stale. */
   metadata(): Pick<QueueMachine, "transfers"> | undefined;
-  layout(): Layout | undefined;
 }
 
 /** The collaborators of {@link Courier}. */
@@ -152,10 +150,6 @@ export class Courier {
     const number = transfers.lastNumber(group);
     const shipment = transfers.shipment(group);
     this.#busy.add(group);
-    if (this.#isDissolved(group)) {
-      this.#settle(group, number, new Uint8Array(shipment.length).fill(DELIVERY.omitted));
-      return;
-    }
     const present = shipment.filter((message) => message !== undefined);
     const send = (records: readonly Uint8Array[]): void => {
       // Encode at once, because the records share memory with the log.
@@ -186,16 +180,6 @@ export class Courier {
         dropped: () => this.#busy.delete(group),
       },
     );
-  }
-
-  /**
-   * Whether the layout has dropped the group, which happens when an operator recovers it under a new id. It will never
-   * respond, so its shipment is sent again to wherever the queues are now, and may arrive twice.
-   */
-  #isDissolved(group: GroupId): boolean {
-    const layout = this.#deps.node.layout();
-    if (layout === undefined || group === 0 || group >= layout.nextGroup) return false;
-    return !layout.groups.some(({ id }) => id === group);
   }
 
   #onReadFailed(group: GroupId, failure: StoreFailure): void {

@@ -38,7 +38,6 @@ export interface LeadershipDeps {
     | "later"
     | "call"
     | "metadata"
-    | "layout"
     | "randomBytes"
   >;
   readonly raft: Raft;

@@ -28,6 +28,7 @@ import {
   type Layout,
   METADATA_GROUP,
 } from "../placement/layout.ts";
+import { eraOfPlacement, startOfEra } from "../recovery/era.ts";
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
@@ -217,7 +218,15 @@ export class DirectoryRestorer {
         end(made.failure);
         return;
       }
-      const hardState = { term, vote: 0 as const, incarnation: own.incarnation, commit: index };
+      // The snapshot of a replica that a recovery had superseded is of an earlier era than its placement.
+      const placement = this.#layout?.groups.find(({ id }) => id === group);
+      const first = startOfEra(placement === undefined ? 0 : eraOfPlacement(placement)).term;
+      const hardState = {
+        term: first > term ? first : term,
+        vote: 0 as const,
+        incarnation: own.incarnation,
+        commit: index,
+      };
       store.append({ hardState, entries: [] }, (written) => {
         if (!written.ok) {
           end(written.failure);

@@ -3,7 +3,7 @@
  * every message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
  * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
  */
-import { type GroupId, groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
+import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
   ENTRY_BYTES_MAX,
   newerEntry,
@@ -27,17 +27,9 @@ import {
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { type BodyBatch, bodyBatches } from "./body-batches.ts";
-import { Salvage } from "./salvage.ts";
+import { Salvage, type SalvagedReplica, type VerifiedQueue } from "./salvage.ts";
 
 const GROUP = groupId(0);
-
-/** The message counts of one queue in a verified directory. */
-export interface VerifiedQueue {
-  readonly name: string;
-  readonly messages: number;
-  /** The number of those messages whose bodies are corrupt on this disk. */
-  readonly damaged: number;
-}
 
 /** The result of verifying a data directory. */
 export type VerifyResult =
@@ -58,9 +50,9 @@ export class DirectoryVerifier {
   readonly #done: (found: VerifyResult) => void;
   readonly #progress: (part: number) => void;
   #storage: NodeStorage | undefined;
-  readonly #queues: VerifiedQueue[] = [];
-  /** The groups that have been verified. */
-  readonly #machines = new Map<GroupId, QueueMachine>();
+  /** The replicas that have been verified. */
+  readonly #replicas: SalvagedReplica[] = [];
+  #clusterId: Uint8Array = new Uint8Array(0);
   #nodeId = 0;
   #isDone = false;
 
@@ -96,6 +88,7 @@ export class DirectoryVerifier {
 
   #open({ clusterId, nodeId }: NodeMeta): void {
     this.#nodeId = nodeId;
+    this.#clusterId = clusterId;
     const config = {
       clusterId,
       nodeId,
@@ -114,11 +107,10 @@ export class DirectoryVerifier {
   }
 
   #verifyNextGroup(storage: NodeStorage): void {
-    const group = storage.groups[this.#machines.size];
+    const group = storage.groups[this.#replicas.length];
     if (group === undefined) {
-      const source = { storage, machines: this.#machines, nodeId: nodeId(this.#nodeId) };
-      const salvage = new Salvage(source, this.#ports);
-      this.#end({ kind: "read", node: this.#nodeId, queues: this.#queues, salvage });
+      const queues = this.#replicas.flatMap((replica) => replica.queues);
+      this.#end({ kind: "read", node: this.#nodeId, queues, salvage: new Salvage(this.#replicas) });
       return;
     }
     const store = storage.group(group);
@@ -167,7 +159,7 @@ export class DirectoryVerifier {
     const damaged: CorruptCounts = new Map();
     const { groups } = must(this.#storage, "the storage is open");
     const batches = bodyBatches(machine, store.recovered.last.index, (part) =>
-      this.#progress((this.#machines.size + part) / groups.length),
+      this.#progress((this.#replicas.length + part) / groups.length),
     );
     // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
@@ -208,9 +200,18 @@ export class DirectoryVerifier {
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
-    for (const queue of queues)
-      if (!queue.name.startsWith(SETTING_PREFIX)) this.#queues.push(queue);
-    this.#machines.set(store.group, machine);
+    this.#replicas.push({
+      directory: {
+        storage,
+        ports: this.#ports,
+        clusterId: this.#clusterId,
+        node: nodeId(this.#nodeId),
+      },
+      store,
+      machine,
+      last: store.recovered.last,
+      queues: queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX)),
+    });
     this.#verifyNextGroup(storage);
   }
 

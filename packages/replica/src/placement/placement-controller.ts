@@ -5,6 +5,7 @@
 import type { GroupId, MonotonicMs, Term } from "@kqueuey/base";
 import { encodeSetLayout, GROUPS_LEVEL } from "@kqueuey/queue";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
+import { GroupRecovery } from "../recovery/group-recovery.ts";
 import type { Replica } from "../replica.ts";
 import { ClusterObserver, type ClusterObserverDeps } from "./cluster-observer.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -34,6 +35,7 @@ export interface PlacementControllerDeps extends ClusterObserverDeps, PlannerSet
 /** One node's placement work. */
 export class PlacementController {
   readonly settings: PlannerSettingsWriter;
+  readonly recovery: GroupRecovery;
   readonly #deps: PlacementControllerDeps;
   readonly #events: Pick<NodeEvents, "log">;
   readonly #handOverAfterMs: number;
@@ -51,6 +53,7 @@ export class PlacementController {
     this.#events = events;
     this.#deps = deps;
     this.settings = new PlannerSettingsWriter(deps);
+    this.recovery = new GroupRecovery(deps, () => this.#view, events.log);
     const { deadAfterMs = DEAD_AFTER_MS, handOverAfterMs } = config.placement ?? {};
     this.#handOverAfterMs =
       handOverAfterMs ?? Math.min(HAND_OVER_AFTER_MS, deadAfterMs * HAND_OVER_FRACTION_MAX);
@@ -60,6 +63,7 @@ export class PlacementController {
   /** Does the work that is due. Call it on every tick of the engine. */
   tick(nowMs: MonotonicMs): void {
     this.settings.tick(nowMs);
+    this.recovery.tick(nowMs);
     if (nowMs < this.#nextRunMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
     if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;

@@ -27,6 +27,8 @@ export interface FrameDispatcherDeps {
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
+  /** Returns true if the peer's replica may be from before a recovery of the group, or this node's replica is. */
+  isOfOtherEra?(peer: NodeId, group: GroupId): boolean;
   onBackupMessage(from: NodeId, group: GroupId, message: Uint8Array): void;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void;
@@ -52,6 +54,7 @@ export class FrameDispatcher {
   ): void {
     const { from } = source;
     const { peers, replica, router } = this.#deps;
+    if (isBetweenReplicas(frame) && this.#deps.isOfOtherEra?.(from, frame.group) === true) return;
     switch (frame.kind) {
       case "raft":
         this.#dispatchRaft(from, frame, nowMs);
@@ -131,4 +134,12 @@ export class FrameDispatcher {
     peers.onNodeInfo(from, frame.nodeInfo);
     if (!before && features.understands(from, PEER_REPAIR)) repair().peerAvailable(from);
   }
+}
+
+/** Returns true for the frames, other than Raft's, that assume that two replicas have the same history. */
+function isBetweenReplicas(
+  frame: Frame,
+): frame is Extract<Frame, { kind: "snapshot" | "repair" | "dedup" | "hash" }> {
+  const { kind } = frame;
+  return kind === "snapshot" || kind === "repair" || kind === "dedup" || kind === "hash";
 }

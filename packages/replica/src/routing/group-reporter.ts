@@ -24,6 +24,8 @@ export interface GroupReporterDeps {
   /** Returns this node's replica of group 0, once it is open. */
   metadata(): Replica | undefined;
   replicas(): Iterable<Replica>;
+  /** Returns the replicas that no longer run, because their groups have been recovered without them. */
+  superseded?(): Iterable<Replica>;
   /** Returns the boot number of this process, once the data directory is open. */
   boot(): number | undefined;
   others(): readonly NodeId[];
@@ -129,6 +131,7 @@ export class GroupReporter {
       if (replica.group === METADATA_GROUP) continue;
       replicas.push(reportOn(replica, boot, this.#deps.nowMs()));
     }
+    for (const replica of this.#deps.superseded?.() ?? []) replicas.push(leaderlessReport(replica));
     replicas.sort((one, other) => one.group - other.group);
     return { boot, metadataIndex: machine.appliedIndex, replicas };
   }
@@ -139,6 +142,7 @@ function reportOn(replica: Replica, boot: number, nowMs: MonotonicMs): ReplicaRe
   const status = raft.status();
   const { term, applied, membership } = status;
   const isCounted = whyNotCounted(status, raft.recordedMatches(), boot) === undefined;
+  if (status.leader === 0) return { ...leaderlessReport(replica), isCounted };
   // A leader's clock may jump forward until it serves. Raft's role changes before the replica learns of it.
   if (!replica.isServing || status.role !== "leader" || term !== replica.role.term) {
     return { group, term, applied, isCounted, leader: undefined };
@@ -151,16 +155,28 @@ function reportOn(replica: Replica, boot: number, nowMs: MonotonicMs): ReplicaRe
   return { group, term, applied, isCounted, leader };
 }
 
+function leaderlessReport({ group, raft }: Replica): ReplicaReport {
+  const { term, applied, lastIndex, probation, membership } = raft.status();
+  const leaderless = {
+    lastTerm: raft.lastTerm,
+    lastIndex,
+    canVote: !probation,
+    membership: membership.members.length === 0 ? undefined : membership,
+  };
+  return { group, term, applied, isCounted: false, leader: undefined, leaderless };
+}
+
 /** Returns true if two reports differ only in their indexes and times. */
 function isEquivalent(one: Published, other: Published): boolean {
   if (one.isCurrent !== other.isCurrent || one.probe !== other.probe) return false;
   if (one.report.replicas.length !== other.report.replicas.length) return false;
-  return one.report.replicas.every(({ group, term, isCounted, leader }, at) => {
+  return one.report.replicas.every(({ group, term, isCounted, leader, leaderless }, at) => {
     const before = other.report.replicas[at];
     return (
       before?.group === group &&
       before.term === term &&
       before.isCounted === isCounted &&
+      before.leaderless?.lastIndex === leaderless?.lastIndex &&
       before.leader?.epoch === leader?.epoch &&
       before.leader?.membership === leader?.membership
     );

@@ -28,7 +28,15 @@ export class GroupTable {
   readonly #clocks = new Map<GroupId, ClusterClock>();
   /** Derived from the reports when it is first needed after a change. */
   #leaders: Map<GroupId, GroupLeader> | undefined;
+  /** The first term of each recovered group's era. A leader with a lower term is superseded. */
+  #firstTerms: ReadonlyMap<GroupId, Term> = new Map();
   #nowMs = 0;
+
+  /** Sets the lowest term that the leader of each recovered group can have. */
+  setFirstTerms(terms: ReadonlyMap<GroupId, Term>): void {
+    this.#firstTerms = terms;
+    this.#leaders = undefined;
+  }
 
   /** Advances the table's time, and stops listing the leaders that have been silent for too long. */
   tick(nowMs: MonotonicMs): void {
@@ -83,6 +91,7 @@ export class GroupTable {
       if (isExpired) continue;
       for (const { group, term, leader } of report.replicas) {
         if (leader === undefined || term <= (leaders.get(group)?.term ?? 0)) continue;
+        if (term < (this.#firstTerms.get(group) ?? 0)) continue;
         leaders.set(group, { node, term, ...leader });
       }
     }

@@ -19,6 +19,10 @@ export interface HostedReplicas {
     readonly group: GroupId;
     readonly raft: { status(): { readonly incarnation: Incarnation } };
   }>;
+  /** Returns the replicas that no longer run, because their groups have been recovered without them. */
+  superseded(): Iterable<{ readonly group: GroupId }>;
+  /** Returns the number of voters that the leader of a group's current era reports, or 0 if there is no leader. */
+  voterCount(group: GroupId): number;
   /** Stops a replica and ends its requests. */
   remove(group: GroupId): void;
 }
@@ -46,12 +50,16 @@ export class Hosting {
 
   /** Starts the changes that the layout requires. */
   tick(storage: NodeStorage, layout: Layout, nowMs: MonotonicMs): void {
-    const { id, replicas, log } = this.#deps;
+    const { id, replicas } = this.#deps;
     for (const { group, raft } of replicas.values()) {
       if (!mayDrop(layout, { group, node: id }, () => raft.status().incarnation)) continue;
-      replicas.remove(group);
-      storage.dropGroup(group);
-      log("info", "replica.dropped", { group });
+      this.#drop(storage, group);
+    }
+    // If the recovery fails, a superseded replica may be the last copy. It stays until the new era has two, unless
+    // this node is to hold one of them.
+    for (const { group } of replicas.superseded()) {
+      const isListed = layout.groups.some((each) => each.id === group && each.nodes.includes(id));
+      if (replicas.voterCount(group) >= (isListed ? 1 : 2)) this.#drop(storage, group);
     }
     if (nowMs < this.#retryAtMs) return;
     for (const placement of layout.groups) {
@@ -59,6 +67,12 @@ export class Hosting {
       const isFounder = mayFound(placement, { node: id, boot: storage.boot });
       this.#open(storage, { group: placement.id, isFounder }, nowMs);
     }
+  }
+
+  #drop(storage: NodeStorage, group: GroupId): void {
+    this.#deps.replicas.remove(group);
+    storage.dropGroup(group);
+    this.#deps.log("info", "replica.dropped", { group });
   }
 
   #open(

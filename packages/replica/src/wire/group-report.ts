@@ -2,9 +2,11 @@
  * The report in which a node tells its peers about its replicas of data groups, and its encoding.
  *
  *     report   u53 boot · u53 metadata index · u16 count · replicas
- *     replica  u16 group · u53 term · u53 applied index · u8 flags · leader, if flag 2 is set
- *                flags: 1 if the replica is counted, 2 if it is the leader
+ *     replica  u16 group · u53 term · u53 applied index · u8 flags · leader, if flag 2 is set ·
+ *              log, if flag 4 is set
+ *                flags: 1 if the replica is counted, 2 if it is the leader, 4 if it knows no leader
  *     leader   u48 cluster time · u32 epoch · u16 length · membership, which is empty if there is none
+ *     log      u53 last term · u53 last index · u8 can vote · u16 length · membership
  */
 import type { ByteReader, ByteWriter, ClusterTimeMs, GroupId, LogIndex, Term } from "@kqueuey/base";
 import { clusterTime, groupId, logIndex, term } from "@kqueuey/base";
@@ -20,6 +22,16 @@ export interface LeaderReport {
   readonly membership: Membership | undefined;
 }
 
+/** What a replica reports while it knows no leader. A recovery chooses its survivor from these reports. */
+export interface LeaderlessReport {
+  readonly lastTerm: Term;
+  readonly lastIndex: LogIndex;
+  /** False if the replica is in probation. */
+  readonly canVote: boolean;
+  /** The latest membership in the replica's log, or undefined if the log has none. */
+  readonly membership: Membership | undefined;
+}
+
 /** The state of one replica of a data group. */
 export interface ReplicaReport {
   readonly group: GroupId;
@@ -29,6 +41,7 @@ export interface ReplicaReport {
   readonly isCounted: boolean;
   /** Defined if this replica is the leader and has begun to serve requests. */
   readonly leader: LeaderReport | undefined;
+  readonly leaderless?: LeaderlessReport;
 }
 
 /** A node's report. */
@@ -43,24 +56,37 @@ export interface GroupsReport {
 
 const IS_COUNTED = 1;
 const IS_LEADER = 2;
+const IS_LEADERLESS = 4;
 
 /** Encodes a report. */
 export function writeGroupsReport(writer: ByteWriter, report: GroupsReport): void {
   writer.u53(report.boot);
   writer.u53(report.metadataIndex);
   writer.u16(report.replicas.length);
-  for (const { group, term: at, applied, isCounted, leader } of report.replicas) {
+  for (const { group, term: at, applied, isCounted, leader, leaderless } of report.replicas) {
     writer.u16(group);
     writer.u53(at);
     writer.u53(applied);
-    writer.u8((isCounted ? IS_COUNTED : 0) | (leader === undefined ? 0 : IS_LEADER));
-    if (leader === undefined) continue;
-    writer.u48(leader.clusterTime);
-    writer.u32(leader.epoch);
-    const membership = leader.membership && encodeMembership(leader.membership);
-    writer.u16(membership?.length ?? 0);
-    if (membership !== undefined) writer.raw(membership);
+    const role = (leader ? IS_LEADER : 0) | (leaderless ? IS_LEADERLESS : 0);
+    writer.u8((isCounted ? IS_COUNTED : 0) | role);
+    if (leader !== undefined) {
+      writer.u48(leader.clusterTime);
+      writer.u32(leader.epoch);
+      writeMembership(writer, leader.membership);
+    }
+    if (leaderless !== undefined) {
+      writer.u53(leaderless.lastTerm);
+      writer.u53(leaderless.lastIndex);
+      writer.u8(leaderless.canVote ? 1 : 0);
+      writeMembership(writer, leaderless.membership);
+    }
   }
+}
+
+function writeMembership(writer: ByteWriter, membership: Membership | undefined): void {
+  const bytes = membership && encodeMembership(membership);
+  writer.u16(bytes?.length ?? 0);
+  if (bytes !== undefined) writer.raw(bytes);
 }
 
 /** Decodes a report. The caller must check `reader.ok`. */
@@ -74,7 +100,9 @@ export function readGroupsReport(reader: ByteReader): GroupsReport {
     const applied = logIndex(reader.u53());
     const flags = reader.u8();
     const leader = (flags & IS_LEADER) === 0 ? undefined : readLeader(reader);
-    replicas.push({ group, term: at, applied, isCounted: (flags & IS_COUNTED) !== 0, leader });
+    const replica = { group, term: at, applied, isCounted: (flags & IS_COUNTED) !== 0, leader };
+    if ((flags & IS_LEADERLESS) === 0) replicas.push(replica);
+    else replicas.push({ leaderless: readLeaderless(reader), ...replica });
   }
   return { boot, metadataIndex, replicas };
 }
@@ -82,8 +110,19 @@ export function readGroupsReport(reader: ByteReader): GroupsReport {
 function readLeader(reader: ByteReader): LeaderReport {
   const time = clusterTime(reader.u48());
   const epoch = reader.u32();
+  return { clusterTime: time, epoch, membership: readMembership(reader) };
+}
+
+function readLeaderless(reader: ByteReader): LeaderlessReport {
+  const lastTerm = term(reader.u53());
+  const lastIndex = logIndex(reader.u53());
+  const canVote = reader.u8() === 1;
+  return { lastTerm, lastIndex, canVote, membership: readMembership(reader) };
+}
+
+function readMembership(reader: ByteReader): Membership | undefined {
   const bytes = reader.raw(reader.u16());
   const membership = decodeMembership(bytes);
   if (bytes.length > 0 && membership === undefined) reader.fail();
-  return { clusterTime: time, epoch, membership };
+  return membership;
 }

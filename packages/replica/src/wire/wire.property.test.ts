@@ -318,6 +318,14 @@ describe("the wire formats", () => {
             applied: logIndex(2 ** 33),
             isCounted: at > 0,
             leader: leader && { clusterTime: clusterTime(2 ** 40), epoch: 2, ...leader },
+            ...(leader === undefined && {
+              leaderless: {
+                lastTerm: term(2 ** 32),
+                lastIndex: logIndex(9),
+                canVote: true,
+                membership: bootstrapMembership([nodeId(1)]),
+              },
+            }),
           })),
         },
       },

@@ -2,11 +2,10 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { decodeUtf8, encodeUtf8, type GroupId, must, wallTime } from "@kqueuey/base";
+import { decodeUtf8, type GroupId, must, wallTime } from "@kqueuey/base";
 import { COMMAND, holdCommand, readHold } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import type { ReceivedMessage } from "../broker/broker.ts";
-import { CallAborter } from "../broker/call-signal.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
@@ -21,85 +20,11 @@ import {
   settle,
 } from "./testing/group-backups.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
+import { CALL, User } from "./testing/user.ts";
 
-const CALL = { principal: "tester", signal: new CallAborter() };
 const HOUR_MS = 3_600_000;
 /** After this time, a deduplication key is only in the archive, which is not part of the replicated state. */
 const KEYS_ARCHIVED_MS = 150_000;
-
-/** Uses the queues of a cluster through one node. The calls advance the cluster's time until they complete. */
-class User {
-  readonly cluster: MemoryCluster;
-  node: MemoryNode;
-
-  constructor(cluster: MemoryCluster) {
-    this.cluster = cluster;
-    this.node = cluster.node;
-  }
-
-  /** Creates a queue and returns its group. */
-  async create(name: string): Promise<GroupId> {
-    const options = { attributes: {}, extra: {}, tags: {} };
-    await settle(this.cluster, this.node.broker.createQueue(CALL, name, options));
-    return must(this.#entry(name), "the queue exists").group;
-  }
-
-  /** Sends a message and returns its id. */
-  async send(
-    queue: string,
-    text: string,
-    more: { delayMs?: number; deduplicationId?: string } = {},
-  ) {
-    const message = { body: encodeUtf8(text), attributes: [], ...more };
-    const [result] = await settle(this.cluster, this.node.broker.send(CALL, queue, [message]));
-    if (result?.ok !== true) throw new Error("the send failed");
-    return result.messageId;
-  }
-
-  async receive(queue: string): Promise<readonly ReceivedMessage[]> {
-    const options = { maxMessages: 10, visibilityTimeoutMs: HOUR_MS };
-    const delivery = await settle(this.cluster, this.node.broker.receive(CALL, queue, options));
-    delivery.written();
-    return delivery.messages;
-  }
-
-  async texts(queue: string): Promise<readonly unknown[]> {
-    return (await this.receive(queue)).map(({ body }) => decodeUtf8(body));
-  }
-
-  async acknowledge(queue: string, message: ReceivedMessage | undefined) {
-    const handles = [must(message, "a message was received").receiptHandle];
-    const [result] = await settle(this.cluster, this.node.broker.tombstone(CALL, queue, handles));
-    return result;
-  }
-
-  /** A new queue prefers the group of its dead-letter queue, so the tests set the policy afterwards. */
-  async setDeadLetterQueue(name: string, queue: string): Promise<void> {
-    const changes = { attributes: { deadLetter: { queue, maximumReceives: 1 } }, extra: {} };
-    await settle(this.cluster, this.node.broker.setQueueAttributes(CALL, name, changes));
-  }
-
-  /** Sends a message, fails its delivery, and waits until it has left for the dead-letter queue. */
-  async deadLetter(queue: string, text: string): Promise<void> {
-    await this.send(queue, text);
-    const { receiptHandle } = must((await this.receive(queue))[0], "a message");
-    await settle(
-      this.cluster,
-      this.node.broker.release(CALL, queue, [{ receiptHandle, delayMs: 0 }]),
-    );
-    this.cluster.advanceUntil("the outbox is empty", () => this.view(queue)?.outbox === 0);
-  }
-
-  /** The queue's counts at its group's leader. */
-  view(name: string) {
-    const { group, queueId } = must(this.#entry(name), "the queue exists");
-    return this.cluster.leaderOf(group).engine.replica(group)?.machine.describe(queueId);
-  }
-
-  #entry(name: string) {
-    return this.cluster.leader.engine.replica(CATALOGUE)?.machine.findQueue(name);
-  }
-}
 
 function started(nodes = 3): User {
   return new User(new MemoryCluster({ nodes }));

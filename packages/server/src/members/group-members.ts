@@ -96,9 +96,13 @@ export function requireQuorumsWithout(
       const why = `group ${group} is moving a replica and may need node ${removed.id} for its quorum`;
       throw new KQueueyError("UNAVAILABLE", `${why}: try again when the move is complete`);
     }
+    const orRecover =
+      groups.leaderOf(group) === undefined
+        ? `, or run kqueuey recover --group ${group} if its nodes are lost for good`
+        : "";
     throw new KQueueyError(
       "UNSAFE",
-      `without node ${removed.id}, the reachable voters of group ${group} are not a quorum, so its queues would be unavailable: first bring a node back or add one`,
+      `without node ${removed.id}, the reachable voters of group ${group} are not a quorum, so its queues would be unavailable: first bring a node back or add one${orRecover}`,
     );
   }
 }

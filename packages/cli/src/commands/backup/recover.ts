@@ -1,106 +1,165 @@
-/** `kqueuey recover`: disaster recovery. Exports a stopped node's data as a backup after quorum is permanently lost. */
+/** `kqueuey recover`: disaster recovery. Exports the data of stopped nodes after a permanent loss of quorum. */
 import { KQueueyError } from "@kqueuey/contract";
-import { lastWriteOf, rejectionText, salvageBackup } from "@kqueuey/server";
-import type { Command } from "commander";
+import { lastWriteOf, rejectionText, type Salvage, salvageBackup } from "@kqueuey/server";
+import { type Command, Option } from "commander";
+import { countParser } from "../../args/values.ts";
 import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
 import { isDataDirectory, readDataDirectory } from "../../backups/data-directory.ts";
 import { describeHead, pluralize } from "../../backups/format.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
-import { exampleText, print } from "../../cluster/cluster-command.ts";
+import { addClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatCount, formatMessages, formatTime } from "../../render/table.ts";
+import { describeQueues, type RecoverGroupOptions, recoverGroup } from "./recover-group.ts";
 
-interface Options {
-  readonly json: boolean | undefined;
+interface Options extends RecoverGroupOptions {
+  readonly group?: number;
   readonly to?: string;
 }
 
 /** Registers `kqueuey recover`. */
 export function addRecover(program: Command, context: CliContext): void {
-  program
+  const command = program
     .command("recover")
-    .summary("export a stopped node's data after a permanent loss of quorum")
+    .summary("recover a data group or the whole cluster after a permanent loss of quorum")
     .description(
-      "Disaster recovery for a cluster that has permanently lost its quorum. Without --to, prints " +
+      "With --group, recovers one data group that has permanently lost its quorum, while the cluster " +
+        "keeps running. Without --from or --empty, it only prints what would be lost.\n\n" +
+        "With a directory, recovers a cluster that has permanently lost its quorum. Without --to, prints " +
         "the node's last log position: run it on every surviving node and choose the one with the " +
         "highest term, then the highest entry. With --to, writes all of the node's data to a backup " +
-        "file for `kqueuey restore`. The data directory is not modified.",
+        "file for `kqueuey restore`. If no node has every data group, pass several directories, and the " +
+        "most advanced replica of each group is used. The directories are not modified.",
     )
-    .argument("<directory>", "the data directory of a stopped node")
+    .argument("[directories...]", "the data directories of stopped nodes")
     .option("--to <file>", "write a backup to this file")
-    .option("--json", "print JSON")
-    .addHelpText(
-      "after",
-      exampleText([
-        "kqueuey recover /var/lib/kqueuey",
-        "kqueuey recover /var/lib/kqueuey --to saved.kq",
-        "kqueuey restore saved.kq --config /etc/kqueuey.yaml",
-      ]),
+    .addOption(
+      new Option("--group <id>", "the data group to recover in the running cluster")
+        .argParser(countParser(0, 65_535))
+        .conflicts("to"),
     )
-    .action((directory: string, options: Options) => recover(context, directory, options));
+    .addOption(
+      new Option("--from <node>", "continue from this node's replica, and lose what it lacks")
+        .argParser(countParser(1, 65_535))
+        .conflicts("empty"),
+    )
+    .option(
+      "--empty",
+      "if a data group has no replica left, recreate its queues without their messages",
+    );
+  addClusterOptions(command, [
+    "kqueuey recover --group 4",
+    "kqueuey recover --group 4 --from 2",
+    "kqueuey recover /var/lib/kqueuey",
+    "kqueuey recover /var/lib/kqueuey --to saved.kq",
+    "kqueuey recover node-1 node-4 node-5 --to saved.kq",
+    "kqueuey restore saved.kq --config /etc/kqueuey.yaml",
+  ]).action((directories: readonly string[], options: Options) => {
+    const { group, from } = options;
+    if (group !== undefined && directories.length === 0)
+      return recoverGroup(context, group, options);
+    if (directories.length > 0 && (group ?? from) === undefined)
+      return recover(context, directories, options);
+    const text = "pass either the data directories of stopped nodes, or --group and its options";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  });
 }
 
-async function recover(context: CliContext, directory: string, options: Options): Promise<void> {
-  const { node, queues, salvage } = await readOrThrow(context, directory);
+async function recover(
+  context: CliContext,
+  directories: readonly string[],
+  options: Options,
+): Promise<void> {
+  const salvage = await readAll(context, directories, options);
+  const { queues, missing } = salvage;
+  const node = salvage.node;
+  const isCombined = directories.length > 1;
   const { term, index } = salvage.last;
   const writtenAtMs = await lastWriteOf(salvage);
   const writtenAt = writtenAtMs === undefined ? undefined : formatTime(writtenAtMs);
   const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
   const damaged = queues.reduce((sum, queue) => sum + queue.damaged, 0);
-  const groups = salvage.groups.slice(1).map((id) => {
-    const last = salvage.lastOf(id);
-    return { id, term: last.term, entry: last.index };
-  });
+  const groups = salvage.groups
+    .slice(1)
+    .filter((id) => !missing.includes(id))
+    .map((id) => {
+      const last = salvage.lastOf(id);
+      return { id, term: last.term, entry: last.index, node: salvage.nodeOf(id) };
+    });
+  const emptied = missing.map((id) => ({ id, queues: salvage.queueNamesOf(id) }));
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
     ...groups.map(
-      (each) => `data group ${each.id}: term ${each.term}, entry ${formatCount(each.entry)}`,
+      (each) =>
+        `data group ${each.id}: term ${each.term}, entry ${formatCount(each.entry)}${isCombined ? `, from node ${each.node}` : ""}`,
+    ),
+    ...emptied.map(
+      ({ id, queues: names }) =>
+        `data group ${id}: no replica, so all messages are lost in ${describeQueues(names)}`,
     ),
     `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`,
   ];
   if (damaged > 0)
     lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);
   const { to, json } = options;
-  if (to === undefined) lines.push(...COMPARE_ADVICE);
+  if (to === undefined) lines.push(isCombined ? "`--to FILE` exports this data." : COMPARE_ADVICE);
   else {
     const progress = new TransferProgress(context, "copied", json);
     const source = abortable(salvageBackup(salvage), context.signal);
     const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
     lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
   }
+  const [directory] = directories;
   const summary = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
   const file = to === undefined ? {} : { file: to };
   print(
     context,
     { json },
     {
-      json: { ...summary, ...(groups.length > 0 && { groups }), ...file },
+      json: {
+        ...summary,
+        ...(groups.length > 0 && { groups }),
+        ...(emptied.length > 0 && { emptied }),
+        ...file,
+      },
       text: `${lines.join("\n")}\n`,
     },
   );
 }
 
-async function readOrThrow(context: CliContext, directory: string) {
+async function readAll(
+  context: CliContext,
+  directories: readonly string[],
+  { empty }: Options,
+): Promise<Salvage> {
+  const read: Salvage[] = [];
+  for (const directory of directories) read.push(await readOrThrow(context, directory));
+  const salvage = read.reduce((all, next) => all.with(next));
+  const why = salvage.whyUnusable({ acceptsMissing: empty === true });
+  if (why === undefined) return salvage;
+  const advice =
+    salvage.missing.length > 0 && empty !== true
+      ? "pass the directories of more nodes in the same command, restore the latest backup, or add --empty to lose the messages of those groups"
+      : "use another node's directory or the latest backup";
+  const text = `a cluster cannot be rebuilt from ${directories.join(", ")}: ${why}; ${advice}`;
+  throw new KQueueyError("CONFIG_INVALID", text);
+}
+
+async function readOrThrow(context: CliContext, directory: string): Promise<Salvage> {
   if (!isDataDirectory(directory)) {
     const text = `${directory} is not a data directory: pass the node's --storage-directory`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const result = await readDataDirectory(context, directory, "read");
-  if (result.kind === "read") {
-    const why = result.salvage.whyUnusable();
-    if (why === undefined) return result;
-    const text = `a cluster cannot be rebuilt from ${directory}: ${why}; use another node's directory or the latest backup`;
-    throw new KQueueyError("CONFIG_INVALID", text);
-  }
+  if (result.kind === "read") return result.salvage;
   const problem =
     result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;
   throw new KQueueyError("CONFIG_INVALID", text);
 }
 
-const COMPARE_ADVICE = [
-  "Run this on every surviving node and choose the one with the highest term, then entry. `--to FILE` exports its data.",
-];
+const COMPARE_ADVICE =
+  "Run this on every surviving node and choose the one with the highest term, then entry. `--to FILE` exports its data.";
 
 const RESTORE_ADVICE = [
   "Messages that only the lost nodes had are not included. To create a new cluster from it: kqueuey restore --help",

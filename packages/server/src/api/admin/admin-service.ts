@@ -68,6 +68,7 @@ export function registerAdminService(
     upgradeCluster: serve("upgradeCluster"),
     getPlan: serve("getPlan"),
     changePlan: serve("changePlan"),
+    recoverGroup: serve("recoverGroup"),
     listKeys: serve("listKeys"),
     getKey: serve("getKey"),
     createKey: serve("createKey"),

@@ -11,6 +11,7 @@ import { isJson, json, parseJson } from "../../http/json.ts";
 import type { Members } from "../../members/members.ts";
 import { nodeSecuritySchema } from "../../members/node-security.ts";
 import { changePlan, type Planner, viewPlan } from "./plan.ts";
+import { type RecoveryEngine, recoverGroup } from "./recover-group.ts";
 
 const MINUTE_MS = 60_000;
 const INVITATION_MS = 60 * MINUTE_MS;
@@ -33,6 +34,12 @@ const membershipRequestSchema = z.discriminatedUnion("action", [
     stopped: z.boolean().optional(),
     replicas: z.literal([3, 5]).optional(),
   }),
+  z.object({
+    action: z.literal("recover"),
+    group: z.number().int().min(0).max(65_535),
+    from: node.optional(),
+    empty: z.boolean().default(false),
+  }),
 ]);
 
 const joinRequestSchema = z.object({
@@ -46,7 +53,7 @@ const joinRequestSchema = z.object({
 /** Dependencies of the membership handlers. */
 export interface MembersHandlerDeps {
   readonly members: Members;
-  readonly planner: Planner;
+  readonly planner: Planner & RecoveryEngine;
   /** The leader's client URL, or undefined while there is no leader. */
   leaderUrl(): string | undefined;
 }
@@ -79,6 +86,8 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
         return members.upgrade();
       case "plan":
         return changePlan(planner, command);
+      case "recover":
+        return recoverGroup(planner, command);
       case "transfer":
         await members.transfer(command.node);
         return {};

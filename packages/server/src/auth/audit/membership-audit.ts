@@ -61,6 +61,9 @@ function describeChange(body: Uint8Array, response: PlainResponse): string | und
   const {
     action,
     dryRun,
+    empty,
+    from,
+    group,
     node = nodeIdIn(response),
     replaces,
     replicas,
@@ -68,14 +71,18 @@ function describeChange(body: Uint8Array, response: PlainResponse): string | und
     undo,
   } = recordOf(body);
   if (typeof action !== "string" || !/^[a-z]{1,20}$/.test(action)) return undefined;
+  const isAssessment = action === "recover" && from === undefined && empty !== true;
   return [
     action,
     ...(typeof node === "number" ? [`node ${node}`] : []),
+    ...(typeof group === "number" ? [`group ${group}`] : []),
+    ...(typeof from === "number" ? [`from node ${from}`] : []),
+    ...(empty === true ? ["(empty)"] : []),
     ...(typeof replaces === "number" ? [`to replace node ${replaces}`] : []),
     ...(typeof stopped === "boolean" ? [stopped ? "(stop)" : "(resume)"] : []),
     ...(typeof replicas === "number" ? [`with ${replicas} replicas`] : []),
     ...(undo === true ? ["(undo)"] : []),
-    ...(dryRun === true ? ["(dry run)"] : []),
+    ...(dryRun === true || isAssessment ? ["(dry run)"] : []),
   ].join(" ");
 }
 

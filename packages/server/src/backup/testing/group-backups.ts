@@ -71,8 +71,11 @@ export async function salvageOf(cluster: MemoryCluster, node: MemoryNode): Promi
 }
 
 /** Returns the backup file that `kqueuey recover` writes. */
-export function salvagedFile(salvage: Salvage, node: MemoryNode): Promise<Buffer> {
-  return runDisks([node.disk], buffer(salvageBackup(salvage)));
+export function salvagedFile(salvage: Salvage, ...nodes: readonly MemoryNode[]): Promise<Buffer> {
+  return runDisks(
+    nodes.map(({ disk }) => disk),
+    buffer(salvageBackup(salvage)),
+  );
 }
 
 async function runDisks<T>(disks: readonly MemoryDisk[], work: Promise<T>): Promise<T> {

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/admin.proto.
  */
 export const file_kqueuey_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzItkBCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBGRvd24YBiADKAsyFC5rcXVldWV5LnYxLkRvd25Ob2RlEiMKBWxhdGVyGAcgAygLMhQua3F1ZXVleS52MS5QbGFuU3RlcCJBCghEb3duTm9kZRIMCgRub2RlGAEgASgNEhIKCmRlYWRfaW5fbXMYAiABKA0SEwoLZGVzY3JpcHRpb24YAyABKAkicAoIUGxhblN0ZXASDAoEa2luZBgBIAEoCRINCgVncm91cBgCIAEoDRIRCgRmcm9tGAMgASgNSACIAQESDwoCdG8YBCABKA1IAYgBARITCgtkZXNjcmlwdGlvbhgFIAEoCUIHCgVfZnJvbUIFCgNfdG8i5gEKDktleURlc2NyaXB0aW9uEgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQESEgoKY3JlYXRlZF9hdBgEIAEoCRISCgpjcmVhdGVkX2J5GAUgASgJEhcKCnJvdGF0ZWRfYXQYBiABKAlIAYgBARIdChBvbGRfc2VjcmV0X3VudGlsGAcgASgJSAKIAQFCCQoHX2xpbWl0c0INCgtfcm90YXRlZF9hdEITChFfb2xkX3NlY3JldF91bnRpbCK9AQoJS2V5TGltaXRzEh0KEGNhbGxzX3Blcl9zZWNvbmQYASABKARIAIgBARIdChBieXRlc19wZXJfc2Vjb25kGAIgASgESAGIAQESGAoLY29ubmVjdGlvbnMYAyABKARIAogBARITCgZxdWV1ZXMYBCABKARIA4gBAUITChFfY2FsbHNfcGVyX3NlY29uZEITChFfYnl0ZXNfcGVyX3NlY29uZEIOCgxfY29ubmVjdGlvbnNCCQoHX3F1ZXVlcyIvCg9MaXN0S2V5c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0icgoQTGlzdEtleXNSZXNwb25zZRIoCgRrZXlzGAEgAygLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESDAoEYXV0aBgDIAEoCUINCgtfbmV4dF9hZnRlciIbCg1HZXRLZXlSZXF1ZXN0EgoKAmlkGAEgASgJIkcKDkdldEtleVJlc3BvbnNlEicKA2tleRgBIAEoCzIaLmtxdWV1ZXkudjEuS2V5RGVzY3JpcHRpb24SDAoEYXV0aBgCIAEoCSJkChBDcmVhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQFCCQoHX2xpbWl0cyJqChFLZXlTZWNyZXRSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEg4KBnNlY3JldBgCIAEoCRIOCgZzZWFsZWQYAyABKAgSDAoEYXV0aBgEIAEoCSJIChBSb3RhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEhgKC2tlZXBfb2xkX21zGAIgASgESACIAQFCDgoMX2tlZXBfb2xkX21zIh4KEFJldm9rZUtleVJlcXVlc3QSCgoCaWQYASABKAkiIQoRUmV2b2tlS2V5UmVzcG9uc2USDAoEYXV0aBgBIAEoCSITChFSZXNlYWxLZXlzUmVxdWVzdCI0ChJSZXNlYWxLZXlzUmVzcG9uc2USEAoIcmVzZWFsZWQYASABKA0SDAoEYXV0aBgCIAEoCSJCChRTZWN1cmVDbHVzdGVyUmVxdWVzdBIKCgJpZBgBIAEoCRITCgZzZWNyZXQYAiABKAlIAIgBAUIJCgdfc2VjcmV0IjgKE1JlY29yZEJhY2t1cFJlcXVlc3QSDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSIZChdMaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdCJuChhMaXN0TG9zdE1lc3NhZ2VzUmVzcG9uc2USDQoFY291bnQYASABKA0SKQoIbWVzc2FnZXMYAiADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhgKEHVuY2hlY2tlZF9ncm91cHMYAyADKA0iXgoLTG9zdE1lc3NhZ2USDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRINCgVlbnRyeRgDIAEoBBIOCgZvZmZzZXQYBCABKA0SDQoFZ3JvdXAYBSABKA0iYwoaRGlzY2FyZExvc3RNZXNzYWdlc1JlcXVlc3QSKQoIbWVzc2FnZXMYASADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhEKBG5vZGUYAiABKA1IAIgBAUIHCgVfbm9kZSIdChtEaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2UymAwKDEFkbWluU2VydmljZRJOCgtMaXN0TWVtYmVycxIeLmtxdWV1ZXkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlElEKDEludml0ZU1lbWJlchIfLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVxdWVzdBogLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVzcG9uc2USXQoQUmV2b2tlSW52aXRhdGlvbhIjLmtxdWV1ZXkudjEuUmV2b2tlSW52aXRhdGlvblJlcXVlc3QaJC5rcXVldWV5LnYxLlJldm9rZUludml0YXRpb25SZXNwb25zZRJRCgxSZW1vdmVNZW1iZXISHy5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlcXVlc3QaIC5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEk4KC0RyYWluTWVtYmVyEh4ua3F1ZXVleS52MS5EcmFpbk1lbWJlclJlcXVlc3QaHy5rcXVldWV5LnYxLkRyYWluTWVtYmVyUmVzcG9uc2USYwoSVHJhbnNmZXJMZWFkZXJzaGlwEiUua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GiYua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJXCg5VcGdyYWRlQ2x1c3RlchIhLmtxdWV1ZXkudjEuVXBncmFkZUNsdXN0ZXJSZXF1ZXN0GiIua3F1ZXVleS52MS5VcGdyYWRlQ2x1c3RlclJlc3BvbnNlEj8KB0dldFBsYW4SGi5rcXVldWV5LnYxLkdldFBsYW5SZXF1ZXN0Ghgua3F1ZXVleS52MS5QbGFuUmVzcG9uc2USRQoKQ2hhbmdlUGxhbhIdLmtxdWV1ZXkudjEuQ2hhbmdlUGxhblJlcXVlc3QaGC5rcXVldWV5LnYxLlBsYW5SZXNwb25zZRJFCghMaXN0S2V5cxIbLmtxdWV1ZXkudjEuTGlzdEtleXNSZXF1ZXN0Ghwua3F1ZXVleS52MS5MaXN0S2V5c1Jlc3BvbnNlEj8KBkdldEtleRIZLmtxdWV1ZXkudjEuR2V0S2V5UmVxdWVzdBoaLmtxdWV1ZXkudjEuR2V0S2V5UmVzcG9uc2USSAoJQ3JlYXRlS2V5Ehwua3F1ZXVleS52MS5DcmVhdGVLZXlSZXF1ZXN0Gh0ua3F1ZXVleS52MS5LZXlTZWNyZXRSZXNwb25zZRJICglSb3RhdGVLZXkSHC5rcXVldWV5LnYxLlJvdGF0ZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlEkgKCVJldm9rZUtleRIcLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVzcG9uc2USSwoKUmVzZWFsS2V5cxIdLmtxdWV1ZXkudjEuUmVzZWFsS2V5c1JlcXVlc3QaHi5rcXVldWV5LnYxLlJlc2VhbEtleXNSZXNwb25zZRJQCg1TZWN1cmVDbHVzdGVyEiAua3F1ZXVleS52MS5TZWN1cmVDbHVzdGVyUmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USUQoMUmVjb3JkQmFja3VwEh8ua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0GiAua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXNwb25zZRJdChBMaXN0TG9zdE1lc3NhZ2VzEiMua3F1ZXVleS52MS5MaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdExvc3RNZXNzYWdlc1Jlc3BvbnNlEmYKE0Rpc2NhcmRMb3N0TWVzc2FnZXMSJi5rcXVldWV5LnYxLkRpc2NhcmRMb3N0TWVzc2FnZXNSZXF1ZXN0Gicua3F1ZXVleS52MS5EaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzItkBCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBGRvd24YBiADKAsyFC5rcXVldWV5LnYxLkRvd25Ob2RlEiMKBWxhdGVyGAcgAygLMhQua3F1ZXVleS52MS5QbGFuU3RlcCJBCghEb3duTm9kZRIMCgRub2RlGAEgASgNEhIKCmRlYWRfaW5fbXMYAiABKA0SEwoLZGVzY3JpcHRpb24YAyABKAkicAoIUGxhblN0ZXASDAoEa2luZBgBIAEoCRINCgVncm91cBgCIAEoDRIRCgRmcm9tGAMgASgNSACIAQESDwoCdG8YBCABKA1IAYgBARITCgtkZXNjcmlwdGlvbhgFIAEoCUIHCgVfZnJvbUIFCgNfdG8iTwoTUmVjb3Zlckdyb3VwUmVxdWVzdBINCgVncm91cBgBIAEoDRIRCgRmcm9tGAIgASgNSACIAQESDQoFZW1wdHkYAyABKAhCBwoFX2Zyb20inAEKFFJlY292ZXJHcm91cFJlc3BvbnNlEg0KBWdyb3VwGAEgASgNEhEKCXJlY292ZXJlZBgCIAEoCBIvCglzdXJ2aXZvcnMYAyADKAsyHC5rcXVldWV5LnYxLlN1cnZpdmluZ1JlcGxpY2ESEgoKbG9zdF9ub2RlcxgEIAMoDRINCgVub2RlcxgFIAMoDRIOCgZxdWV1ZXMYBiADKAkiPQoQU3Vydml2aW5nUmVwbGljYRIMCgRub2RlGAEgASgNEgwKBHRlcm0YAiABKAQSDQoFZW50cnkYAyABKAQi5gEKDktleURlc2NyaXB0aW9uEgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQESEgoKY3JlYXRlZF9hdBgEIAEoCRISCgpjcmVhdGVkX2J5GAUgASgJEhcKCnJvdGF0ZWRfYXQYBiABKAlIAYgBARIdChBvbGRfc2VjcmV0X3VudGlsGAcgASgJSAKIAQFCCQoHX2xpbWl0c0INCgtfcm90YXRlZF9hdEITChFfb2xkX3NlY3JldF91bnRpbCK9AQoJS2V5TGltaXRzEh0KEGNhbGxzX3Blcl9zZWNvbmQYASABKARIAIgBARIdChBieXRlc19wZXJfc2Vjb25kGAIgASgESAGIAQESGAoLY29ubmVjdGlvbnMYAyABKARIAogBARITCgZxdWV1ZXMYBCABKARIA4gBAUITChFfY2FsbHNfcGVyX3NlY29uZEITChFfYnl0ZXNfcGVyX3NlY29uZEIOCgxfY29ubmVjdGlvbnNCCQoHX3F1ZXVlcyIvCg9MaXN0S2V5c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkSDQoFbGltaXQYAiABKA0icgoQTGlzdEtleXNSZXNwb25zZRIoCgRrZXlzGAEgAygLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESDAoEYXV0aBgDIAEoCUINCgtfbmV4dF9hZnRlciIbCg1HZXRLZXlSZXF1ZXN0EgoKAmlkGAEgASgJIkcKDkdldEtleVJlc3BvbnNlEicKA2tleRgBIAEoCzIaLmtxdWV1ZXkudjEuS2V5RGVzY3JpcHRpb24SDAoEYXV0aBgCIAEoCSJkChBDcmVhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQFCCQoHX2xpbWl0cyJqChFLZXlTZWNyZXRSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEg4KBnNlY3JldBgCIAEoCRIOCgZzZWFsZWQYAyABKAgSDAoEYXV0aBgEIAEoCSJIChBSb3RhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEhgKC2tlZXBfb2xkX21zGAIgASgESACIAQFCDgoMX2tlZXBfb2xkX21zIh4KEFJldm9rZUtleVJlcXVlc3QSCgoCaWQYASABKAkiIQoRUmV2b2tlS2V5UmVzcG9uc2USDAoEYXV0aBgBIAEoCSITChFSZXNlYWxLZXlzUmVxdWVzdCI0ChJSZXNlYWxLZXlzUmVzcG9uc2USEAoIcmVzZWFsZWQYASABKA0SDAoEYXV0aBgCIAEoCSJCChRTZWN1cmVDbHVzdGVyUmVxdWVzdBIKCgJpZBgBIAEoCRITCgZzZWNyZXQYAiABKAlIAIgBAUIJCgdfc2VjcmV0IjgKE1JlY29yZEJhY2t1cFJlcXVlc3QSDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSIZChdMaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdCJuChhMaXN0TG9zdE1lc3NhZ2VzUmVzcG9uc2USDQoFY291bnQYASABKA0SKQoIbWVzc2FnZXMYAiADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhgKEHVuY2hlY2tlZF9ncm91cHMYAyADKA0iXgoLTG9zdE1lc3NhZ2USDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRINCgVlbnRyeRgDIAEoBBIOCgZvZmZzZXQYBCABKA0SDQoFZ3JvdXAYBSABKA0iYwoaRGlzY2FyZExvc3RNZXNzYWdlc1JlcXVlc3QSKQoIbWVzc2FnZXMYASADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhEKBG5vZGUYAiABKA1IAIgBAUIHCgVfbm9kZSIdChtEaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2Uy6wwKDEFkbWluU2VydmljZRJOCgtMaXN0TWVtYmVycxIeLmtxdWV1ZXkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlElEKDEludml0ZU1lbWJlchIfLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVxdWVzdBogLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVzcG9uc2USXQoQUmV2b2tlSW52aXRhdGlvbhIjLmtxdWV1ZXkudjEuUmV2b2tlSW52aXRhdGlvblJlcXVlc3QaJC5rcXVldWV5LnYxLlJldm9rZUludml0YXRpb25SZXNwb25zZRJRCgxSZW1vdmVNZW1iZXISHy5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlcXVlc3QaIC5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEk4KC0RyYWluTWVtYmVyEh4ua3F1ZXVleS52MS5EcmFpbk1lbWJlclJlcXVlc3QaHy5rcXVldWV5LnYxLkRyYWluTWVtYmVyUmVzcG9uc2USYwoSVHJhbnNmZXJMZWFkZXJzaGlwEiUua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GiYua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJXCg5VcGdyYWRlQ2x1c3RlchIhLmtxdWV1ZXkudjEuVXBncmFkZUNsdXN0ZXJSZXF1ZXN0GiIua3F1ZXVleS52MS5VcGdyYWRlQ2x1c3RlclJlc3BvbnNlEj8KB0dldFBsYW4SGi5rcXVldWV5LnYxLkdldFBsYW5SZXF1ZXN0Ghgua3F1ZXVleS52MS5QbGFuUmVzcG9uc2USRQoKQ2hhbmdlUGxhbhIdLmtxdWV1ZXkudjEuQ2hhbmdlUGxhblJlcXVlc3QaGC5rcXVldWV5LnYxLlBsYW5SZXNwb25zZRJRCgxSZWNvdmVyR3JvdXASHy5rcXVldWV5LnYxLlJlY292ZXJHcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLlJlY292ZXJHcm91cFJlc3BvbnNlEkUKCExpc3RLZXlzEhsua3F1ZXVleS52MS5MaXN0S2V5c1JlcXVlc3QaHC5rcXVldWV5LnYxLkxpc3RLZXlzUmVzcG9uc2USPwoGR2V0S2V5Ehkua3F1ZXVleS52MS5HZXRLZXlSZXF1ZXN0Ghoua3F1ZXVleS52MS5HZXRLZXlSZXNwb25zZRJICglDcmVhdGVLZXkSHC5rcXVldWV5LnYxLkNyZWF0ZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlEkgKCVJvdGF0ZUtleRIcLmtxdWV1ZXkudjEuUm90YXRlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USSAoJUmV2b2tlS2V5Ehwua3F1ZXVleS52MS5SZXZva2VLZXlSZXF1ZXN0Gh0ua3F1ZXVleS52MS5SZXZva2VLZXlSZXNwb25zZRJLCgpSZXNlYWxLZXlzEh0ua3F1ZXVleS52MS5SZXNlYWxLZXlzUmVxdWVzdBoeLmtxdWV1ZXkudjEuUmVzZWFsS2V5c1Jlc3BvbnNlElAKDVNlY3VyZUNsdXN0ZXISIC5rcXVldWV5LnYxLlNlY3VyZUNsdXN0ZXJSZXF1ZXN0Gh0ua3F1ZXVleS52MS5LZXlTZWNyZXRSZXNwb25zZRJRCgxSZWNvcmRCYWNrdXASHy5rcXVldWV5LnYxLlJlY29yZEJhY2t1cFJlcXVlc3QaIC5rcXVldWV5LnYxLlJlY29yZEJhY2t1cFJlc3BvbnNlEl0KEExpc3RMb3N0TWVzc2FnZXMSIy5rcXVldWV5LnYxLkxpc3RMb3N0TWVzc2FnZXNSZXF1ZXN0GiQua3F1ZXVleS52MS5MaXN0TG9zdE1lc3NhZ2VzUmVzcG9uc2USZgoTRGlzY2FyZExvc3RNZXNzYWdlcxImLmtxdWV1ZXkudjEuRGlzY2FyZExvc3RNZXNzYWdlc1JlcXVlc3QaJy5rcXVldWV5LnYxLkRpc2NhcmRMb3N0TWVzc2FnZXNSZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message kqueuey.v1.ListMembersRequest
@@ -597,6 +597,120 @@ export const PlanStepSchema: GenMessage<PlanStep> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_admin, 20);
 
 /**
+ * Without `from` or `empty`, the group is only assessed.
+ *
+ * @generated from message kqueuey.v1.RecoverGroupRequest
+ */
+export type RecoverGroupRequest = Message<"kqueuey.v1.RecoverGroupRequest"> & {
+  /**
+   * @generated from field: uint32 group = 1;
+   */
+  group: number;
+
+  /**
+   * Continues from this node's replica, which must be the most advanced survivor.
+   *
+   * @generated from field: optional uint32 from = 2;
+   */
+  from?: number | undefined;
+
+  /**
+   * Recreates the group's queues without their messages. There must be no survivor.
+   *
+   * @generated from field: bool empty = 3;
+   */
+  empty: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.RecoverGroupRequest.
+ * Use `create(RecoverGroupRequestSchema)` to create a new message.
+ */
+export const RecoverGroupRequestSchema: GenMessage<RecoverGroupRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 21);
+
+/**
+ * @generated from message kqueuey.v1.RecoverGroupResponse
+ */
+export type RecoverGroupResponse = Message<"kqueuey.v1.RecoverGroupResponse"> & {
+  /**
+   * @generated from field: uint32 group = 1;
+   */
+  group: number;
+
+  /**
+   * False if the group was only assessed.
+   *
+   * @generated from field: bool recovered = 2;
+   */
+  recovered: boolean;
+
+  /**
+   * The reachable replicas that had data. The most advanced one comes first.
+   *
+   * @generated from field: repeated kqueuey.v1.SurvivingReplica survivors = 3;
+   */
+  survivors: SurvivingReplica[];
+
+  /**
+   * The group's nodes that were unreachable or had no data.
+   *
+   * @generated from field: repeated uint32 lost_nodes = 4;
+   */
+  lostNodes: number[];
+
+  /**
+   * The nodes of the recovered group.
+   *
+   * @generated from field: repeated uint32 nodes = 5;
+   */
+  nodes: number[];
+
+  /**
+   * The names of the group's queues.
+   *
+   * @generated from field: repeated string queues = 6;
+   */
+  queues: string[];
+};
+
+/**
+ * Describes the message kqueuey.v1.RecoverGroupResponse.
+ * Use `create(RecoverGroupResponseSchema)` to create a new message.
+ */
+export const RecoverGroupResponseSchema: GenMessage<RecoverGroupResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 22);
+
+/**
+ * A replica and the position of its last log entry.
+ *
+ * @generated from message kqueuey.v1.SurvivingReplica
+ */
+export type SurvivingReplica = Message<"kqueuey.v1.SurvivingReplica"> & {
+  /**
+   * @generated from field: uint32 node = 1;
+   */
+  node: number;
+
+  /**
+   * @generated from field: uint64 term = 2;
+   */
+  term: bigint;
+
+  /**
+   * @generated from field: uint64 entry = 3;
+   */
+  entry: bigint;
+};
+
+/**
+ * Describes the message kqueuey.v1.SurvivingReplica.
+ * Use `create(SurvivingReplicaSchema)` to create a new message.
+ */
+export const SurvivingReplicaSchema: GenMessage<SurvivingReplica> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 23);
+
+/**
  * An access key without its secret. Times are in RFC 3339 format.
  *
  * @generated from message kqueuey.v1.KeyDescription
@@ -647,7 +761,7 @@ export type KeyDescription = Message<"kqueuey.v1.KeyDescription"> & {
  * Use `create(KeyDescriptionSchema)` to create a new message.
  */
 export const KeyDescriptionSchema: GenMessage<KeyDescription> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 21);
+  messageDesc(file_kqueuey_v1_admin, 24);
 
 /**
  * The limits of an access key. The first three apply per node. An absent limit does not apply.
@@ -681,7 +795,7 @@ export type KeyLimits = Message<"kqueuey.v1.KeyLimits"> & {
  * Use `create(KeyLimitsSchema)` to create a new message.
  */
 export const KeyLimitsSchema: GenMessage<KeyLimits> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 22);
+  messageDesc(file_kqueuey_v1_admin, 25);
 
 /**
  * @generated from message kqueuey.v1.ListKeysRequest
@@ -707,7 +821,7 @@ export type ListKeysRequest = Message<"kqueuey.v1.ListKeysRequest"> & {
  * Use `create(ListKeysRequestSchema)` to create a new message.
  */
 export const ListKeysRequestSchema: GenMessage<ListKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 23);
+  messageDesc(file_kqueuey_v1_admin, 26);
 
 /**
  * @generated from message kqueuey.v1.ListKeysResponse
@@ -738,7 +852,7 @@ export type ListKeysResponse = Message<"kqueuey.v1.ListKeysResponse"> & {
  * Use `create(ListKeysResponseSchema)` to create a new message.
  */
 export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 24);
+  messageDesc(file_kqueuey_v1_admin, 27);
 
 /**
  * @generated from message kqueuey.v1.GetKeyRequest
@@ -755,7 +869,7 @@ export type GetKeyRequest = Message<"kqueuey.v1.GetKeyRequest"> & {
  * Use `create(GetKeyRequestSchema)` to create a new message.
  */
 export const GetKeyRequestSchema: GenMessage<GetKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 25);
+  messageDesc(file_kqueuey_v1_admin, 28);
 
 /**
  * @generated from message kqueuey.v1.GetKeyResponse
@@ -777,7 +891,7 @@ export type GetKeyResponse = Message<"kqueuey.v1.GetKeyResponse"> & {
  * Use `create(GetKeyResponseSchema)` to create a new message.
  */
 export const GetKeyResponseSchema: GenMessage<GetKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 26);
+  messageDesc(file_kqueuey_v1_admin, 29);
 
 /**
  * @generated from message kqueuey.v1.CreateKeyRequest
@@ -806,7 +920,7 @@ export type CreateKeyRequest = Message<"kqueuey.v1.CreateKeyRequest"> & {
  * Use `create(CreateKeyRequestSchema)` to create a new message.
  */
 export const CreateKeyRequestSchema: GenMessage<CreateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 27);
+  messageDesc(file_kqueuey_v1_admin, 30);
 
 /**
  * @generated from message kqueuey.v1.KeySecretResponse
@@ -840,7 +954,7 @@ export type KeySecretResponse = Message<"kqueuey.v1.KeySecretResponse"> & {
  * Use `create(KeySecretResponseSchema)` to create a new message.
  */
 export const KeySecretResponseSchema: GenMessage<KeySecretResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 28);
+  messageDesc(file_kqueuey_v1_admin, 31);
 
 /**
  * @generated from message kqueuey.v1.RotateKeyRequest
@@ -864,7 +978,7 @@ export type RotateKeyRequest = Message<"kqueuey.v1.RotateKeyRequest"> & {
  * Use `create(RotateKeyRequestSchema)` to create a new message.
  */
 export const RotateKeyRequestSchema: GenMessage<RotateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 29);
+  messageDesc(file_kqueuey_v1_admin, 32);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyRequest
@@ -881,7 +995,7 @@ export type RevokeKeyRequest = Message<"kqueuey.v1.RevokeKeyRequest"> & {
  * Use `create(RevokeKeyRequestSchema)` to create a new message.
  */
 export const RevokeKeyRequestSchema: GenMessage<RevokeKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 30);
+  messageDesc(file_kqueuey_v1_admin, 33);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyResponse
@@ -898,7 +1012,7 @@ export type RevokeKeyResponse = Message<"kqueuey.v1.RevokeKeyResponse"> & {
  * Use `create(RevokeKeyResponseSchema)` to create a new message.
  */
 export const RevokeKeyResponseSchema: GenMessage<RevokeKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 31);
+  messageDesc(file_kqueuey_v1_admin, 34);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysRequest
@@ -911,7 +1025,7 @@ export type ResealKeysRequest = Message<"kqueuey.v1.ResealKeysRequest"> & {
  * Use `create(ResealKeysRequestSchema)` to create a new message.
  */
 export const ResealKeysRequestSchema: GenMessage<ResealKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 32);
+  messageDesc(file_kqueuey_v1_admin, 35);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysResponse
@@ -935,7 +1049,7 @@ export type ResealKeysResponse = Message<"kqueuey.v1.ResealKeysResponse"> & {
  * Use `create(ResealKeysResponseSchema)` to create a new message.
  */
 export const ResealKeysResponseSchema: GenMessage<ResealKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 33);
+  messageDesc(file_kqueuey_v1_admin, 36);
 
 /**
  * @generated from message kqueuey.v1.SecureClusterRequest
@@ -962,7 +1076,7 @@ export type SecureClusterRequest = Message<"kqueuey.v1.SecureClusterRequest"> & 
  * Use `create(SecureClusterRequestSchema)` to create a new message.
  */
 export const SecureClusterRequestSchema: GenMessage<SecureClusterRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 34);
+  messageDesc(file_kqueuey_v1_admin, 37);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupRequest
@@ -988,7 +1102,7 @@ export type RecordBackupRequest = Message<"kqueuey.v1.RecordBackupRequest"> & {
  * Use `create(RecordBackupRequestSchema)` to create a new message.
  */
 export const RecordBackupRequestSchema: GenMessage<RecordBackupRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 35);
+  messageDesc(file_kqueuey_v1_admin, 38);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupResponse
@@ -1001,7 +1115,7 @@ export type RecordBackupResponse = Message<"kqueuey.v1.RecordBackupResponse"> & 
  * Use `create(RecordBackupResponseSchema)` to create a new message.
  */
 export const RecordBackupResponseSchema: GenMessage<RecordBackupResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 36);
+  messageDesc(file_kqueuey_v1_admin, 39);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesRequest
@@ -1014,7 +1128,7 @@ export type ListLostMessagesRequest = Message<"kqueuey.v1.ListLostMessagesReques
  * Use `create(ListLostMessagesRequestSchema)` to create a new message.
  */
 export const ListLostMessagesRequestSchema: GenMessage<ListLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 37);
+  messageDesc(file_kqueuey_v1_admin, 40);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesResponse
@@ -1047,7 +1161,7 @@ export type ListLostMessagesResponse = Message<"kqueuey.v1.ListLostMessagesRespo
  * Use `create(ListLostMessagesResponseSchema)` to create a new message.
  */
 export const ListLostMessagesResponseSchema: GenMessage<ListLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 38);
+  messageDesc(file_kqueuey_v1_admin, 41);
 
 /**
  * @generated from message kqueuey.v1.LostMessage
@@ -1088,7 +1202,7 @@ export type LostMessage = Message<"kqueuey.v1.LostMessage"> & {
  * Use `create(LostMessageSchema)` to create a new message.
  */
 export const LostMessageSchema: GenMessage<LostMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 39);
+  messageDesc(file_kqueuey_v1_admin, 42);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesRequest
@@ -1115,7 +1229,7 @@ export type DiscardLostMessagesRequest = Message<"kqueuey.v1.DiscardLostMessages
  * Use `create(DiscardLostMessagesRequestSchema)` to create a new message.
  */
 export const DiscardLostMessagesRequestSchema: GenMessage<DiscardLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 40);
+  messageDesc(file_kqueuey_v1_admin, 43);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesResponse
@@ -1128,7 +1242,7 @@ export type DiscardLostMessagesResponse = Message<"kqueuey.v1.DiscardLostMessage
  * Use `create(DiscardLostMessagesResponseSchema)` to create a new message.
  */
 export const DiscardLostMessagesResponseSchema: GenMessage<DiscardLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 41);
+  messageDesc(file_kqueuey_v1_admin, 44);
 
 /**
  * Administers members, access keys, backups and lost messages. Every method requires the right `admin`. Any node accepts
@@ -1227,6 +1341,17 @@ export const AdminService: GenService<{
     methodKind: "unary";
     input: typeof ChangePlanRequestSchema;
     output: typeof PlanResponseSchema;
+  },
+  /**
+   * Assesses or recovers a data group that has permanently lost its quorum. A recovery can lose messages. Errors:
+   * INVALID_ARGUMENT, UNSAFE.
+   *
+   * @generated from rpc kqueuey.v1.AdminService.RecoverGroup
+   */
+  recoverGroup: {
+    methodKind: "unary";
+    input: typeof RecoverGroupRequestSchema;
+    output: typeof RecoverGroupResponseSchema;
   },
   /**
    * Returns one page of access keys, ordered by id. Errors: INVALID_ARGUMENT.
