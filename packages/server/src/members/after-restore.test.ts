@@ -18,7 +18,8 @@ beforeEach(() => {
 
 test("a restored node deletes the backup's member records and keeps those written later", async () => {
   const settings = memorySettings();
-  for (const name of ["drained/2", "removed/3", "keys/one"]) await settings.put(name, "yes");
+  for (const name of ["drained/2", "leaving/1", "removed/3", "keys/one"])
+    await settings.put(name, "yes");
   let hasLeader = false;
   const cleared = clearRestoredMemberRecords({
     directory,

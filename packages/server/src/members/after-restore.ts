@@ -1,9 +1,9 @@
 /**
- * Cleans up after a restore. A backup contains the settings of its source cluster, but the records of drained, removed
- * and invited nodes do not apply to the new cluster. Every restored node deletes them on its first start.
+ * Cleans up after a restore. A backup contains the settings of its source cluster, but the records of drained, leaving,
+ * removed and invited nodes do not apply to the new cluster. Every restored node deletes them on its first start.
  */
 import { join } from "node:path";
-import { DRAINED, REMOVED } from "@kqueuey/replica";
+import { DRAINED, LEAVING, REMOVED } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
@@ -37,7 +37,7 @@ export async function clearRestoredMemberRecords(deps: {
     if (deps.isStopping()) return;
     await pause(POLL_INTERVAL_MS);
   }
-  const old = [DRAINED, REMOVED, INVITATIONS].flatMap((prefix) => settings.list(prefix));
+  const old = [DRAINED, LEAVING, REMOVED, INVITATIONS].flatMap((prefix) => settings.list(prefix));
   const oldIdentity = clusterIdentity(settings);
   while (readSmallFile(path) !== undefined && !deps.isStopping()) {
     try {

@@ -149,8 +149,8 @@ function settle(cluster: SimCluster): string | undefined {
 }
 
 /**
- * A restore keeps the settings that mark nodes as leaving, and the planner then takes the replicas from the new nodes
- * with the same ids. This deletes those settings, as an operator does by undoing a drain.
+ * Deletes the settings that mark nodes of the old cluster as leaving, so that the new nodes with the same ids keep
+ * their replicas. A real node does this on its first start, in server code that the simulator does not run.
  */
 function cancelRemovals(cluster: SimCluster, ids: RequestIds): void {
   const leader = cluster.leader();
