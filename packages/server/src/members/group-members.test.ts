@@ -70,6 +70,15 @@ test("a node that a data group needs for its quorum cannot be removed, although 
   });
 });
 
+test("a transfer to a node that does not vote in group 0 is rejected, and the error lists the voters", async () => {
+  const cluster = new MemoryCluster({ nodes: 5 });
+  const { id } = cluster.addNode();
+  await expect(membersOf(cluster).transfer(id)).rejects.toMatchObject({
+    code: "INVALID_ARGUMENT",
+    message: expect.stringContaining("choose one of nodes 1, 2, 3, 4, 5"),
+  });
+});
+
 test("a node joins as a learner, and only if it supports the cluster's level", async () => {
   const cluster = new MemoryCluster({ nodes: 4 });
   const members = membersOf(cluster);

@@ -128,3 +128,10 @@ export function spreadOverZones(nodes: readonly NodeZone[], count: number): read
   ranked.sort((one, other) => one.rank - other.rank);
   return ranked.slice(0, count).map(({ node }) => node);
 }
+
+/** Throws if a node cannot lead group 0, because that group has enough voters without it. */
+export function requireMetadataVoter(id: number, voters: readonly number[]): void {
+  if (voters.includes(id) || voters.length < METADATA_VOTERS) return;
+  const why = `node ${id} does not vote in group 0, which holds the metadata, so it cannot lead that group`;
+  throw new KQueueyError("INVALID_ARGUMENT", `${why}: choose one of nodes ${voters.join(", ")}`);
+}

@@ -24,6 +24,7 @@ import {
   groupsOn,
   groupZoneRisk,
   METADATA_VOTERS,
+  requireMetadataVoter,
   requireQuorumsWithout,
   spreadOverZones,
   withJoiningRoles,
@@ -451,6 +452,7 @@ export class Members {
         `${why}: undo the drain with kqueuey cluster drain ${id} --undo`,
       );
     }
+    if (this.#deps.engine.layout !== undefined) requireMetadataVoter(id, this.#voters());
     await this.#changes.transfer(nodeId(id));
   }
 
