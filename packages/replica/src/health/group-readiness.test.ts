@@ -73,6 +73,17 @@ describe("GroupReadiness", () => {
     expect(why()).toBe("group 1: opening the replica");
   });
 
+  test("a node stops being ready if the group that it copies loses a voter", () => {
+    const voters = [2, 3, 4];
+    const { state, why } = nodeWithoutDataReplicas(voters);
+    state.groups.push({ ...placementOf("active"), nodes: [nodeId(2)] });
+    expect(why()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(why()).toBeUndefined();
+    voters.pop();
+    expect(why()).toBe("group 1: opening the replica");
+  });
+
   test("an upgraded node stays ready until a group that lists it becomes active", () => {
     const { state, why } = nodeWithoutDataReplicas();
     state.groups.push(placementOf("founding"));

@@ -71,23 +71,35 @@ export class GroupReadiness {
       const why = this.#whyNotCountedIn(placement, boot);
       if (why === undefined) {
         if (placement.nodes.includes(deps.id)) this.#independent.delete(placement.id);
-      } else if (!this.#independent.has(placement.id)) return `group ${placement.id}: ${why}`;
+      } else if (!this.#isStillIndependent(placement.id)) return `group ${placement.id}: ${why}`;
     }
     this.#noteIndependentGroups(placements);
     return undefined;
   }
 
   #noteIndependentGroups(placements: readonly GroupPlacement[]): void {
-    const { id: self, membershipOf } = this.#deps;
+    const { id: self } = this.#deps;
     for (const { id, nodes, leaving } of placements) {
       if (nodes.includes(self) || leaving.includes(self)) continue;
-      const members = membershipOf(id)?.members;
-      if (members === undefined) continue;
-      let voters = 0;
-      for (const { role } of members) if (role === "voter") voters += 1;
-      if (voters >= VOTERS_MIN) this.#independent.add(id);
-      else this.#independent.delete(id);
+      const hasEnough = this.#hasEnoughOtherVoters(id);
+      if (hasEnough === true) this.#independent.add(id);
+      else if (hasEnough === false) this.#independent.delete(id);
     }
+  }
+
+  /** A group may lose a voter while this node copies it, and then relies on the copy. */
+  #isStillIndependent(group: GroupId): boolean {
+    if (this.#hasEnoughOtherVoters(group) === false) this.#independent.delete(group);
+    return this.#independent.has(group);
+  }
+
+  /** Returns undefined while the group's membership is unknown or changing. */
+  #hasEnoughOtherVoters(group: GroupId): boolean | undefined {
+    const members = this.#deps.membershipOf(group)?.members;
+    if (members === undefined) return undefined;
+    let voters = 0;
+    for (const { id, role } of members) if (role === "voter" && id !== this.#deps.id) voters += 1;
+    return voters >= VOTERS_MIN;
   }
 
   #whyNotCountedIn(placement: GroupPlacement, boot: number): string | undefined {
