@@ -31,6 +31,7 @@ interface ModelGroup {
 export class PlacementModel {
   readonly nodes: Map<NodeId, NodeView> = new Map();
   readonly groups: Map<GroupId, ModelGroup> = new Map();
+  readonly leaderlessMs: Map<GroupId, number> = new Map();
   layout: Layout;
   /** Called before each step of the planner. */
   onStep: (step: Step) => void = () => undefined;
@@ -48,7 +49,8 @@ export class PlacementModel {
   get view(): ClusterView {
     const led = [...this.groups].filter(([, { membership }]) => this.spareVoters(membership) >= 0);
     const leader = nodeId(1);
-    return { nodes: this.nodes, groups: new Map(led), leader, deadAfterMs: DEAD_AFTER_MS };
+    const { nodes, leaderlessMs } = this;
+    return { nodes, groups: new Map(led), leaderlessMs, leader, deadAfterMs: DEAD_AFTER_MS };
   }
 
   /** The voters of group 0. */

@@ -37,6 +37,7 @@ export class ClusterObserver {
   readonly #deadAfterMs: number;
   readonly #deps: ClusterObserverDeps;
   #downMs = new Map<NodeId, number>();
+  #leaderlessMs = new Map<GroupId, number>();
   /** Cancelling a copy frees space. A disk therefore counts as full for a while, or the copy would start again. */
   readonly #fullUntilMs = new Map<NodeId, number>();
   #lastMs: number | undefined;
@@ -55,6 +56,7 @@ export class ClusterObserver {
     if (role.leader !== 0 && role.term !== this.#leaderTerm) {
       this.#leaderTerm = role.term;
       this.#downMs.clear();
+      this.#leaderlessMs = new Map();
     }
     const reports = new Map(this.#deps.reports(nowMs).map((report) => [report.id, report]));
     const addresses = new Map(this.#deps.members.map(({ id, address }) => [id, address]));
@@ -78,11 +80,14 @@ export class ClusterObserver {
     }
     this.#downMs = new Map([...nodes].map(([id, { downMs }]) => [id, downMs]));
     const groups = new Map<GroupId, GroupView>();
+    const leaderlessMs = new Map<GroupId, number>();
     for (const { id } of layout.groups) {
       const leader = this.#deps.groups.leaderOf(id);
       if (leader !== undefined) groups.set(id, leader);
+      else leaderlessMs.set(id, (this.#leaderlessMs.get(id) ?? 0) + elapsedMs);
     }
-    return { nodes, groups, leader: role.leader, deadAfterMs: this.#deadAfterMs };
+    this.#leaderlessMs = leaderlessMs;
+    return { nodes, groups, leaderlessMs, leader: role.leader, deadAfterMs: this.#deadAfterMs };
   }
 }
 

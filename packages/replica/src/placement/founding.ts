@@ -13,7 +13,7 @@ import type { GroupPlacement, Layout } from "./layout.ts";
 import { countLeaders, countReplicas, groupSize } from "./load.ts";
 import type { FoundStep, RecordStep } from "./steps.ts";
 
-/** Founding waits this long for a node that is down. It then continues without that node. */
+/** Founding waits this long for a node that is down, or for the new group to have a leader. */
 const FOUNDING_WAIT_MS = 10_000;
 /** The layout stores the next id in 16 bits. */
 const GROUP_ID_MAX = 0xfffe;
@@ -29,7 +29,9 @@ export function concludeFounding(
   const hasRestarted = boot !== undefined && boot !== founder.boot;
   const isUnfit = (node: NodeView | undefined): boolean =>
     node === undefined || node.isLeaving || node.isFull || node.downMs >= FOUNDING_WAIT_MS;
-  const isHopeless = hasRestarted || nodes.some((node) => isUnfit(view.nodes.get(node)));
+  // A group with two voters loses its quorum permanently if one of them loses its disk, although all nodes are up.
+  const isStuck = (view.leaderlessMs.get(group) ?? 0) >= FOUNDING_WAIT_MS;
+  const isHopeless = hasRestarted || isStuck || nodes.some((node) => isUnfit(view.nodes.get(node)));
   return isHopeless ? { kind: "abandon", group } : undefined;
 }
 

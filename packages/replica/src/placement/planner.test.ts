@@ -73,6 +73,19 @@ describe("founding", () => {
     ]);
   });
 
+  test("a new group that stays without a leader is abandoned, although all its nodes are up", () => {
+    const model = new PlacementModel("abc");
+    model.plan();
+    const { id } = model.placement(2);
+    model.leaderlessMs.set(id, 9_000);
+    expect(model.plan()).toEqual([]);
+    model.leaderlessMs.set(id, 10_000);
+    expect(model.plan()).toMatchObject([
+      { kind: "abandon", group: 2 },
+      { kind: "found", group: 4 },
+    ]);
+  });
+
   test("no group is founded with fewer replicas while a node is down", () => {
     const model = new PlacementModel("abc");
     model.plan();
