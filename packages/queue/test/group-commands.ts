@@ -1,9 +1,10 @@
 /** One encoded sample of each command that only clusters with data groups use. */
-import { ByteWriter, logIndex } from "@kqueuey/base";
+import { ByteWriter, groupId, logIndex } from "@kqueuey/base";
 import type { QueueDefinition } from "../src/catalogue/remote-queue.ts";
 import { DEFAULT_ATTRIBUTES } from "../src/commands/attributes.ts";
 import { encodeSetLayout } from "../src/commands/command-encoders.ts";
 import { endHoldCommand, holdCommand } from "../src/commands/hold-commands.ts";
+import { encodeRecoverGroup } from "../src/commands/recover-command.ts";
 import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
 import { queueId } from "../src/ids.ts";
 import { encodeCommand } from "./commands.ts";
@@ -51,6 +52,9 @@ export const GROUP_COMMANDS: readonly Uint8Array[] = [
   confirmSync(1, 1),
   holdCommand(5, 250),
   endHoldCommand(5, logIndex(9)),
+  encoded((writer) =>
+    encodeRecoverGroup(writer, { shipmentFloor: 7, targets: [groupId(2)], queueIds: [queueId(1)] }),
+  ),
   ...[
     ship(1, itemsOf(1, 2, 3, 4)),
     deliver(2, arriving(1, { group: "g", failure: "why" }), undefined),
