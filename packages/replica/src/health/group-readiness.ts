@@ -114,7 +114,13 @@ export class GroupReadiness {
     const own = status.membership.members.find((member) => member.id === id);
     // A leaving replica is part of the quorum until the group removes it.
     if (!isListed && status.probation) return LEAVING_WITHOUT_DATA;
-    if (!isListed && own?.role !== "voter") return undefined;
+    if (!isListed && own?.role !== "voter") {
+      // The node that replaces this one may not know yet that the group relies on its copy.
+      const voters = status.membership.members.filter(({ role }) => role === "voter").length;
+      return voters < Math.min(VOTERS_MIN, placement.nodes.length)
+        ? LEAVING_WITHOUT_DATA
+        : undefined;
+    }
     if (status.probation) {
       return "in probation: the replica is new, or its data was corrupt or lost, and the group's leader has not admitted it yet";
     }
