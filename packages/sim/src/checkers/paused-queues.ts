@@ -25,13 +25,19 @@ export class PausedQueues implements Checker {
 
   ended({ history }: RunEnd): void {
     const pauses = pausesOf(history);
+    const firstUses = new Map<string, number>();
     for (const { invoked, completed } of history.calls()) {
       const { operation, call, atMs } = invoked;
-      if (operation.kind !== "receive" || completed?.response.kind !== "granted") continue;
+      if (operation.kind !== "receive") continue;
+      // A repeated attempt id returns the messages that its first use leased, which may have been before the pause.
+      const key = `${operation.queue} ${operation.attempt ?? `call ${call}`}`;
+      const beganMs = firstUses.get(key) ?? atMs;
+      firstUses.set(key, beganMs);
+      if (completed?.response.kind !== "granted") continue;
       if (completed.response.messages.length === 0) continue;
       const pause = pauses.find(
         ({ queue, fromMs, untilMs }) =>
-          queue === operation.queue && fromMs < atMs && completed.atMs < untilMs,
+          queue === operation.queue && fromMs < beganMs && completed.atMs < untilMs,
       );
       if (pause === undefined) continue;
       this.#violations.report(
