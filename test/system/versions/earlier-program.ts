@@ -79,15 +79,18 @@ export async function buildRelease(
   };
 }
 
-/** Bundles only the program of `commit`, for the duration of the current test, and returns its entry file. */
-export async function buildProgram(commit: string): Promise<string> {
-  return await bundle(extract(commit), "cli", "main");
+/** Registers a function that deletes temporary files. By default it runs at the end of the current test. */
+type OnFinished = (cleanUp: () => void) => void;
+
+/** Bundles only the program of `commit`, and returns its entry file. */
+export async function buildProgram(commit: string, onFinished?: OnFinished): Promise<string> {
+  return await bundle(extract(commit, onFinished), "cli", "main");
 }
 
 /** Writes the packages of `commit` to a temporary folder, and returns that folder. */
-function extract(commit: string): string {
+function extract(commit: string, onFinished: OnFinished = onTestFinished): string {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-version-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  onFinished(() => rmSync(folder, { recursive: true, force: true }));
   const archive = execFileSync("git", ["archive", commit, "packages"], {
     cwd: ROOT,
     maxBuffer: 512 * 1_048_576,
