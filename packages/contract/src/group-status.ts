@@ -76,7 +76,7 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
   return [
     ...problemOf(lost, "critical", {
       summary: "quorum lost, queues unavailable",
-      advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are lost for good, run kqueuey recover --group ${lost[0]?.id}`,
+      advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are permanently lost, run kqueuey recover --group ${lost[0]?.id}`,
     }),
     ...problemOf(
       groups.filter(({ leader, hasQuorum }) => leader === undefined && hasQuorum),

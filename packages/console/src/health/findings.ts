@@ -142,7 +142,7 @@ function unreachableFinding({ id }: NodeStatus, status: StatusResponse, spare: n
   const groups = dataGroupsOf(status);
   const isEmpty = groups.length > 0 && groups.every(({ replicas }) => !replicas.includes(id));
   const next = isEmpty
-    ? "Other nodes hold all replicas now. Restart the node, or remove it if it is gone for good."
+    ? "Other nodes hold all replicas now. Restart the node, or remove it if it has failed permanently."
     : "Restart the node: it catches up automatically.";
   const advice = spare < 0 ? next : `${others} ${next}`;
   return { severity: "warning", title: `Node ${id} is unreachable`, advice, route: CLUSTER };

@@ -98,7 +98,7 @@ export function requireQuorumsWithout(
     }
     const orRecover =
       groups.leaderOf(group) === undefined
-        ? `, or run kqueuey recover --group ${group} if its nodes are lost for good`
+        ? `, or run kqueuey recover --group ${group} if its nodes are permanently lost`
         : "";
     throw new KQueueyError(
       "UNSAFE",

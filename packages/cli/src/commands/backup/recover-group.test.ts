@@ -21,8 +21,12 @@ async function run(result: object, ...args: string[]) {
 }
 
 test.each([
-  [[{ node: 2, term: 3, entry: 9 }], "are lost for good", "kqueuey recover --group 4 --from 2\n"],
-  [[], "ALL their messages are lost", "kqueuey recover --group 4 --empty\n"],
+  [
+    [{ node: 2, term: 3, entry: 9 }],
+    "are permanently lost",
+    "kqueuey recover --group 4 --from 2\n",
+  ],
+  [[], "ALL their messages are permanently lost", "kqueuey recover --group 4 --empty\n"],
 ])("with the survivors %j, the loss is stated first", async (survivors, loss, command) => {
   const { code, out, requests } = await run({ ...LOST, survivors }, "--group", "4");
   expect([code, requests]).toEqual([0, ['{"group":4}']]);

@@ -42,13 +42,13 @@ function assessedLines({ group, survivors, lostNodes, queues }: GroupRecovery): 
   if (best === undefined) {
     return [
       ...state,
-      "No reachable node has the group's data. A recovery recreates its queues, and ALL their messages are lost for good.",
+      "No reachable node has the group's data. A recovery recreates its queues, and ALL their messages are permanently lost.",
       `To accept that: kqueuey recover --group ${group} --empty`,
     ];
   }
   return [
     ...state,
-    `A recovery continues from node ${best.node}. Messages that only the missing nodes have are lost for good, even if`,
+    `A recovery continues from node ${best.node}. Messages that only the missing nodes have are permanently lost, even if`,
     "those nodes return, and messages that were already acknowledged may be delivered again.",
     `To accept that: kqueuey recover --group ${group} --from ${best.node}`,
   ];
