@@ -128,8 +128,10 @@ export class PlacementModel {
     }
     const outcome = applyChange(before, this.#nextChange(before, placement));
     if (!outcome.ok || this.spareVoters(outcome.membership) < 0) return false;
-    this.onChange(placement, before, outcome.membership);
-    this.groups.set(id, { epoch, membership: outcome.membership });
+    // Raft leaves a joint membership by itself.
+    const membership = { ...outcome.membership, outgoing: [] };
+    this.onChange(placement, before, membership);
+    this.groups.set(id, { epoch, membership });
     return true;
   }
 

@@ -114,6 +114,17 @@ describe("a data group's leader", () => {
     expect(leader.run()).toEqual(["remove 3"]);
   });
 
+  test("removes several voters in one change, because a node that seems to respond may be dead", () => {
+    const leader = new Leader();
+    Object.assign(leader.roles, { 4: "voter", 5: "voter" });
+    leader.peers = { 2: { active: false }, 4: { active: false } };
+    expect(leader.run()).toEqual([]);
+    leader.peers = { 4: { active: false } };
+    expect(leader.run()).toEqual(["remove 4", "remove 5"]);
+    leader.peers = { 2: { active: false }, 4: { active: false }, 5: { active: false } };
+    expect(leader.run()).toEqual(["remove 4", "remove 5"]);
+  });
+
   test("hands over instead of removing itself, and pauses after a transfer that failed", () => {
     const leader = new Leader();
     leader.machine.layout = leader.stored([4, 2, 3]);

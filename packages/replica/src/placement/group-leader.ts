@@ -107,7 +107,8 @@ export function nextMemberChange(
   const isActive = (node: NodeId): boolean =>
     node === self || peers.some(({ id, active }) => id === node && active);
   // A working voter stays while one of `nodes` is down, because the planner may yet cancel the move.
-  const removable = surplus.filter(({ id }) => !isActive(id) || nodes.every(isActive));
-  const next = removable.find(({ id }) => !isActive(id)) ?? removable[0];
-  return next === undefined ? [] : [{ kind: "remove", id: next.id }];
+  if (!nodes.every(isActive) && surplus.some(({ id }) => isActive(id))) return [];
+  // One at a time, a working voter could go before a dead one, which would leave the group with fewer votes to spare
+  // than it has before or after the whole change.
+  return surplus.map(({ id }) => ({ kind: "remove", id }));
 }
