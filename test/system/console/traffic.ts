@@ -9,6 +9,8 @@ const ORDER = {
 };
 const EVERY_MS = 100;
 const WORK_MS = 400;
+/** A call's timeout includes its wait behind the other calls, which is long on a busy machine. */
+const CREATIONS_AT_ONCE = 250;
 
 /** Runs senders and workers on a few queues until it is stopped. */
 export class Traffic {
@@ -23,7 +25,10 @@ export class Traffic {
   /** Creates `tenants` empty queues and starts the traffic on the active ones. */
   async start(tenants: number): Promise<void> {
     const numbers = Array.from({ length: tenants }, (_, index) => String(index).padStart(5, "0"));
-    await Promise.all(numbers.map((number) => this.#client.createQueue(`tenant-${number}`)));
+    for (let at = 0; at < tenants; at += CREATIONS_AT_ONCE) {
+      const some = numbers.slice(at, at + CREATIONS_AT_ONCE);
+      await Promise.all(some.map((number) => this.#client.createQueue(`tenant-${number}`)));
+    }
     await this.#orders();
     await this.#invoices();
     await this.#emails();

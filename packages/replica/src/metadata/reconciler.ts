@@ -13,8 +13,11 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 
-/** The maximum number of queues of one data group that are being copied at a time. */
-export const SYNCS_PER_GROUP_MAX = 16;
+/**
+ * The maximum number of queues of one data group that are being copied at a time. Each takes two commits, so this
+ * limit determines how fast many queues can be created on slow disks.
+ */
+export const SYNCS_PER_GROUP_MAX = 128;
 /** The pause after a data group has failed or rejected a command. */
 export const SYNC_RETRY_MS = 50;
 /** How often held replies are checked for callers that have gone. */
