@@ -57,26 +57,25 @@ export function hasIntactHistory(
 
 /** On the leader, tracks which boots have been written to the log in this period of leadership. */
 export class LoggedBoots {
-  readonly #logged = new Map<NodeId, string>();
+  readonly #logged = new Map<NodeId, RecordedMatch>();
 
   /** Returns true if `vector` contains a boot that is neither logged by this leader nor in `recorded`. */
   hasUnloggedBoot(vector: readonly RecordedMatch[], recorded: readonly RecordedMatch[]): boolean {
     return vector.some((record) => {
-      const key = bootKey(record);
-      if (this.#logged.get(record.node) === key) return false;
+      if (isSameBoot(record, this.#logged.get(record.node))) return false;
       const known = recorded.find(({ node }) => node === record.node);
-      return known === undefined || bootKey(known) !== key;
+      return !isSameBoot(record, known);
     });
   }
 
   /** Records that `vector` was written to an entry. */
   markLogged(vector: readonly RecordedMatch[]): void {
-    for (const record of vector) this.#logged.set(record.node, bootKey(record));
+    for (const record of vector) this.#logged.set(record.node, record);
   }
 }
 
-function bootKey({ incarnation, boot }: RecordedMatch): string {
-  return `${incarnation}/${boot}`;
+function isSameBoot(one: RecordedMatch, other: RecordedMatch | undefined): boolean {
+  return one.incarnation === other?.incarnation && one.boot === other.boot;
 }
 
 /** Returns the voters other than this node. */

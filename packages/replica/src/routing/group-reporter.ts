@@ -1,6 +1,6 @@
 /**
  * Exchanges `groups` frames with the peers and keeps the group table up to date. A report goes out with every status,
- * and within a tick of any change other than the progress of an index or a clock.
+ * within a tick of a change of leader, and within 50 ms of any other change except the progress of an index or a clock.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { GROUPS_LEVEL } from "@kqueuey/queue";
@@ -41,6 +41,8 @@ interface Published {
 }
 
 const NO_ECHO = { boot: 0, probe: 0 };
+/** While no group is electing a leader, the report is checked for changes only this often, because that is costly. */
+const CHECK_EVERY_MS = 50;
 
 /** Sends this node's report on its data groups, and records the reports of its peers. */
 export class GroupReporter {
@@ -49,6 +51,7 @@ export class GroupReporter {
   /** The latest probe of each peer. */
   readonly #probes = new Map<NodeId, { readonly boot: number; readonly probe: number }>();
   #published: Published | undefined;
+  #nextCheckMs = 0;
 
   constructor(deps: GroupReporterDeps) {
     this.#deps = deps;
@@ -70,12 +73,19 @@ export class GroupReporter {
 
   /** Sends the report to all peers if it has changed. */
   tick(): void {
+    if (this.#boot() === undefined) return;
+    const nowMs = this.#deps.nowMs();
+    this.#deps.table.tick(nowMs);
+    const { isCurrent } = this;
+    const { probe } = this.#lag;
+    const last = this.#published;
+    const isSameLag = last?.isCurrent === isCurrent && last.probe === probe;
+    const isElecting = this.#isElecting();
+    if (isSameLag && !isElecting && nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = isElecting ? nowMs : nowMs + CHECK_EVERY_MS;
     const report = this.#build();
-    if (report === undefined) return;
-    this.#deps.table.tick(this.#deps.nowMs());
-    const next = { report, isCurrent: this.isCurrent, probe: this.#lag.probe };
-    if (this.#published !== undefined && isEquivalent(next, this.#published)) return;
-    this.#published = next;
+    if (report === undefined || (isSameLag && isEquivalent(report, last.report))) return;
+    this.#published = { report, isCurrent, probe };
     this.#send(report, this.#deps.others());
   }
 
@@ -119,13 +129,25 @@ export class GroupReporter {
     }
   }
 
-  /** Returns undefined while the node is starting, and in a cluster without data groups. */
+  #isElecting(): boolean {
+    for (const { role, isLeader, isServing } of this.#deps.replicas()) {
+      if (role.leader === 0 || (isLeader && !isServing)) return true;
+    }
+    return false;
+  }
+
+  /** Returns the boot number, or undefined while the node is starting and in a cluster without data groups. */
+  #boot(): number | undefined {
+    const machine = this.#deps.metadata()?.machine;
+    if (machine === undefined) return undefined;
+    // A peer's report shows that the cluster has groups, even if this node has not applied the level yet.
+    return machine.level >= GROUPS_LEVEL || this.#probes.size > 0 ? this.#deps.boot() : undefined;
+  }
+
   #build(): GroupsReport | undefined {
     const machine = this.#deps.metadata()?.machine;
-    // A peer's report shows that the cluster has groups, even if this node has not applied the level yet.
-    const hasGroups = (machine?.level ?? 0) >= GROUPS_LEVEL || this.#probes.size > 0;
-    const boot = this.#deps.boot();
-    if (machine === undefined || !hasGroups || boot === undefined) return undefined;
+    const boot = this.#boot();
+    if (machine === undefined || boot === undefined) return undefined;
     const replicas: ReplicaReport[] = [];
     for (const replica of this.#deps.replicas()) {
       if (replica.group === METADATA_GROUP) continue;
@@ -167,11 +189,10 @@ function leaderlessReport({ group, raft }: Replica): ReplicaReport {
 }
 
 /** Returns true if two reports differ only in their indexes and times. */
-function isEquivalent(one: Published, other: Published): boolean {
-  if (one.isCurrent !== other.isCurrent || one.probe !== other.probe) return false;
-  if (one.report.replicas.length !== other.report.replicas.length) return false;
-  return one.report.replicas.every(({ group, term, isCounted, leader, leaderless }, at) => {
-    const before = other.report.replicas[at];
+function isEquivalent(one: GroupsReport, other: GroupsReport): boolean {
+  if (one.replicas.length !== other.replicas.length) return false;
+  return one.replicas.every(({ group, term, isCounted, leader, leaderless }, at) => {
+    const before = other.replicas[at];
     return (
       before?.group === group &&
       before.term === term &&
