@@ -18,6 +18,8 @@ export interface PoolOptions {
 }
 
 const HEAP_MB_MAX = 2_048;
+/** Most objects of a run die young, so a larger young generation saves collections. */
+const YOUNG_MB_MAX = 192;
 /**
  * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. Recompiling takes a
  * quarter of the run time with the default flags, and less with a smaller inlining budget.
@@ -124,7 +126,7 @@ function processorMs(): number {
 function startWorker(path: string): Worker {
   const worker = new Worker(path, {
     execArgv: ["--enable-source-maps"],
-    resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
+    resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX, maxYoungGenerationSizeMb: YOUNG_MB_MAX },
   });
   // Ignore errors from a thread that is being terminated: no job is left to report them to.
   return worker.on("error", () => {});
