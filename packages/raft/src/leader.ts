@@ -5,6 +5,7 @@ import {
   appendMembership,
   bestSuccessor,
   broadcastHeartbeats,
+  hasPromptQuorum,
   hasReachableQuorum,
   isActive,
   membershipIsCommitted,
@@ -170,6 +171,7 @@ export function changeMembership(
   core: RaftCore,
   lead: LeaderState,
   change: MembershipChange,
+  canWait: boolean,
 ): MembershipChangeResult {
   const reject = (
     reason: Exclude<MembershipChangeResult, { readonly ok: true }>["reason"],
@@ -190,7 +192,8 @@ export function changeMembership(
     (step) => step.kind === "promote" && !hasCaughtUp(core, lead, step.id),
   );
   if (laggard !== undefined) return reject("lagging", `node ${laggard.id} has not caught up`);
-  if (!hasReachableQuorum(core, lead, outcome.membership)) {
+  const isPrompt = !canWait || hasPromptQuorum(core, lead, outcome.membership);
+  if (!isPrompt || !hasReachableQuorum(core, lead, outcome.membership)) {
     return reject("unhealthy", "too few of the resulting voters are reachable to form a quorum");
   }
   const { index, term } = appendMembership(core, lead, outcome.membership);

@@ -10,6 +10,9 @@ import type { Progress } from "./tracker/progress.ts";
 import { ProgressTracker } from "./tracker/tracker.ts";
 import type { Membership } from "./types.ts";
 
+/** The number of heartbeat intervals for which a peer may be silent and still count as responding promptly. */
+const PROMPT_HEARTBEATS = 3;
+
 const NO_DATA = new Uint8Array(0);
 
 /** Becomes leader and appends a no-op entry, whose commit establishes the commit index for this term (paper §8). */
@@ -112,6 +115,23 @@ export function hasReachableQuorum(
     const progress = lead.tracker.get(member.id);
     if (progress === undefined || progress.suspicion !== undefined) return false;
     return !progress.isDisconnected && isActive(core, progress);
+  });
+}
+
+/**
+ * Returns true if a quorum of `membership` has acknowledged an entry of this leader and responded to its last few
+ * heartbeats. A node that has lost power counts as reachable for a whole election timeout.
+ */
+export function hasPromptQuorum(
+  core: RaftCore,
+  lead: LeaderState,
+  membership: Membership,
+): boolean {
+  const sinceMs = core.nowMs - PROMPT_HEARTBEATS * core.config.heartbeatMs;
+  return jointHolds(voterSets(membership), ({ id }) => {
+    const progress = lead.tracker.get(id);
+    if (progress === undefined) return id === core.config.id;
+    return progress.match > 0 && progress.heardMs >= sinceMs;
   });
 }
 

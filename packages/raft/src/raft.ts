@@ -162,11 +162,17 @@ export class Raft {
     return lead === undefined ? NOT_LEADER : transferLeadership(this.#core, lead, to);
   }
 
-  /** Leader only: changes the membership. Changing several voters enters and then leaves joint consensus. */
-  changeMembership(change: MembershipChange): MembershipChangeResult {
+  /**
+   * Leader only: changes the membership. Changing several voters enters and then leaves joint consensus. A caller that
+   * will try again sets `canWait`, which also rejects a change that depends on a node that has just gone silent.
+   */
+  changeMembership(
+    change: MembershipChange,
+    { canWait = false }: { readonly canWait?: boolean } = {},
+  ): MembershipChangeResult {
     const lead = this.#leaderState();
     if (lead === undefined) return { ok: false, reason: "not-leader", detail: "not the leader" };
-    return changeMembership(this.#core, lead, change);
+    return changeMembership(this.#core, lead, change, canWait);
   }
 
   /**

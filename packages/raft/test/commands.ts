@@ -204,11 +204,11 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return result.ok ? `transfers to n${result.to}` : `rejected: ${result.reason}`;
   },
 
-  /** change n1 add:4 remove:2 promote:3 demote:1 add-learner:5: changes the membership. */
+  /** change n1 add:4 remove:2 promote:3 demote:1 add-learner:5 [can-wait]: changes the membership. */
   change(env, command) {
     const { raft, node } = raftOf(env, command);
     const steps = command.words.filter((word) => word.includes(":")).map(parseChange);
-    const result = raft.changeMembership(steps);
+    const result = raft.changeMembership(steps, { canWait: command.words.includes("can-wait") });
     env.settle(node);
     return result.ok ? undefined : `rejected: ${result.reason}: ${result.detail}`;
   },

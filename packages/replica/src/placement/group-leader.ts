@@ -63,7 +63,7 @@ export class GroupLeaderDuties {
     const self = status.id;
     const change = nextMemberChange(status, nodes);
     const mustLeave = change.some(({ id }) => id === self);
-    if (change.length > 0 && !mustLeave) raft.changeMembership(change);
+    if (change.length > 0 && !mustLeave) raft.changeMembership(change, { canWait: true });
     this.#preferred.observe(status, nowMs);
     const successor = mustLeave
       ? this.#preferred.anySuccessor(view, nodes)

@@ -125,8 +125,8 @@ export class PlacementController {
 
   #changeVoters({ raft }: Replica, layout: Layout, view: ClusterView): void {
     const step = nextVoterStep(layout, view);
-    if (step === undefined || !raft.changeMembership([{ kind: step.kind, id: step.node }]).ok)
-      return;
+    if (step === undefined) return;
+    if (!raft.changeMembership([{ kind: step.kind, id: step.node }], { canWait: true }).ok) return;
     const fields = { step: step.kind, group: METADATA_GROUP, target: step.node };
     this.#events.log("info", "placement.changed", fields);
   }

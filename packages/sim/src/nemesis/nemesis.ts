@@ -101,6 +101,11 @@ export class Nemesis {
       cluster.crash(id, "power");
       this.#down.set(id, budget.hold(id));
     }
+    if (!cluster.hasGroups || this.#down.size === 0) return;
+    // Before a leader can notice the failures, it may change the voters so that these nodes become a majority.
+    this.#context.later(NOTICED_AFTER_MS, () => {
+      if (!budget.allows([])) this.healAll();
+    });
   }
 
   /** Restarts the minority that `healMajority` kept down. */
@@ -231,6 +236,9 @@ export class Nemesis {
     return true;
   }
 }
+
+/** After this time, no leader may count on a node that has lost power when it changes the voters by itself. */
+const NOTICED_AFTER_MS = 550;
 
 /** The number of seconds within which a node persists its clock offset, plus one as a margin. */
 const CLOCK_OFFSET_POLLS = 2;
