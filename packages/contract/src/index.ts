@@ -63,6 +63,7 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
+export { routeOfRequestId } from "./routes.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";
 export {
   beginFrame,

@@ -159,7 +159,6 @@ export class Core {
     this.moves.remove(queue.id);
     this.transfers.goneTargets.delete(queue.id);
     this.queueOrder.splice(this.queueOrder.indexOf(queue.id), 1);
-    this.rememberDeleted(queue.id);
   }
 
   /** Records that a queue was deleted, so that a late duplicate of its creation is rejected. */

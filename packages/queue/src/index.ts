@@ -12,7 +12,12 @@
 
 export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
 export { SETTING_PREFIX } from "./catalogue/setting-prefix.ts";
-export { SETTING_TEXT, type SettingPage, type SettingView } from "./catalogue/settings-view.ts";
+export {
+  PAUSE_SETTING_PREFIX,
+  SETTING_TEXT,
+  type SettingPage,
+  type SettingView,
+} from "./catalogue/settings-view.ts";
 export type {
   DeadLetter,
   FifoAttributes,
@@ -152,7 +157,9 @@ export {
   encodeShip,
 } from "./commands/transfer-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
+export { KEY_WINDOW_MS } from "./dedup/dedup-key-archive.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
+export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
@@ -164,6 +171,8 @@ export {
   ENTRY_COMMANDS_MAX,
   ENTRY_OPERATIONS_MAX,
   FAILURE_BYTES_MAX,
+  GENERATION_MAX,
+  GENERATIONS_MAX,
   GROUPS_LEVEL,
   LEASE_MS_MAX,
   LEVEL_MAX,
@@ -171,6 +180,8 @@ export {
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
   MOVES_RUNNING_MAX,
+  PARTITIONS_LEVEL,
+  PARTITIONS_MAX,
   SESSION_WINDOW,
   SHIPMENT_MESSAGES_MAX,
 } from "./limits.ts";
@@ -192,6 +203,32 @@ export type { MessageState, MessageView, PeekOrder, PeekView } from "./operation
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { QueueView } from "./operations/queue-view.ts";
 export type { MemoryView } from "./pages/memory.ts";
+export {
+  commandForPartition,
+  type FifoPart,
+  fifoSendForPartition,
+  hashAtPartition,
+  queueIdOf,
+  requestIdAtPartition,
+  routeOfKey,
+  splitFifoSend,
+} from "./partitions/addressing.ts";
+export {
+  decodePartitions,
+  encodePartitions,
+  generationsOf,
+  PARTITIONED,
+  type Partition,
+  type PartitionStage,
+  partitionsOnRoute,
+  usablePartitions,
+} from "./partitions/partition.ts";
+export {
+  type DrainStep,
+  encodeAdvancePartition,
+  encodePartitionQueue,
+} from "./partitions/partition-commands.ts";
+export { type DrainWindows, MOVED_SEQUENCE } from "./partitions/sealed.ts";
 export { newerEntry, newerUnit } from "./snapshot/newer-format.ts";
 export {
   hasQueueCounts,
@@ -203,5 +240,6 @@ export type {
   Lane,
   OutboxMessage,
   QueueWhereabouts,
+  TransferTarget,
   TransferView,
 } from "./transfer/transfer-view.ts";

@@ -25,9 +25,17 @@ export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 3;
+export const LEVEL_MAX = 4;
 /** The feature level from which messages live in data groups. */
 export const GROUPS_LEVEL = 3;
+/** The feature level from which a queue can have partitions. */
+export const PARTITIONS_LEVEL = 4;
+/** The maximum number of partitions in one generation. */
+export const PARTITIONS_MAX = 64;
+/** The maximum number of generations of partitions that a queue has at one time. */
+export const GENERATIONS_MAX = 4;
+/** How often the partitions of one queue can be changed. Each change uses up a range of sequence numbers. */
+export const GENERATION_MAX = 1_000;
 /** The maximum size of an encoded layout. */
 export const LAYOUT_BYTES_MAX = 65_536;
 /** The longest delay of a newly sent message: 365 days. */
@@ -78,6 +86,8 @@ export const MOVE_TASKS_MAX = 10;
 export const MOVES_RUNNING_MAX = 100;
 /** The highest rate of a move task, in messages per second. */
 export const MOVE_RATE_MAX = 100_000;
+/** The maximum number of partitions that share the rate of a move task. */
+export const MOVE_SHARES_MAX: number = PARTITIONS_MAX * GENERATIONS_MAX;
 /** The rate of a move task that was started without one, in messages per second. */
 export const MOVE_RATE_DEFAULT = 10_000;
 /** The minimum interval between two steps of a move task that has reached its rate limit. */

@@ -55,6 +55,7 @@ import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts
 import { type QueueView, viewQueue } from "./operations/queue-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./pages/live-bodies.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
+import { PartitionView } from "./partitions/partition-view.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
 import { TransferView } from "./transfer/transfer-view.ts";
@@ -68,6 +69,8 @@ export class QueueMachine {
   readonly remoteQueues: RemoteQueuesView;
   /** The outboxes, and the streams to and from other Raft groups. */
   readonly transfers: TransferView;
+  /** The partitions that this group holds. */
+  readonly partitions: PartitionView;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
@@ -82,6 +85,7 @@ export class QueueMachine {
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
     this.transfers = new TransferView(this.#core);
+    this.partitions = new PartitionView(this.#core);
   }
 
   /**
@@ -255,7 +259,10 @@ export class QueueMachine {
   }
 
   #settingsOf(queueId: QueueId): Creation | undefined {
-    return this.#core.queues.get(queueId) ?? this.remoteQueues.get(queueId)?.definition;
+    const queue = this.#core.queues.get(queueId);
+    if (queue !== undefined && queue.partition === undefined) return queue;
+    // A partition in group 0 that has drained gets no more changes.
+    return this.remoteQueues.get(queueId)?.definition ?? queue;
   }
 
   /** Whether a queue of this data group is paused. The pause of a queue in group 0 is a cluster setting instead. */

@@ -18,6 +18,7 @@ import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
 import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
+import { decodeRole, encodeRole, type PartitionRole } from "./partitions/partition-role.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./snapshot/units.ts";
 import type { OutboxLane } from "./transfer/outbox-lane.ts";
 
@@ -30,6 +31,10 @@ const FIFO_QUEUE_UNIT_VERSION = 2;
 const PURGED_VERSIONS = 2;
 /** Added to any of those versions if the unit ends with the progress of a queue in a data group. */
 const SYNCED_VERSIONS = 4;
+/** Added to any of those versions if the unit ends with the fields of feature level 4. */
+const PARTITION_VERSIONS = 8;
+/** The flags that say which of those fields follow. */
+const HAS = { partition: 1, sealedAt: 2, keyedAt: 4 } as const;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
@@ -60,6 +65,15 @@ export class QueueState implements Unit {
   purgedAtMs: number | undefined = undefined;
   /** Set for a queue in a data group. */
   synced: Synced | undefined = undefined;
+  /** Set if this is a partition of a queue. */
+  partition: PartitionRole | undefined = undefined;
+  /** The cluster time at which a newer generation took the place of this partition. */
+  sealedAtMs: number | undefined = undefined;
+  /**
+   * The cluster time of the last message with a deduplication key. For a FIFO queue, it is that of the last message
+   * since the seal. It determines how long a sealed partition is kept.
+   */
+  keyedAtMs: number | undefined = undefined;
   /** The sequence number of the next message. */
   nextSequence = 1;
   /** The fencing token of the next lease. */
@@ -103,6 +117,11 @@ export class QueueState implements Unit {
     this.key = unitKey(UNIT_KIND.queue, id);
   }
 
+  /** The id by which other queues and the catalogue refer to this one. */
+  get publicId(): QueueId {
+    return this.partition?.parent ?? this.id;
+  }
+
   /** The number of messages in the queue, in any state. */
   get stored(): number {
     return this.available + this.inFlight + this.delayed + this.outbox;
@@ -137,7 +156,9 @@ export class QueueState implements Unit {
   encode(writer: ByteWriter): void {
     const version = this.fifo === undefined ? QUEUE_UNIT_VERSION : FIFO_QUEUE_UNIT_VERSION;
     const purged = this.purgedAtMs === undefined ? 0 : PURGED_VERSIONS;
-    writer.u8(version + purged + (this.synced === undefined ? 0 : SYNCED_VERSIONS));
+    const synced = this.synced === undefined ? 0 : SYNCED_VERSIONS;
+    const hasPartitionFields = (this.partition ?? this.keyedAtMs) !== undefined;
+    writer.u8(version + purged + synced + (hasPartitionFields ? PARTITION_VERSIONS : 0));
     writer.text(this.name);
     writer.u32(this.placement);
     encodeAttributes(writer, this.attributes);
@@ -155,10 +176,8 @@ export class QueueState implements Unit {
     writer.u16(0); // Reserved.
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
-    if (this.synced === undefined) return;
-    writer.u48(this.synced.version);
-    writer.u48(this.synced.purges);
-    writer.u8(this.synced.isPaused ? 1 : 0);
+    if (this.synced !== undefined) encodeSynced(writer, this.synced);
+    if (hasPartitionFields) encodePartitionFields(writer, this);
   }
 }
 
@@ -168,7 +187,9 @@ export function decodeQueue(
   reader: ByteReader,
   deps: UnitDeps,
 ): QueueState | undefined {
-  const first = reader.u8();
+  const byte = reader.u8();
+  const hasPartitionFields = byte > PARTITION_VERSIONS;
+  const first = hasPartitionFields ? byte - PARTITION_VERSIONS : byte;
   const isSynced = first > SYNCED_VERSIONS;
   const written = isSynced ? first - SYNCED_VERSIONS : first;
   const isPurged = written > PURGED_VERSIONS;
@@ -204,9 +225,37 @@ export function decodeQueue(
   }
   if (isPurged) queue.purgedAtMs = reader.u48();
   if (isSynced) queue.synced = decodeSynced(reader);
+  if (hasPartitionFields) decodePartitionFields(reader, queue);
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;
+}
+
+function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {
+  const { partition, sealedAtMs, keyedAtMs } = queue;
+  writer.u8(
+    (partition === undefined ? 0 : HAS.partition) |
+      (sealedAtMs === undefined ? 0 : HAS.sealedAt) |
+      (keyedAtMs === undefined ? 0 : HAS.keyedAt),
+  );
+  if (partition !== undefined) encodeRole(writer, partition);
+  if (sealedAtMs !== undefined) writer.u48(sealedAtMs);
+  if (keyedAtMs !== undefined) writer.u48(keyedAtMs);
+}
+
+function decodePartitionFields(reader: ByteReader, queue: QueueState): void {
+  const flags = reader.u8();
+  if (flags === 0 || flags > HAS.partition + HAS.sealedAt + HAS.keyedAt) reader.fail();
+  if ((flags & HAS.partition) !== 0) queue.partition = decodeRole(reader);
+  if ((flags & HAS.sealedAt) !== 0) queue.sealedAtMs = reader.u48();
+  if ((flags & HAS.keyedAt) !== 0) queue.keyedAtMs = reader.u48();
+  if (queue.partition === undefined && queue.sealedAtMs !== undefined) reader.fail();
+}
+
+function encodeSynced(writer: ByteWriter, { version, purges, isPaused }: Synced): void {
+  writer.u48(version);
+  writer.u48(purges);
+  writer.u8(isPaused ? 1 : 0);
 }
 
 function decodeSynced(reader: ByteReader): Synced {

@@ -11,6 +11,8 @@ export type {
   EngineRequest,
   Failure,
   Granted,
+  PartitionDepth,
+  SentMessage,
   ServedCall,
 } from "./api/engine-request.ts";
 export type {
@@ -18,6 +20,7 @@ export type {
   InspectedMessage,
   InspectQuery,
   InspectResult,
+  PartitionStatsRow,
   QueueStatsRow,
 } from "./api/inspect-query.ts";
 export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./api/inspect-query.ts";

@@ -12,6 +12,7 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
+import { PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.ts";
@@ -26,6 +27,7 @@ import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
+import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
 import type { Layout } from "./placement/layout.ts";
 import { PlacementController } from "./placement/placement-controller.ts";
 import type { Plan } from "./placement/plan.ts";
@@ -60,6 +62,7 @@ export class NodeEngine {
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
   readonly #router: Router;
+  readonly #partitions: PartitionRouter;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
   readonly #readiness: NodeReadiness;
@@ -109,6 +112,7 @@ export class NodeEngine {
         served: (call) => events.served?.(call),
       },
     );
+    this.#partitions = createPartitionRouter(config, this, () => ports.wake());
     this.#statusReporter = new StatusReporter(config, {
       net: ports.net,
       features: this.#features,
@@ -195,6 +199,7 @@ export class NodeEngine {
       return 0;
     }
     this.#ports.wake();
+    if (group === PARTITIONED) return this.#partitions.call(request, done);
     return this.#router.call(group, request, done);
   }
 
@@ -210,7 +215,8 @@ export class NodeEngine {
 
   /** Cancels a call whose caller has gone. */
   cancel(handle: RequestHandle): void {
-    this.#router.cancel(handle);
+    if (handle < 0) this.#partitions.cancel(handle);
+    else this.#router.cancel(handle);
     this.#ports.wake();
   }
 
@@ -229,12 +235,16 @@ export class NodeEngine {
     this.#later(() => {
       for (const replica of this.#replicas.values()) replica.endPolls();
       this.#router.endPolls();
+      this.#partitions.endPolls();
     });
   }
 
   /** Fails all calls in flight. A stopping node uses it when it cannot reach a quorum. */
   endCalls(): void {
-    this.#later(() => this.#router.endCalls());
+    this.#later(() => {
+      this.#partitions.endCalls();
+      this.#router.endCalls();
+    });
   }
 
   /** Transfers leadership to another node, because this one is too slow or should not lead. */
@@ -261,6 +271,7 @@ export class NodeEngine {
     this.#replicas.followEras(this.#startup.storage?.boot);
     if (nowMs >= this.#nextTickMs) this.#tick();
     this.#responseBudget.tick(nowMs);
+    this.#partitions.run(nowMs);
     this.#router.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs);
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();

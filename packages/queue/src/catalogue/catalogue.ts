@@ -21,6 +21,13 @@ import {
 } from "../commands/attributes.ts";
 import type { CatalogueState } from "../commands/outcome.ts";
 import type { QueueId } from "../ids.ts";
+import {
+  decodePartitions,
+  encodePartitions,
+  PARTITIONED,
+  type Partition,
+  usablePartitions,
+} from "../partitions/partition.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
 import { RemoteIndex } from "./remote-index.ts";
@@ -32,6 +39,8 @@ const AFTER_SETTINGS = "0";
 const CATALOGUE_UNIT_VERSION = 1;
 /** The unit version of a record that also stores a remote queue. */
 const REMOTE_UNIT_VERSION = 2;
+/** Added to either version if the unit ends with a list of partitions. */
+const PARTITIONED_VERSIONS = 2;
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
 /** The settings with which a reserved queue is to be created. */
@@ -45,9 +54,12 @@ export interface Creation {
 export interface CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
+  /** The group that holds the messages, or `PARTITIONED`. */
   readonly group: GroupId;
-  /** The placement generation, which would increase if the queue moved to another Raft group. It starts at 1. */
+  /** Starts at 1, and increases whenever the queue's partitions change in a way that concerns its callers. */
   readonly placement: number;
+  /** The partitions, oldest generation first. Absent if the queue has never been partitioned. */
+  readonly partitions?: readonly Partition[] | undefined;
   readonly state: CatalogueState;
   /** Present only while the state is "reserved". */
   readonly creation: Creation | undefined;
@@ -57,8 +69,9 @@ export interface CatalogueEntry {
 export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
-  readonly group: GroupId;
-  readonly placement: number;
+  group: GroupId;
+  placement: number;
+  partitions: readonly Partition[] | undefined = undefined;
   readonly key: number;
   state: CatalogueState = "reserved";
   creation: Creation | undefined = undefined;
@@ -75,17 +88,20 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   }
 
   encode(writer: ByteWriter): void {
-    writer.u8(this.remote === undefined ? CATALOGUE_UNIT_VERSION : REMOTE_UNIT_VERSION);
+    const version = this.remote === undefined ? CATALOGUE_UNIT_VERSION : REMOTE_UNIT_VERSION;
+    writer.u8(version + (this.partitions === undefined ? 0 : PARTITIONED_VERSIONS));
     writer.text(this.name);
     writer.u16(this.group);
     writer.u32(this.placement);
     writer.u8(STATES.indexOf(this.state));
     writer.u8(this.creation === undefined ? 0 : 1);
     if (this.remote !== undefined) encodeRemoteQueue(writer, this.remote);
-    if (this.creation === undefined) return;
-    encodeAttributes(writer, this.creation.attributes);
-    encodeTexts(writer, this.creation.extra);
-    encodeTexts(writer, this.creation.tags);
+    if (this.creation !== undefined) {
+      encodeAttributes(writer, this.creation.attributes);
+      encodeTexts(writer, this.creation.extra);
+      encodeTexts(writer, this.creation.tags);
+    }
+    if (this.partitions !== undefined) encodePartitions(writer, this.partitions);
   }
 }
 
@@ -117,6 +133,21 @@ export class Catalogue {
     return this.#byId.get(id);
   }
 
+  /** Finds a partition and the record of its queue. */
+  partition(id: QueueId): { record: CatalogueRecord; partition: Partition } | undefined {
+    const record = this.#byId.get(this.remotes.parents.get(id) ?? 0);
+    const partition = record?.partitions?.find(({ queueId }) => queueId === id);
+    return record && partition && { record, partition };
+  }
+
+  /** Finds what holds messages under this id: a partition, or a queue that has none. */
+  holder(id: QueueId): { record: CatalogueRecord; partition?: Partition } | undefined {
+    const record = this.#byId.get(id);
+    return record !== undefined && record.partitions === undefined
+      ? { record }
+      : this.partition(id);
+  }
+
   /** Assigns the next queue id to a name that is not in use. */
   reserve(fields: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
     const queueId = this.nextQueueId as QueueId;
@@ -131,17 +162,27 @@ export class Catalogue {
   /** Advances an entry to its next state. */
   setState(record: CatalogueRecord, state: "active" | "deleting"): void {
     this.#units.touch(record);
+    this.remotes.remove(record);
     record.state = state;
     record.creation = undefined;
+    this.remotes.add(record);
     if (state === "active") this.#unfinished.delete(record.queueId);
     else this.#unfinished.set(record.queueId, record);
   }
 
-  /** Stores the new state of a remote queue. */
-  setRemote(record: CatalogueRecord, remote: RemoteQueue): void {
+  /** Stores the new state of a remote queue, and of its partitions if they have changed. */
+  setRemote(
+    record: CatalogueRecord,
+    remote: RemoteQueue | undefined,
+    partitions: readonly Partition[] | undefined = record.partitions,
+  ): void {
     this.#units.touch(record);
+    this.remotes.remove(record);
+    if (routingOf(partitions) !== routingOf(record.partitions)) record.placement += 1;
     record.remote = remote;
-    this.remotes.update(record);
+    record.partitions = partitions;
+    if (partitions !== undefined) record.group = PARTITIONED;
+    this.remotes.add(record);
   }
 
   /** Returns the lowest id that a queue of `group` can have if its creation is not confirmed yet. */
@@ -150,6 +191,9 @@ export class Catalogue {
     for (const record of this.#unfinished.values()) {
       if (record.group === group && record.state === "reserved")
         lowest = Math.min(lowest, record.queueId);
+    }
+    for (const partition of this.remotes.uncreated.values()) {
+      if (partition.group === group) lowest = Math.min(lowest, partition.queueId);
     }
     return lowest;
   }
@@ -201,7 +245,9 @@ export class Catalogue {
 
   /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */
   load(queueId: QueueId, reader: ByteReader): boolean {
-    const version = reader.u8();
+    const first = reader.u8();
+    const isPartitioned = first > PARTITIONED_VERSIONS;
+    const version = isPartitioned ? first - PARTITIONED_VERSIONS : first;
     if (version !== CATALOGUE_UNIT_VERSION && version !== REMOTE_UNIT_VERSION) return false;
     const name = reader.text();
     const group = groupId(reader.u16());
@@ -218,11 +264,25 @@ export class Catalogue {
       if (extra === undefined || tags === undefined) return false;
       record.creation = { attributes, extra, tags };
     }
+    if (isPartitioned) record.partitions = decodePartitions(reader);
+    if (isPartitioned && !this.#hasValidPartitions(record)) return false;
     if (!reader.ok || reader.remaining > 0 || hasCreation !== (state === "reserved" ? 1 : 0))
       return false;
     record.saved = true;
     this.#add(record);
     return true;
+  }
+
+  /** The newest generation is complete and has not been sealed, and no partition belongs to another queue too. */
+  #hasValidPartitions({ group, partitions = [] }: CatalogueRecord): boolean {
+    const last = partitions.at(-1);
+    const newest = partitions.filter(({ generation }) => generation === last?.generation);
+    return (
+      group === PARTITIONED &&
+      newest.length === last?.count &&
+      newest.every(({ stage }) => stage === "creating" || stage === "open") &&
+      partitions.every(({ queueId }) => !this.remotes.parents.has(queueId))
+    );
   }
 
   #add(record: CatalogueRecord): void {
@@ -244,4 +304,14 @@ export class Catalogue {
     }
     return low;
   }
+}
+
+/** Summarises what a caller needs to know about partitions, so that two lists can be compared. */
+function routingOf(partitions: readonly Partition[] | undefined): string | undefined {
+  return (
+    partitions &&
+    usablePartitions(partitions)
+      .map(({ queueId, stage }) => `${queueId} ${stage}`)
+      .join()
+  );
 }

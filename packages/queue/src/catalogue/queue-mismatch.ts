@@ -9,13 +9,19 @@ const ALL = { prefix: "", after: "", limit: Number.POSITIVE_INFINITY };
 /** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
 export function findQueueMismatch({ catalogue }: Core, data: Core): string | undefined {
   for (const { id, name, synced } of data.queues.values()) {
-    const remote = catalogue.byId(id)?.remote;
+    const { record, partition } = catalogue.holder(id) ?? {};
+    const remote = record?.remote;
     const version = synced?.version ?? 0;
-    if (remote === undefined || version < remote.confirmed || version > remote.version) return name;
+    if (remote === undefined || version > remote.version) return name;
+    if (version < (partition ?? remote).confirmed) return name;
   }
-  for (const { group, name, queueId } of catalogue.list(ALL)) {
-    const isConfirmed = (catalogue.byId(queueId)?.remote?.confirmed ?? 0) > 0;
-    if (group === data.group && isConfirmed && !data.queues.has(queueId)) return name;
+  for (const { group, name, queueId, partitions } of catalogue.list(ALL)) {
+    const confirmed = catalogue.byId(queueId)?.remote?.confirmed ?? 0;
+    const needed = partitions?.filter(({ stage }) => stage !== "finished");
+    for (const each of needed ?? [{ group, queueId, confirmed }]) {
+      if (each.group === data.group && each.confirmed > 0 && !data.queues.has(each.queueId))
+        return name;
+    }
   }
   return undefined;
 }

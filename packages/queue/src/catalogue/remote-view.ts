@@ -2,6 +2,8 @@
 import type { GroupId } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../commands/sync-commands.ts";
 import type { QueueId } from "../ids.ts";
+import { numberOffset } from "../partitions/numbering.ts";
+import type { Partition } from "../partitions/partition.ts";
 import type { Catalogue, CatalogueEntry } from "./catalogue.ts";
 import type { RemoteQueue } from "./remote-queue.ts";
 
@@ -33,21 +35,48 @@ export class RemoteQueuesView {
     return this.#catalogue.byId(queueId)?.remote;
   }
 
-  /** Returns the catalogue entries of a data group, in any state, ordered by id. It reads the whole catalogue. */
-  entriesOf(group: GroupId): readonly CatalogueEntry[] {
-    return this.#catalogue.units().filter((record) => record.group === group);
+  /** The sealed partitions, including those that are finished. */
+  get draining(): ReadonlyMap<QueueId, Partition> {
+    return this.#catalogue.remotes.draining;
   }
 
-  /** Returns the command that brings the queue's data group to the current version. */
+  /** The number of active queues that have partitions. It reads all partitions. */
+  get partitionedCount(): number {
+    const parents = [...new Set(this.#catalogue.remotes.parents.values())];
+    return parents.filter((id) => this.#catalogue.byId(id)?.state === "active").length;
+  }
+
+  /** Returns the id of the queue that a partition belongs to, or undefined if `queueId` is not a partition. */
+  parentOf(queueId: QueueId): QueueId | undefined {
+    return this.#catalogue.remotes.parents.get(queueId);
+  }
+
+  /**
+   * Returns the queues and partitions of a data group, in any state. A partition has the name and the state of its
+   * queue. It reads the whole catalogue.
+   */
+  entriesOf(group: GroupId): readonly Pick<CatalogueEntry, "name" | "queueId" | "state">[] {
+    return this.#catalogue.units().flatMap((record) => {
+      const { name, state, partitions = [record] } = record;
+      const own = partitions.filter((each) => each.group === group);
+      return own.map(({ queueId }) => ({ name, state, queueId }));
+    });
+  }
+
+  /** Returns the command that brings the group of a queue or partition to the current version. */
   syncCommand(queueId: QueueId): SyncQueueCommand | undefined {
-    const record = this.#catalogue.byId(queueId);
+    const { record, partition } = this.#catalogue.holder(queueId) ?? {};
     if (record?.remote === undefined) return undefined;
-    const { name, placement, group, state, remote } = record;
-    return {
-      queueId,
-      version: remote.version,
-      createdBelow: this.#catalogue.lowestReservedId(group),
-      queue: state === "deleting" ? undefined : { name, placement, definition: remote.definition },
-    };
+    const { name, placement, state, remote } = record;
+    const createdBelow = this.#catalogue.lowestReservedId((partition ?? record).group);
+    const sync = { queueId, version: remote.version, createdBelow };
+    if (state === "deleting") return { queue: undefined, ...sync };
+    const queue = { name, placement, definition: remote.definition };
+    if (partition === undefined) return { queue, ...sync };
+    const { stage, firstNumber } = partition;
+    if (stage === "finished") return { queue: undefined, isRetirement: true, ...sync };
+    const role = { parent: record.queueId, firstNumber, numberOffset: numberOffset(partition) };
+    const isSealed = stage !== "creating" && stage !== "open";
+    return { queue: { partition: { role, isSealed }, ...queue }, ...sync };
   }
 }

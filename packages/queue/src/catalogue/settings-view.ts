@@ -6,6 +6,9 @@
 import type { Core } from "../core.ts";
 import { SETTING_PREFIX } from "./setting-prefix.ts";
 
+/** Followed by a queue id, names the setting that pauses a queue in group 0. Its value is the time of the pause. */
+export const PAUSE_SETTING_PREFIX = "paused/";
+
 /** The name of the extra attribute that holds a setting's value. */
 export const SETTING_TEXT = "value";
 

@@ -307,6 +307,7 @@ export function encodeReserveQueue(writer: ByteWriter, command: ReserveQueueComm
   const { candidates = [] } = command;
   if (candidates.length > 0) writer.u16(candidates.length);
   for (const group of candidates) writer.u16(group);
+  if (command.partitions !== undefined) writer.u8(command.partitions);
   end(writer, start);
 }
 
@@ -354,6 +355,7 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
   writer.raw(command.taskId);
   writer.u48(command.destination ?? 0);
   writer.u32(command.perSecond ?? 0);
+  if (command.shares !== undefined) writer.u16(command.shares);
   end(writer, start);
 }
 

@@ -14,9 +14,16 @@ import {
   LEASE_MS_MAX,
   LEVEL_MAX,
   MOVE_RATE_MAX,
+  MOVE_SHARES_MAX,
   NAME_BYTES_MAX,
 } from "../limits.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
+import {
+  readCandidates,
+  readDrainStep,
+  readPartitionCount,
+  readPartitionQueue,
+} from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts } from "./attributes.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import {
@@ -156,6 +163,8 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
     case "setQueue":
     case "syncQueue":
     case "confirmSync":
+    case "partitionQueue":
+    case "advancePartition":
       walkQueueChange(kind, reader);
       return 1;
     case "initCluster":
@@ -167,10 +176,7 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
     case "recall":
       return walkTransfer(kind, reader);
     case "startMove":
-      reader.skip(TASK_ID_BYTES);
-      reader.u48();
-      if (reader.u32() > MOVE_RATE_MAX) reader.fail();
-      return 1;
+      return walkStartMove(reader);
     case "cancelMove":
       reader.skip(TASK_ID_BYTES);
       return 1;
@@ -291,7 +297,14 @@ function walkSendFifo(reader: ByteReader): number {
 }
 
 function walkQueueChange(
-  kind: "createQueue" | "reserveQueue" | "setQueue" | "syncQueue" | "confirmSync",
+  kind:
+    | "createQueue"
+    | "reserveQueue"
+    | "setQueue"
+    | "syncQueue"
+    | "confirmSync"
+    | "partitionQueue"
+    | "advancePartition",
   reader: ByteReader,
 ): void {
   switch (kind) {
@@ -302,7 +315,8 @@ function walkQueueChange(
     case "reserveQueue":
       reader.skip(2);
       walkNewQueue(reader);
-      if (reader.remaining > 0) walkCandidates(reader);
+      if (reader.remaining > 0) readCandidates(reader);
+      if (reader.remaining > 0 && readPartitionCount(reader) < 2) reader.fail();
       return;
     case "setQueue":
       decodeAttributes(reader);
@@ -318,6 +332,12 @@ function walkQueueChange(
     case "confirmSync":
       if (reader.u48() === 0) reader.fail();
       return;
+    case "partitionQueue":
+      readPartitionQueue(reader);
+      return;
+    case "advancePartition":
+      readDrainStep(reader);
+      return;
   }
 }
 
@@ -326,8 +346,13 @@ function walkPauseFlag(reader: ByteReader): void {
   if (flag !== PAUSE_FLAG.pause && flag !== PAUSE_FLAG.resume) reader.fail();
 }
 
-function walkCandidates(reader: ByteReader): void {
-  for (let left = walkCount(reader); left > 0; left--) if (reader.u16() === 0) reader.fail();
+function walkStartMove(reader: ByteReader): number {
+  reader.skip(TASK_ID_BYTES);
+  reader.u48();
+  if (reader.u32() > MOVE_RATE_MAX) reader.fail();
+  const shares = reader.remaining > 0 ? reader.u16() : 2;
+  if (shares < 2 || shares > MOVE_SHARES_MAX) reader.fail();
+  return 1;
 }
 
 function walkNewQueue(reader: ByteReader): void {

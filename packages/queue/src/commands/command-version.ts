@@ -2,11 +2,15 @@
 import { ByteReader } from "@kqueuey/base";
 import { decodeAttributes, decodeTexts, hasKindAttributes } from "./attributes.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_SESSION } from "./command.ts";
+import { isPartitionSync } from "./sync-commands.ts";
 
-/** The first command kinds that require entry versions 2, 3 and 4. */
+/** The first command kinds that require entry versions 2 to 5. */
 const FIRST_KIND_OF_2 = 19;
 const FIRST_KIND_OF_3 = 23;
 const FIRST_KIND_OF_4 = 25;
+const FIRST_KIND_OF_5 = 35;
+/** The size of the fields of a `startMove` without the optional number of shares. */
+const START_MOVE_BYTES = 26;
 /** The size of a receive's fields without the optional in-flight limit and attempt id. */
 const RECEIVE_BYTES = 10;
 /** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
@@ -20,18 +24,22 @@ const QUEUE_ID_BYTES = 6;
  *   expired lease, conditional updates, and purges with a minimum interval.
  * - 3: `fail` commands.
  * - 4: the commands for data groups, reservations with candidate groups, and pauses.
+ * - 5: everything that creates, changes or addresses partitions.
  * - The feature level plus 1: `raiseLevel`.
  * - 1: everything else.
  */
 export function commandVersion(command: Uint8Array): number {
   const kind = command[0] ?? 0;
   if (kind === COMMAND.raiseLevel) return (command.at(-1) ?? 0) + 1;
-  if (kind >= FIRST_KIND_OF_4) return 4;
-  if (kind >= FIRST_KIND_OF_3) return 3;
-  if (kind >= FIRST_KIND_OF_2) return 2;
   const tag = command[COMMAND_HEADER_BYTES];
   const requestBytes = tag === REQUEST_HASH || tag === REQUEST_SESSION ? 17 : 1;
   const fields = COMMAND_HEADER_BYTES + requestBytes + QUEUE_ID_BYTES;
+  if (kind >= FIRST_KIND_OF_5) return 5;
+  if (kind === COMMAND.syncQueue) return isPartitionSync(command, fields) ? 5 : 4;
+  if (kind === COMMAND.startMove) return command.length > fields + START_MOVE_BYTES ? 5 : 2;
+  if (kind >= FIRST_KIND_OF_4) return 4;
+  if (kind >= FIRST_KIND_OF_3) return 3;
+  if (kind >= FIRST_KIND_OF_2) return 2;
   switch (kind) {
     case COMMAND.receive:
       return command.length > fields + RECEIVE_BYTES ? 2 : 1;
@@ -50,14 +58,18 @@ export function commandVersion(command: Uint8Array): number {
   }
 }
 
-/** `name` is the offset of the name in a `createQueue` or `reserveQueue`. Candidate groups follow the tags. */
+/**
+ * `name` is the offset of the name in a `createQueue` or `reserveQueue`. Candidate groups and the number of partitions
+ * follow the tags.
+ */
 function creationVersion(command: Uint8Array, name: number): number {
   const reader = new ByteReader(command, name);
   reader.text();
   const hasKind = hasKindAttributes(new ByteReader(command, reader.position));
   skipSettings(reader);
-  if (reader.remaining > 0) return 4;
-  return hasKind ? 2 : 1;
+  if (reader.remaining === 0) return hasKind ? 2 : 1;
+  reader.skip(2 * reader.u16());
+  return reader.remaining > 0 ? 5 : 4;
 }
 
 /** The expected texts of a conditional update follow the tags, and a pause flag follows those. */

@@ -49,6 +49,8 @@ export const COMMAND = {
   hold: 32,
   endHold: 33,
   recoverGroup: 34,
+  partitionQueue: 35,
+  advancePartition: 36,
 } as const;
 
 /** The name of a command. */
@@ -229,6 +231,8 @@ export interface ReserveQueueCommand {
   readonly group: GroupId;
   /** The data groups that may hold the queue. The one with the fewest queues is chosen. */
   readonly candidates?: readonly GroupId[] | undefined;
+  /** 2 to 64. It requires candidates. A FIFO queue must deduplicate per message group. */
+  readonly partitions?: number | undefined;
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
   readonly tags: Texts;
@@ -252,6 +256,8 @@ export interface StartMoveCommand extends QueueCommand {
   readonly destination?: QueueId | undefined;
   /** Messages per second: 1 to 100,000. Defaults to `MOVE_RATE_DEFAULT`. */
   readonly perSecond?: number | undefined;
+  /** The number of partitions that share the rate equally: 2 to 256. */
+  readonly shares?: number | undefined;
 }
 
 /** Cancels a running move task. Messages that were already moved stay in their destination. */

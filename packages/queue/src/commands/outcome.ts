@@ -34,7 +34,9 @@ export type RejectionReason =
   /** The queue's extra attributes do not match the precondition of the update. */
   | "not-as-expected"
   /** The queue was already purged within the interval that the purge specifies. */
-  | "purged-recently";
+  | "purged-recently"
+  /** The queue is a sealed partition, so the call must go on to a newer generation. */
+  | "moved";
 
 /** The result for one receipt of a batch. These are the values of `SettledOutcome.results`. */
 export const SETTLED = {
@@ -62,7 +64,10 @@ export interface SentOutcome {
   readonly queueId: QueueId;
   readonly firstSequence: Sequence;
   readonly count: number;
-  /** Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. */
+  /**
+   * Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. A message that a
+   * sealed partition turned away has `MOVED_SEQUENCE`.
+   */
   readonly sequences?: Float64Array | undefined;
   /**
    * Set when a FIFO send contained duplicates: messages with a lower sequence number were stored by earlier sends. The

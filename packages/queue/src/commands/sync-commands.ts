@@ -2,7 +2,7 @@
  * The two commands that copy a remote queue from group 0 to its data group. Their versions make them idempotent, so
  * they have no request id.
  *
- *     syncQueue    u48 version · u48 created below · u8 exists · [u32 placement · name · definition]
+ *     syncQueue    u48 version · u48 created below · u8 form · [u32 placement · name · definition] · [role · u8 sealed]
  *     confirmSync  u48 version
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -12,8 +12,14 @@ import {
   type QueueDefinition,
 } from "../catalogue/remote-queue.ts";
 import type { QueueId } from "../ids.ts";
+import { decodeRole, encodeRole, type PartitionRole } from "../partitions/partition-role.ts";
 import { COMMAND, NO_REQUEST_ID } from "./command.ts";
 import { begin, end } from "./command-encoders.ts";
+
+/** What a `syncQueue` asks for. The last two need feature level 4. */
+const FORM = { deletion: 0, queue: 1, partition: 2, retirement: 3 } as const;
+/** The offset of the form within the fields. */
+const FORM_OFFSET = 12;
 
 /** For group 0: records that the queue's data group has applied `version`. */
 export interface ConfirmSyncCommand {
@@ -27,8 +33,16 @@ export interface SyncQueueCommand extends ConfirmSyncCommand {
   readonly createdBelow: number;
   /** Undefined deletes the queue. */
   readonly queue:
-    | { readonly name: string; readonly placement: number; readonly definition: QueueDefinition }
+    | {
+        readonly name: string;
+        readonly placement: number;
+        readonly definition: QueueDefinition;
+        /** Present if the queue is a partition. */
+        readonly partition?: { readonly role: PartitionRole; readonly isSealed: boolean };
+      }
     | undefined;
+  /** Set if a drained partition is deleted while its queue lives on. */
+  readonly isRetirement?: true;
 }
 
 /** Appends a `syncQueue`. */
@@ -37,11 +51,17 @@ export function encodeSyncQueue(writer: ByteWriter, command: SyncQueueCommand): 
   const { queue } = command;
   writer.u48(command.version);
   writer.u48(command.createdBelow);
-  writer.u8(queue === undefined ? 0 : 1);
+  const absent = command.isRetirement === true ? FORM.retirement : FORM.deletion;
+  const present = queue?.partition === undefined ? FORM.queue : FORM.partition;
+  writer.u8(queue === undefined ? absent : present);
   if (queue !== undefined) {
     writer.u32(queue.placement);
     writer.text(queue.name);
     encodeDefinition(writer, queue.definition);
+  }
+  if (queue?.partition !== undefined) {
+    encodeRole(writer, queue.partition.role);
+    writer.u8(queue.partition.isSealed ? 1 : 0);
   }
   end(writer, start);
 }
@@ -50,14 +70,29 @@ export function encodeSyncQueue(writer: ByteWriter, command: SyncQueueCommand): 
 export function decodeSyncQueue(reader: ByteReader): Omit<SyncQueueCommand, "queueId"> {
   const version = reader.u48();
   const createdBelow = reader.u48();
-  const exists = reader.u8();
-  if (version === 0 || exists > 1) reader.fail();
-  if (exists === 0) return { version, createdBelow, queue: undefined };
+  const form = reader.u8();
+  if (version === 0 || form > FORM.retirement) reader.fail();
+  if (form === FORM.deletion) return { version, createdBelow, queue: undefined };
+  if (form === FORM.retirement)
+    return { version, createdBelow, queue: undefined, isRetirement: true };
   const placement = reader.u32();
   const name = reader.text();
   if (name === "") reader.fail();
-  const definition = decodeDefinition(reader);
-  return { version, createdBelow, queue: { name, placement, definition } };
+  const queue = { name, placement, definition: decodeDefinition(reader) };
+  if (form === FORM.queue) return { version, createdBelow, queue };
+  const role = decodeRole(reader);
+  const sealed = reader.u8();
+  if (sealed > 1) reader.fail();
+  return {
+    version,
+    createdBelow,
+    queue: { partition: { role, isSealed: sealed === 1 }, ...queue },
+  };
+}
+
+/** Whether a valid `syncQueue`, whose fields begin at `fields`, concerns a partition. */
+export function isPartitionSync(command: Uint8Array, fields: number): boolean {
+  return (command[fields + FORM_OFFSET] ?? 0) >= FORM.partition;
 }
 
 /** Appends a `confirmSync`. */

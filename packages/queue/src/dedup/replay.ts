@@ -106,6 +106,8 @@ function outcomeOf(
     case "setLayout":
     case "syncQueue":
     case "confirmSync":
+    case "partitionQueue":
+    case "advancePartition":
       return { kind: "done", changed: reader.u8() === 1, replayed: true };
   }
 }

@@ -32,10 +32,10 @@ export function asKeyHash(hash: Uint8Array): Uint8Array {
   return marked;
 }
 
-/** Whether `asKeyHash` marked this hash. */
-export function isKeyHash(hash: Uint8Array): boolean {
+/** Whether `asKeyHash` marked the hash that begins at `start`. */
+export function isKeyHash(hash: Uint8Array, start = 0): boolean {
   for (let at = 0; at < KEY_MARK.length; at++) {
-    if (hash[ARCHIVED_HASH_BYTES + at] !== KEY_MARK[at]) return false;
+    if (hash[start + ARCHIVED_HASH_BYTES + at] !== KEY_MARK[at]) return false;
   }
   return true;
 }

@@ -10,12 +10,15 @@ import {
   MOVE_CREDIT_MS,
   MOVE_RATE_DEFAULT,
   MOVE_RATE_MAX,
+  MOVE_SHARES_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
 } from "../limits.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
 
 const MOVES_UNIT_VERSION = 1;
+/** The unit version in which each task ends with its number of shares. */
+const SHARED_UNIT_VERSION = 2;
 /** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
 /**
@@ -50,6 +53,8 @@ export interface MoveTask {
   readonly destination: number;
   /** 0 selects the default rate. */
   readonly perSecond: number;
+  /** The number of partitions that share the rate equally, or 1. */
+  readonly shares: number;
   /** The task moves only messages with lower sequence numbers, which are those that existed when it started. */
   readonly horizon: number;
   /** The number of messages that were available when the task started. */
@@ -91,7 +96,8 @@ export class MoveTasks extends TrackedUnit {
   }
 
   encode(writer: ByteWriter): void {
-    writer.u8(MOVES_UNIT_VERSION);
+    const hasShares = this.tasks.some(({ shares }) => shares > 1);
+    writer.u8(hasShares ? SHARED_UNIT_VERSION : MOVES_UNIT_VERSION);
     writer.u8(this.tasks.length);
     for (const task of this.tasks) {
       writer.raw(task.id);
@@ -106,28 +112,34 @@ export class MoveTasks extends TrackedUnit {
       writer.u8(MOVE_FAILURES.indexOf(task.failure));
       writer.u48(task.steppedAt);
       writer.u32(task.credit);
+      if (hasShares) writer.u16(task.shares);
     }
   }
 }
 
-/** Returns the task's rate limit in messages per second. */
-export function rateOf(task: MoveTask): number {
+/** Returns the credit that a task earns in `ms`. */
+export function creditFor(task: MoveTask, ms: number): number {
+  return Math.floor((ms * rateOf(task)) / task.shares);
+}
+
+/** Returns the rate limit in messages per second that the task has together with those of the other partitions. */
+function rateOf(task: MoveTask): number {
   return task.perSecond === 0 ? MOVE_RATE_DEFAULT : task.perSecond;
 }
 
 /** Returns the most credit that a task can accumulate, which bounds the burst after a pause. */
 export function creditMax(task: MoveTask): number {
-  return Math.max(CREDIT_PER_MESSAGE, rateOf(task) * MOVE_CREDIT_MS);
+  return Math.max(CREDIT_PER_MESSAGE, creditFor(task, MOVE_CREDIT_MS));
 }
 
 /** Returns the cluster time of a running task's next step. */
 export function nextStepOf(task: MoveTask): number {
   if (task.credit >= CREDIT_PER_MESSAGE) return task.steppedAt;
-  const wait = Math.ceil((CREDIT_PER_MESSAGE - task.credit) / rateOf(task));
+  const wait = Math.ceil(((CREDIT_PER_MESSAGE - task.credit) * task.shares) / rateOf(task));
   return task.steppedAt + Math.max(MOVE_STEP_MS, wait);
 }
 
-function decodeTask(reader: ByteReader): MoveTask | undefined {
+function decodeTask(reader: ByteReader, hasShares: boolean): MoveTask | undefined {
   const id = reader.raw(TASK_ID_BYTES).slice();
   const destination = reader.u48();
   const perSecond = reader.u32();
@@ -140,12 +152,15 @@ function decodeTask(reader: ByteReader): MoveTask | undefined {
   const failure = MOVE_FAILURES[reader.u8()];
   const steppedAt = reader.u48();
   const credit = reader.u32();
+  const shares = hasShares ? reader.u16() : 1;
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
-  const settings = { id, destination, perSecond, horizon, toMove, startedAt, startedWall };
+  const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
   const task = { ...settings, moved, status, failure, steppedAt, credit };
   const isValid =
     destination < ID_END &&
     perSecond <= MOVE_RATE_MAX &&
+    shares >= 1 &&
+    shares <= MOVE_SHARES_MAX &&
     startedAt <= steppedAt &&
     steppedAt < CLUSTER_TIME_END &&
     credit <= creditMax(task) &&
@@ -228,15 +243,18 @@ export class MoveTaskTable {
 
   /** Loads a queue's tasks from their checkpoint unit. Returns false if the unit is malformed. */
   load(source: number, reader: ByteReader): boolean {
-    if (reader.u8() !== MOVES_UNIT_VERSION) return false;
+    const version = reader.u8();
+    const hasShares = version === SHARED_UNIT_VERSION;
+    if (version !== MOVES_UNIT_VERSION && !hasShares) return false;
     const tasks = new MoveTasks(source);
     const count = reader.u8();
     if (count < 1 || count > MOVE_TASKS_MAX) return false;
     for (let i = 0; i < count; i++) {
-      const task = decodeTask(reader);
+      const task = decodeTask(reader, hasShares);
       if (task === undefined) return false;
       tasks.tasks.push(task);
     }
+    if (hasShares !== tasks.tasks.some(({ shares }) => shares > 1)) return false;
     tasks.saved = true;
     this.#bySource.set(source, tasks);
     if (tasks.running !== undefined) this.#addRunning(tasks);

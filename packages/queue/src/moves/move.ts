@@ -29,6 +29,7 @@ import { putOutbox, returnWaitingMoves } from "../transfer/outbox.ts";
 import type { ShippedItem } from "../transfer/transfer-state.ts";
 import {
   CREDIT_PER_MESSAGE,
+  creditFor,
   creditMax,
   MOVE_FAILURES,
   MOVE_STATUSES,
@@ -37,7 +38,6 @@ import {
   type MoveTask,
   type MoveTasks,
   nextStepOf,
-  rateOf,
   TASK_ID_BYTES,
 } from "./move-tasks.ts";
 
@@ -48,6 +48,7 @@ export function applyStartMove(core: Core, call: Call): void {
   const id = readTaskId(call);
   const destination = call.u48();
   const perSecond = call.u32();
+  const shares = call.hasMore ? call.u16() : 1;
   const known = core.moves.of(source.id);
   // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
   const same = known?.find(id);
@@ -67,6 +68,7 @@ export function applyStartMove(core: Core, call: Call): void {
     id,
     destination,
     perSecond,
+    shares,
     horizon: source.nextSequence,
     toMove: source.available,
     startedAt: core.now,
@@ -132,7 +134,7 @@ function stepTask(
 ): number {
   const source = core.queues.get(tasks.source);
   if (source === undefined) return steps;
-  const earned = (core.now - task.steppedAt) * rateOf(task);
+  const earned = creditFor(task, core.now - task.steppedAt);
   task.credit = Math.min(task.credit + earned, creditMax(task));
   task.steppedAt = core.now;
   if (core.now - task.startedAt > MOVE_DURATION_MS_MAX) {
@@ -280,7 +282,8 @@ function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean 
 function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
   const destination = task.destination === 0 ? page.sourceQueue(slot) : task.destination;
   if (destination === 0) return "no-source";
-  const target = core.queues.get(destination);
+  const here = core.queues.get(destination);
+  const target = here?.sealedAtMs === undefined ? here : undefined;
   const mayBeRemote = core.group !== 0 || core.level >= GROUPS_LEVEL;
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";

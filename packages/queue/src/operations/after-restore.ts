@@ -12,10 +12,10 @@ import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import { findSetting, SETTING_TEXT } from "../catalogue/settings-view.ts";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
-import { ID_END } from "../ids.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/state-transitions.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
+import { COUNTER_MAX, counterByClock, NUMBERS_PER_MS, usableWallMs } from "./counter-clock.ts";
 import { undoLease } from "./settle.ts";
 
 /** The cluster setting that holds the lineage. Older versions replicate it like any other setting. */
@@ -29,15 +29,9 @@ interface Pace {
   readonly gap: number;
 }
 
-const TOKENS: Pace = { perMs: 200, gap: 2 ** 40 };
-const SEQUENCES: Pace = { perMs: 200, gap: 2 ** 33 };
+const TOKENS: Pace = { perMs: NUMBERS_PER_MS, gap: 2 ** 40 };
+const SEQUENCES: Pace = { perMs: NUMBERS_PER_MS, gap: 2 ** 33 };
 const QUEUE_IDS: Pace = { perMs: 10, gap: 2 ** 24 };
-/** The time from which the counters grow: 2023-01-01. */
-const EPOCH_MS = 1_672_531_200_000;
-/** A clock that is further ahead, in 2062 or later, is ignored, so that an eighth of all numbers remains available. */
-const CLOCK_END_MS = EPOCH_MS + (ID_END - ID_END / 8) / TOKENS.perMs;
-/** No restore advances a counter beyond this value. */
-const COUNTER_MAX = ID_END - ID_END / 64;
 
 /**
  * Returns the lineage, which identifies the restore that this state descends from: "" if there was none, the id of the
@@ -59,22 +53,23 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
 
 /** Advances the queue ids, fencing tokens and sequence numbers past all that were issued before `wallMs`. */
 export function advanceCounters(core: Core, wallMs: number): void {
-  const times = { backupMs: core.wall, nowMs: wallMs < CLOCK_END_MS ? wallMs : 0 };
+  const times = { backupMs: core.wall, nowMs: usableWallMs(wallMs), offset: 0 };
   core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
   for (const queue of core.queues.values()) {
     core.touch(queue);
     closeTail(core, queue);
-    queue.nextToken = advanced(queue.nextToken, TOKENS, times);
-    queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, times);
+    const own = { ...times, offset: queue.partition?.numberOffset ?? 0 };
+    queue.nextToken = advanced(queue.nextToken, TOKENS, own);
+    queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, own);
   }
 }
 
 function advanced(
   next: number,
   { perMs, gap }: Pace,
-  { backupMs, nowMs }: { readonly backupMs: number; readonly nowMs: number },
+  { backupMs, nowMs, offset }: { backupMs: number; nowMs: number; offset: number },
 ): number {
-  const byClock = (nowMs - EPOCH_MS) * perMs;
+  const byClock = counterByClock(nowMs, perMs) + offset;
   // A counter is ahead of the clock only if this clock or that of an earlier restore is wrong. The age of the backup
   // still separates two restores of it.
   const wanted = byClock > next ? byClock : next + gap + Math.max(0, nowMs - backupMs) * perMs;

@@ -158,6 +158,7 @@ const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
   "wrong-kind": 16,
   "not-as-expected": 17,
   "purged-recently": 18,
+  moved: 19,
 };
 
 /** Rejects the command, which must not have changed anything. */

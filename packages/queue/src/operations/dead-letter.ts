@@ -12,7 +12,7 @@ import type { DeadLetter } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
-import { FIFO_GROUPS_MAX } from "../limits.ts";
+import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { FLAG_ORIGIN, type Origin } from "../pages/page.ts";
@@ -27,7 +27,7 @@ import type { QueuePage, QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 
 /** The shared group key of messages that are moved into a FIFO queue without a group. */
-const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
+export const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
 
 /**
  * Returns the queue's dead-letter policy if it is usable. A target in this Raft group must exist, be a different queue
@@ -35,8 +35,8 @@ const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
  */
 function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   const policy = queue.attributes.deadLetter;
-  if (policy === undefined || policy.queueId === queue.id) return undefined;
-  if (policy.group !== core.group) {
+  if (policy === undefined || policy.queueId === queue.publicId) return undefined;
+  if (isElsewhere(core, policy)) {
     return core.transfers.goneTargets.get(queue.id) === policy.queueId ? undefined : policy;
   }
   const target = core.queues.get(policy.queueId);
@@ -46,6 +46,14 @@ function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   // While the target has reached its maximum number of message groups, the policy is suspended.
   if (target.fifo !== undefined && target.fifo.groups.count >= FIFO_GROUPS_MAX) return undefined;
   return policy;
+}
+
+/** Whether dead letters must go through the outbox, because the target is in another group or has been partitioned. */
+function isElsewhere(core: Core, { group, queueId }: DeadLetter): boolean {
+  if (group !== core.group) return true;
+  const target = core.queues.get(queueId);
+  if (target !== undefined) return target.sealedAtMs !== undefined;
+  return core.level >= PARTITIONS_LEVEL && !core.deletedQueues.includes(queueId);
 }
 
 /** Whether the queue currently has a usable dead-letter queue. */
@@ -84,7 +92,7 @@ export function moveToDeadLetterQueue(core: Core, page: QueuePage, slot: number)
   core.chain.number(queue.id);
   core.chain.number(page.firstSequence + slot);
   core.chain.number(policy.queueId);
-  const target = policy.group === core.group ? core.queues.get(policy.queueId) : undefined;
+  const target = isElsewhere(core, policy) ? undefined : core.queues.get(policy.queueId);
   if (target === undefined) {
     putOutbox(core, { page, slot }, policy.queueId, "dead-letter");
     return;
@@ -161,7 +169,7 @@ export function originFor(page: QueuePage, slot: number): Origin {
   return {
     queue: moved ? page.originQueue(slot) : page.queue.id,
     sequence: moved ? page.originSequence(slot) : page.firstSequence + slot,
-    source: page.queue.id,
+    source: page.queue.publicId,
     enqueuedSecond: page.enqueuedSecond(slot),
     countOnArrival: page.receiveCount(slot),
     groupKey: groupKeyOf(page, slot),

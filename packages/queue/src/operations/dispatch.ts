@@ -1,6 +1,7 @@
 /** Routes each command kind to the function that applies it. */
 import type { Core } from "../core.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
+import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
@@ -25,7 +26,11 @@ import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
 import { applySyncQueue } from "./sync-queue.ts";
 
-const TRANSFERS = {
+const BETWEEN_GROUPS = {
+  syncQueue: applySyncQueue,
+  confirmSync: applyConfirmSync,
+  partitionQueue: applyPartitionQueue,
+  advancePartition: applyAdvancePartition,
   ship: applyShip,
   deliver: applyDeliver,
   settleShipment: applySettleShipment,
@@ -64,12 +69,6 @@ export function dispatch(core: Core, call: Call): void {
     case "forgetQueue":
       if (!applyToRemoteQueue(core, call)) applyToLocalQueue(core, call);
       return;
-    case "syncQueue":
-      applySyncQueue(core, call);
-      return;
-    case "confirmSync":
-      applyConfirmSync(core, call);
-      return;
     case "hold":
       applyHold(call);
       return;
@@ -91,11 +90,15 @@ export function dispatch(core: Core, call: Call): void {
     case "setLayout":
       applySetLayout(core, call);
       return;
+    case "syncQueue":
+    case "confirmSync":
+    case "partitionQueue":
+    case "advancePartition":
     case "ship":
     case "deliver":
     case "settleShipment":
     case "recall":
-      TRANSFERS[call.kind](core, call);
+      BETWEEN_GROUPS[call.kind](core, call);
       return;
     case "startMove":
       applyStartMove(core, call);

@@ -82,7 +82,9 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
 
 /** Returns the sequence number of the message if it was sent to this queue, rather than moved here. */
 function ownSequence({ secret }: Core, queue: QueueState, id: Uint8Array): Sequence | undefined {
-  return secret && sequenceOfId(secret, id, { queue: queue.id, end: queue.nextSequence });
+  const first = queue.partition?.firstNumber ?? 0;
+  const range = { queue: queue.id, from: first - (first % BLOCK), end: queue.nextSequence };
+  return secret && sequenceOfId(secret, id, range);
 }
 
 /** Expiry can be ruled out only for a message whose whole life this replica has observed and still has on record. */
@@ -97,6 +99,7 @@ function explainGone(
     return { ...NOT_FOUND, fate: "expired" };
   // The message may have expired in a dead-letter queue in another Raft group.
   if ((queue.attributes.deadLetter?.group ?? group) !== group) return NOT_FOUND;
+  if (deadLetterQueue?.partition !== undefined) return NOT_FOUND;
   const isKnown =
     own >= queue.observedFrom && records.every((record) => record?.isComplete ?? true);
   return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;

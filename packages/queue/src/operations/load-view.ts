@@ -17,6 +17,8 @@ export interface QueueLoad {
 
 /** A queue's counts plus its counters since creation. Rates are computed from two samples. */
 export interface QueueStats extends QueueLoad {
+  /** Set for a partition, which has the name of this queue. */
+  readonly parent?: QueueId;
   /** 0 if the queue has no dead-letter queue. */
   readonly deadLetterQueue: QueueId | 0;
   /** The number of messages that were enqueued. */
@@ -38,10 +40,12 @@ export function viewStats({ queues }: Core): QueueStats[] {
 
 function statsOf(queue: QueueState): QueueStats {
   const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
-  const taken = nextSequence - 1;
-  const counts = { taken, granted: nextToken - 1, removed: taken - stored };
+  const first = queue.partition?.firstNumber ?? 1;
+  const taken = nextSequence - first;
+  const counts = { taken, granted: nextToken - first, removed: taken - stored };
   const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
-  return { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
+  const stats: QueueStats = { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
+  return queue.partition === undefined ? stats : { parent: queue.partition.parent, ...stats };
 }
 
 /** A page of queues in id order: at most `max` queues with ids above `after`. */

@@ -23,26 +23,32 @@ export interface QueueView extends FairnessView {
   readonly delayed: number;
   /** The number of messages in transit to a dead-letter queue in another Raft group. */
   readonly outbox: number;
+  /** Set if this is a sealed partition, so that newer partitions may hold more of the queue's messages. */
+  readonly isSealed?: true;
 }
 
 /** Describes a queue, or returns undefined if it does not exist. Group 0 counts no messages for a remote queue. */
 export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return viewRemoteQueue(core, queueId);
+  // A partition in group 0 that has drained gets no more changes.
+  const { attributes, extra, tags, modifiedAtMs } =
+    core.catalogue.byId(queueId)?.remote?.definition ?? queue;
   return {
     id: queue.id,
     name: queue.name,
     placement: queue.placement,
-    attributes: queue.attributes,
-    extra: queue.extra,
-    tags: queue.tags,
+    attributes,
+    extra,
+    tags,
     createdAtMs: queue.createdAtMs,
-    modifiedAtMs: queue.modifiedAtMs,
+    modifiedAtMs,
     available: queue.available,
     inFlight: queue.inFlight,
     delayed: queue.delayed,
     outbox: queue.outbox,
     ...viewFairness(queue),
+    ...(queue.sealedAtMs !== undefined && { isSealed: true }),
   };
 }
 

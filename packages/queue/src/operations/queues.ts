@@ -24,6 +24,9 @@ import type { QueueId } from "../ids.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
+import { newGeneration } from "../partitions/new-generation.ts";
+import { readCandidates, readPartitionCount } from "../partitions/partition-commands.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
 import { QueueState } from "../queue.ts";
 import { clearOutbox } from "../transfer/outbox.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
@@ -157,8 +160,14 @@ export function applyDelete(core: Core, call: Call): void {
   finish(call, true);
 }
 
-/** Removes a queue and its messages from this Raft group. */
+/** Removes a queue and its messages from this Raft group, and remembers that it was deleted. */
 export function deleteQueue(core: Core, queue: QueueState): void {
+  discardQueue(core, queue);
+  core.rememberDeleted(queue.id);
+}
+
+/** Removes a queue and its messages from this Raft group. */
+export function discardQueue(core: Core, queue: QueueState): void {
   core.touch(queue);
   removeAllMessages(core, queue);
   queue.deleted = true;
@@ -219,22 +228,37 @@ export function applyReserve(core: Core, call: Call): void {
   }
   const named = groupId(call.u16());
   const { name, creation } = readCreation(call);
-  const group = chooseGroup(core, call, creation) ?? named;
+  const reader = call.reader();
+  const candidates = reader.remaining > 0 ? readCandidates(reader) : [];
+  const count = reader.remaining > 0 ? readPartitionCount(reader) : undefined;
+  if (count !== undefined && creation.attributes.fifo?.deduplicationScope === "queue") {
+    reject(core, call, "wrong-kind");
+    return;
+  }
+  const group = chooseGroup(core, candidates, creation) ?? named;
   const existing = core.catalogue.byName(name);
   const record = existing ?? core.catalogue.reserve({ name, group, creation });
+  if (existing === undefined && count !== undefined) {
+    const partitions = newGeneration(core, { before: [], count, candidates, version: 1 });
+    core.catalogue.nextQueueId += count;
+    core.catalogue.setRemote(record, undefined, partitions);
+  }
   hashQueueCommand(core, call, record.queueId);
   completeReserve(call, record, existing === undefined);
 }
 
 /**
- * Reads the candidate groups, if there are any, and returns the one with the fewest queues. A tie goes to the group of
- * the dead-letter queue, where dead-lettering takes a single step, and otherwise to the earlier candidate.
+ * Returns the candidate group with the fewest queues, if there is any. A tie goes to the group of the
+ * dead-letter queue, where dead-lettering takes a single step, and otherwise to the earlier candidate.
  */
-function chooseGroup(core: Core, call: Call, { attributes }: Creation): GroupId | undefined {
+function chooseGroup(
+  core: Core,
+  candidates: readonly GroupId[],
+  { attributes }: Creation,
+): GroupId | undefined {
   let best: GroupId | undefined;
   let fewest = Number.POSITIVE_INFINITY;
-  for (let left = call.hasMore ? call.u16() : 0; left > 0; left--) {
-    const group = groupId(call.u16());
+  for (const group of candidates) {
     const count = core.catalogue.remotes.counts.get(group) ?? 0;
     if (count < fewest || (count === fewest && group === attributes.deadLetter?.group)) {
       best = group;
@@ -328,7 +352,7 @@ export function applyInit(core: Core, call: Call): void {
 export function applyRaiseLevel(core: Core, call: Call): void {
   const level = call.u8();
   const changed = level > core.level;
-  if (changed) core.level = level;
+  raiseLevel(core, level);
   hashQueueCommand(core, call, level);
   finish(call, changed);
 }

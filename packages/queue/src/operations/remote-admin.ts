@@ -10,6 +10,7 @@ import { PAUSE_FLAG } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { GROUPS_LEVEL } from "../limits.ts";
+import { confirmPartition } from "../partitions/generations.ts";
 import { type Call, finish, reject } from "./call.ts";
 import { hashQueueCommand, readCreation, readUpdate } from "./queues.ts";
 
@@ -30,17 +31,29 @@ export function applyToRemoteQueue(core: Core, call: Call): boolean {
   return true;
 }
 
-/** Applies `confirmSync`. It is idempotent. */
+/** Applies `confirmSync`, which names a queue or a partition. It is idempotent. */
 export function applyConfirmSync(core: Core, call: Call): void {
   const confirmed = call.u48();
-  const record = core.catalogue.byId(call.queueId as QueueId);
+  const id = call.queueId as QueueId;
+  const { record, partition } = core.catalogue.holder(id) ?? {};
   const remote = record?.remote;
-  if (record === undefined || remote === undefined || confirmed <= remote.confirmed) {
+  if (
+    record === undefined ||
+    remote === undefined ||
+    confirmed <= (partition ?? remote).confirmed
+  ) {
     finish(call, false);
     return;
   }
   if (confirmed > remote.version) {
     reject(core, call, "wrong-state");
+    return;
+  }
+  if (partition !== undefined) {
+    if (confirmPartition(core, record, { remote, id, version: confirmed })) forget(core, record);
+    core.queueChanges += 1;
+    hashQueueCommand(core, call, id);
+    finish(call, true);
     return;
   }
   if (record.state === "reserved") core.catalogue.setState(record, "active");

@@ -10,11 +10,19 @@ import { joinGroup } from "../order/fifo.ts";
 import type { FifoState } from "../order/fifo-state.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
+import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { type Call, queueOf, reject } from "./call.ts";
 
+/** The two keys of a FIFO message. */
+interface FifoKeys {
+  readonly group: Key;
+  readonly deduplication: Key;
+}
+
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
+const keys: FifoKeys = { group: groupKey, deduplication: deduplicationKey };
 const scratch = new ByteWriter(16);
 
 /** Applies `sendFifo`. */
@@ -49,7 +57,7 @@ export function applySendFifo(core: Core, call: Call): void {
   completeSend(call, queue, sequences, stored < count ? (first as Sequence) : undefined);
 }
 
-/** Enqueues one message and returns its sequence number, or that of the original if it is a duplicate. */
+/** Enqueues one message and returns its sequence number, that of its original, or `MOVED_SEQUENCE`. */
 function sendOne(
   core: Core,
   call: Call,
@@ -61,9 +69,10 @@ function sendOne(
   const offset = call.at;
   const length = bodyRecordLength(call.data, offset) ?? 0;
   call.at = offset + length;
-  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup();
-  const known = fifo.deduplications.find(deduplicationKey, core.now);
-  if (known !== undefined) return known.u48();
+  const original = lookUpDuplicate(core, queue, keys);
+  if (original !== undefined) return original;
+  if (turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
+  if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
   const page = openPage(core, queue, to.expected, Math.floor(core.now / 1_000));
   const body = { entry: call.index, offset, sizeClass: sizeClassOf(length) };
   const slot = appendMessage(core, page, body);
@@ -83,11 +92,20 @@ function sendOne(
   return sequence;
 }
 
+/**
+ * Returns the sequence number of the message that a new one would duplicate, if there is any. It changes
+ * `keys.deduplication` to the key under which the queue records the message.
+ */
+export function lookUpDuplicate(core: Core, queue: QueueState, keys: FifoKeys): number | undefined {
+  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup(keys);
+  return queue.fifo?.deduplications.find(keys.deduplication, core.now)?.u48();
+}
+
 /** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */
-function scopeKeyToGroup(): void {
+function scopeKeyToGroup({ group, deduplication }: FifoKeys): void {
   for (let word = 0; word < KEY_WORDS; word++) {
-    const other = groupKey[(word + 1) % KEY_WORDS] ?? 0;
-    deduplicationKey[word] = (deduplicationKey[word] ?? 0) ^ ((other << 7) | (other >>> 25));
+    const other = group[(word + 1) % KEY_WORDS] ?? 0;
+    deduplication[word] = (deduplication[word] ?? 0) ^ ((other << 7) | (other >>> 25));
   }
 }
 
@@ -99,7 +117,8 @@ function completeSend(
 ): void {
   const count = sequences.length;
   const first = sequences[0] ?? 0;
-  const isRun = sequences.every((sequence, i) => sequence === first + i);
+  const isRun =
+    first !== MOVED_SEQUENCE && sequences.every((sequence, i) => sequence === first + i);
   const record = call.beginRecord();
   record?.u48(first);
   record?.u16(count);

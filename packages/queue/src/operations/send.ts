@@ -5,7 +5,9 @@ import { durationMs } from "../commands/duration.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { isKeyHash } from "../dedup/request-hash.ts";
 import type { Sequence } from "../ids.ts";
+import { PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/state-transitions.ts";
@@ -23,7 +25,14 @@ export function applySend(core: Core, call: Call): void {
     reject(core, call, "wrong-kind");
     return;
   }
+  if (queue.sealedAtMs !== undefined) {
+    reject(core, call, "moved");
+    return;
+  }
   core.touch(queue);
+  // The tag precedes the hash.
+  const isKeyed = call.requestId !== undefined && isKeyHash(call.requestId, 1);
+  if (isKeyed && core.level >= PARTITIONS_LEVEL) queue.keyedAtMs = core.now;
   const count = call.u16();
   const first = queue.nextSequence;
   const second = Math.floor(core.now / 1_000);

@@ -7,11 +7,14 @@ import { changeAttributes } from "../commands/attributes.ts";
 import { decodeSyncQueue, type SyncQueueCommand } from "../commands/sync-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
+import { PARTITIONS_LEVEL } from "../limits.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { type Call, finish, reject } from "./call.ts";
 import {
   addNewQueue,
   deleteQueue,
+  discardQueue,
   hashQueueCommand,
   removeAllMessages,
   setAttributes,
@@ -21,14 +24,21 @@ type Wanted = NonNullable<SyncQueueCommand["queue"]>;
 
 /** Applies `syncQueue`. The outcome `done` means that the group has this version or a later one. */
 export function applySyncQueue(core: Core, call: Call): void {
-  if (core.group === 0) {
+  const id = call.queueId as QueueId;
+  const command = decodeSyncQueue(new ByteReader(call.data, call.at));
+  const { version, queue: wanted, isRetirement } = command;
+  const queue = core.queues.get(id);
+  // Group 0 holds a remote queue's messages only if the queue was there before it was partitioned.
+  if (core.group === 0 && (queue === undefined ? core.level < PARTITIONS_LEVEL : !queue.synced)) {
     reject(core, call, "wrong-group");
     return;
   }
-  const id = call.queueId as QueueId;
-  const command = decodeSyncQueue(new ByteReader(call.data, call.at));
-  const { version, queue: wanted } = command;
-  const queue = core.queues.get(id);
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (isRetirement === true || wanted?.partition !== undefined) raiseLevel(core, PARTITIONS_LEVEL);
+  if (isRetirement === true) {
+    retire(core, call, command.createdBelow);
+    return;
+  }
   if (queue === undefined && wasDeleted(core, id)) {
     if (wanted === undefined) finish(call, false);
     else reject(core, call, "queue-deleted");
@@ -48,16 +58,33 @@ export function applySyncQueue(core: Core, call: Call): void {
   finish(call, true);
 }
 
+/**
+ * Deletes a drained partition. It may have the id of its queue, so it is not listed as deleted: dead letters for that
+ * id must go on to the newer partitions. `createdBelow` protects it from a late creation instead.
+ */
+function retire(core: Core, call: Call, createdBelow: number): void {
+  const queue = core.queues.get(call.queueId);
+  core.createdBelow = Math.max(core.createdBelow, createdBelow);
+  if (queue !== undefined) discardQueue(core, queue);
+  hashQueueCommand(core, call, call.queueId);
+  finish(call, queue !== undefined);
+}
+
 /** The list of deleted queues is bounded, and `createdBelow` covers the ids that have left it. */
 function wasDeleted(core: Core, id: QueueId): boolean {
-  return id < core.createdBelow || core.deletedQueues.includes(id);
+  return core.group === 0 || id < core.createdBelow || core.deletedQueues.includes(id);
 }
 
-function create(core: Core, id: QueueId, { name, placement, definition }: Wanted): QueueState {
-  return addNewQueue(core, id, { name, placement, creation: definition });
+function create(core: Core, id: QueueId, wanted: Wanted): QueueState {
+  const { name, placement, definition, partition } = wanted;
+  const queue = addNewQueue(core, id, { name, placement, creation: definition });
+  queue.nextSequence = partition?.role.firstNumber ?? 1;
+  queue.nextToken = queue.nextSequence;
+  return queue;
 }
 
-function update(core: Core, queue: QueueState, version: number, { definition }: Wanted): void {
+function update(core: Core, queue: QueueState, version: number, wanted: Wanted): void {
+  const { definition, partition } = wanted;
   const { purges, pausedAtMs } = definition;
   core.touch(queue);
   if (purges > (queue.synced?.purges ?? purges)) removeAllMessages(core, queue);
@@ -69,4 +96,9 @@ function update(core: Core, queue: QueueState, version: number, { definition }: 
   const isPaused = pausedAtMs !== undefined;
   if (queue.synced?.isPaused === true && !isPaused) core.wake(queue);
   queue.synced = { version, purges, isPaused };
+  queue.partition = partition?.role;
+  if (partition?.isSealed !== true || queue.sealedAtMs !== undefined) return;
+  queue.sealedAtMs = core.now;
+  // The long polls that wait here must go on to the newer partitions.
+  core.wake(queue);
 }

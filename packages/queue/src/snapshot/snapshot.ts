@@ -17,6 +17,7 @@ import {
   FAILURE_BYTES_MAX,
   GROUPS_LEVEL,
   LEVEL_MAX,
+  PARTITIONS_LEVEL,
 } from "../limits.ts";
 import { retainTenant, tenantReady } from "../order/fair.ts";
 import { FairState } from "../order/fair-state.ts";
@@ -56,6 +57,8 @@ const LEVELLED_HEADER_VERSION = 2;
 const RESTORED_HEADER_VERSION = 3;
 /** The header version of a cluster with data groups, which also stores the layout. An empty backup id means none. */
 const GROUPS_HEADER_VERSION = 4;
+/** The header version from feature level 4. It has the same fields, and tells older versions that they are too old. */
+const PARTITIONS_HEADER_VERSION = 5;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends TrackedUnit {
@@ -93,6 +96,7 @@ export class HeaderUnit extends TrackedUnit {
 }
 
 function headerVersionOf(core: Core): number {
+  if (core.level >= PARTITIONS_LEVEL) return PARTITIONS_HEADER_VERSION;
   if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
     return GROUPS_HEADER_VERSION;
   if (!core.transfers.isUnused) return GROUPS_HEADER_VERSION;

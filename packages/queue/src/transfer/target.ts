@@ -7,8 +7,9 @@ import { DELIVERY, type LocatedMessage, readDeliver } from "../commands/transfer
 import { type Core, STEP } from "../core.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
-import { appendMovedMessage } from "../operations/dead-letter.ts";
+import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
+import { turnsAway } from "../partitions/sealed.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
 export function applyDeliver(core: Core, call: Call): void {
@@ -34,6 +35,7 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   const queue = core.queues.get(envelope.target);
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
+  if (turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   core.touch(queue);

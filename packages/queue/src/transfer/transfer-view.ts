@@ -6,6 +6,7 @@ import type { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
+import type { Partition } from "../partitions/partition.ts";
 import { findInOutbox, isShipped, messagesOf, purposeOf, type Slot } from "./outbox.ts";
 
 const QUEUE_ID_BYTES = 6;
@@ -31,6 +32,12 @@ export interface OutboxMessage extends OutboxItem {
 
 /** Where the catalogue says that a queue is. "unknown" means that this copy of the catalogue is too old to tell. */
 export type QueueWhereabouts = GroupId | "gone" | "unknown";
+
+/** What the catalogue says about a queue to which messages are addressed. */
+export interface TransferTarget {
+  readonly isFifo: boolean;
+  readonly partitions: readonly Partition[] | undefined;
+}
 
 /** The transfers of one state machine. */
 export class TransferView {
@@ -99,6 +106,13 @@ export class TransferView {
     if (entry === undefined) return queue < catalogue.nextQueueId ? "gone" : "unknown";
     if (entry.state === "reserved") return "unknown";
     return entry.state === "deleting" ? "gone" : entry.group;
+  }
+
+  /** Returns the partitions of a queue and whether it is a FIFO queue. Raft group 0 only. */
+  target(queue: number): TransferTarget | undefined {
+    const record = this.#core.catalogue.byId(queueId(queue));
+    const attributes = (record?.remote?.definition ?? this.#core.queues.get(queue))?.attributes;
+    return attributes && { isFifo: attributes.fifo !== undefined, partitions: record?.partitions };
   }
 
   #view(message: Slot): OutboxMessage {

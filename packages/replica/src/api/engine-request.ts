@@ -2,15 +2,17 @@
  * The requests that an API endpoint sends to the leader of a Raft group, and the leader's replies. The same types are
  * used whether the leader is this node or a peer.
  */
-import type { NodeId } from "@kqueuey/base";
+import type { GroupId, NodeId } from "@kqueuey/base";
 import type { ErrorCode } from "@kqueuey/contract";
 import type {
   CatalogueEntry,
   GrantedOutcome,
   MoveTaskView,
   Outcome,
+  Partition,
   QueueId,
   QueueView,
+  Sequence,
 } from "@kqueuey/queue";
 import type { InspectQuery, InspectResult } from "./inspect-query.ts";
 
@@ -32,6 +34,14 @@ export type EngineRequest =
   | { readonly kind: "find"; readonly name: string }
   /** Asks whether a command with this request id hash was applied. It is sent only to data groups. */
   | { readonly kind: "isKnown"; readonly hash: Uint8Array }
+  /** Like `find`, by id. This request and the next three need feature level 4. */
+  | { readonly kind: "locate"; readonly queueId: QueueId }
+  /** Waits until a partition has messages to receive, for at most `waitMs`. */
+  | { readonly kind: "watch"; readonly queueId: QueueId; readonly waitMs: number }
+  /** Asks whether a partition would treat a receive command as a retry. */
+  | { readonly kind: "knowsReceive"; readonly command: Uint8Array }
+  /** Asks how far a sealed partition has drained. */
+  | { readonly kind: "drainStage"; readonly queueId: QueueId }
   | {
       readonly kind: "list";
       readonly prefix: string;
@@ -43,6 +53,12 @@ export type EngineRequest =
 export type TracedRequest = EngineRequest & {
   readonly caller?: { readonly callId?: string | undefined } | undefined;
 };
+
+/** A request with any command except a receive. */
+export type CommandRequest = Extract<TracedRequest, { readonly kind: "command" }>;
+
+/** A request with a receive command. */
+export type ReceiveRequest = Extract<TracedRequest, { readonly kind: "receive" }>;
 
 /** Describes a completed request that another node forwarded to this one. */
 export interface ServedCall {
@@ -65,6 +81,27 @@ interface Conditional {
    * and replies with `known`. It is set only for data groups.
    */
   readonly isFirstTry?: boolean | undefined;
+  /**
+   * For a partitioned queue, a 32-bit hash of the caller's request id. It selects the partition that stores a standard
+   * send, and the one that a receive prefers. It is absent if the caller gave no request id.
+   */
+  readonly route?: number | undefined;
+  /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */
+  readonly mayBeRetry?: boolean | undefined;
+}
+
+/** Where one message of a send to a partitioned FIFO queue is stored. */
+export interface SentMessage {
+  /** The id of the partition. */
+  readonly queueId: QueueId;
+  readonly sequence: Sequence;
+  /** True if another call is known to have stored the message. */
+  readonly isDuplicate: boolean;
+}
+
+/** The message counts of one partition. */
+export interface PartitionDepth extends Pick<QueueView, "available" | "inFlight" | "delayed"> {
+  readonly partition: Partition;
 }
 
 /** The reason why a request failed. Clients see `code`. */
@@ -93,6 +130,8 @@ export interface Granted {
    * False if another node sent them, in which case their checksums have not been verified since.
    */
   readonly checked: boolean;
+  /** For a partitioned queue, the group of the partition that made the grant. */
+  readonly group?: GroupId;
 }
 
 /** The result of an {@link EngineRequest}. */
@@ -104,7 +143,17 @@ export type EngineReply =
       readonly wasResent?: true;
     }
   | Granted
-  | { readonly kind: "described"; readonly view: QueueView | undefined }
+  /** The result of a send to a partitioned FIFO queue, in the order of its messages. */
+  | { readonly kind: "sentEach"; readonly messages: readonly SentMessage[] }
+  | {
+      readonly kind: "described";
+      readonly view: QueueView | undefined;
+      /** For a partitioned queue, what the counts were added up from. It has no wire format. */
+      readonly depths?: readonly PartitionDepth[];
+    }
+  /** The number of messages or FIFO message groups that no receive has claimed. It is 0 if the watch expired. */
+  | { readonly kind: "watched"; readonly receivable: number }
+  | { readonly kind: "drained"; readonly stage: "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }

@@ -62,7 +62,7 @@ export interface InspectedMessage {
 }
 
 /** The statistics of one queue. */
-export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed"> & {
+export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed" | "parent"> & {
   /** When the oldest remaining message was sent, in seconds of cluster time. Undefined if the queue is empty. */
   readonly oldestSecond: number | undefined;
   /** The rates, in thousandths of a message per second. */
@@ -72,6 +72,9 @@ export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed"> & 
   /** The number of waiting receives. */
   readonly waiting: number;
 };
+
+/** The statistics of one partition, which has the name of its queue. */
+export type PartitionStatsRow = QueueStatsRow & { readonly parent: QueueId };
 
 /** A number of expired messages, and the wall-clock time of the last expiry, or 0. */
 export interface Expired {
@@ -89,6 +92,13 @@ export interface GroupDetails {
   readonly expired: Expired;
   /** The names of the queues that have a running move task. */
   readonly moveSources: readonly string[];
+  /**
+   * All partitions in this group that match the filter. They are not in the page or the counts of queues, because only
+   * their sums can be sorted. It is absent if the group has no partitions.
+   */
+  readonly partitions?: readonly PartitionStatsRow[];
+  /** From group 0, the number of partitioned queues. It is absent if there are none. */
+  readonly partitionedQueues?: number;
 }
 
 /** The result of an inspection query. */

@@ -3,7 +3,7 @@
  * bodies and notifies the node engine.
  */
 import type { ClusterTimeMs, GroupId, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
+import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ClockAnchor } from "../clock/clock-anchor.ts";
@@ -24,6 +24,8 @@ export interface ReplicaLimits {
   readonly checkpointEveryBytes: number;
   /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
   readonly slowSyncMs: number;
+  /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
+  readonly drainWindows?: DrainWindows | undefined;
 }
 
 /** The collaborators and callbacks that the node engine supplies to a replica. */

@@ -6,12 +6,20 @@
  * has begun, so a new leader continues from the replicated state alone.
  */
 import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
-import type { Lane, OutboxMessage, QueueMachine, QueueWhereabouts } from "@kqueuey/queue";
+import type {
+  Lane,
+  OutboxMessage,
+  Partition,
+  QueueMachine,
+  QueueWhereabouts,
+  TransferTarget,
+} from "@kqueuey/queue";
 import {
   DELIVERY,
   encodeRecall,
   encodeSettleShipment,
   encodeShip,
+  PARTITIONED,
   SHIPMENT_MESSAGES_MAX,
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
@@ -19,6 +27,7 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
+import { Destinations } from "./destinations.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
@@ -48,6 +57,9 @@ export interface CourierDeps {
   failed(failure: StoreFailure): void;
 }
 
+/** The partition that a delivery names for one message, "queue" if the target has none, or "omitted". */
+type Offer = Partition | "queue" | "omitted";
+
 /** The courier of one period of leadership. */
 export class Courier {
   readonly #deps: CourierDeps;
@@ -57,6 +69,12 @@ export class Courier {
   readonly #groupPauses = new Map<number, number>();
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new Map<number, number>();
+  readonly #destinations = new Destinations();
+  /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
+  readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
+  /** The number of `ship` commands that are proposed but not applied, and of those proposed so far. */
+  #shipsPending = 0;
+  #shipsBegun = 0;
   #isRecalling = false;
   #isStopped = false;
   #seenChanges = -1;
@@ -70,7 +88,10 @@ export class Courier {
   /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */
   run(nowMs: MonotonicMs): void {
     const { transfers } = this.#deps.machine();
-    if (transfers.isIdle) return;
+    if (transfers.isIdle) {
+      this.#destinations.forget();
+      return;
+    }
     this.#nowMs = nowMs;
     if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
     this.#seenChanges = transfers.changes;
@@ -98,12 +119,30 @@ export class Courier {
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of this.#deps.machine().transfers.lanes) {
       if (this.#queuePauses.has(lane.target)) continue;
-      const where = catalogue?.locate(lane.target) ?? "unknown";
-      const lanes = sorted.get(where);
-      if (lanes === undefined) sorted.set(where, [lane]);
-      else lanes.push(lane);
+      const located = catalogue?.locate(lane.target) ?? "unknown";
+      for (const where of located === PARTITIONED ? this.#groupsFor(lane) : [located]) {
+        const lanes = sorted.get(where);
+        if (lanes === undefined) sorted.set(where, [lane]);
+        else lanes.push(lane);
+      }
     }
     return sorted;
+  }
+
+  #groupsFor({ target }: Lane): readonly GroupId[] {
+    const { partitions = [], isFifo = false } = this.#target(target) ?? {};
+    return this.#destinations.groupsFor(partitions, isFifo, this.#shipsBegun);
+  }
+
+  #target(queue: number): TransferTarget | undefined {
+    return this.#deps.node.metadata()?.transfers.target(queue);
+  }
+
+  #offerOf(group: GroupId, message: OutboxMessage | undefined): Offer {
+    if (message === undefined) return "omitted";
+    const partitions = this.#target(message.target)?.partitions;
+    if (partitions === undefined) return "queue";
+    return this.#destinations.partitionIn(group, partitions, message) ?? "omitted";
   }
 
   /** Returns the first messages of the lanes. A lane with a shipped message waits for that message's result. */
@@ -129,18 +168,33 @@ export class Courier {
     });
   }
 
-  #ship(group: GroupId, lanes: readonly Lane[]): void {
+  #ship(group: GroupId, all: readonly Lane[]): void {
     const { transfers } = this.#deps.machine();
     if (this.#busy.has(group) || transfers.inFlight.has(group)) return;
+    // A pending shipment's messages still appear to wait. If their partition has changed since, a later message of the
+    // same FIFO group could be shipped ahead of them.
+    const lanes = all.filter(
+      ({ target }) => this.#shipsPending === 0 || this.#target(target)?.partitions === undefined,
+    );
+    if (lanes.length === 0) return;
     const number = transfers.lastNumber(group) + 1;
-    const statusOf = this.#deps.bodyStatuses();
-    const { messages, discarded } = planShipment(transfers, lanes, { turn: number, statusOf });
+    const { messages, discarded } = planShipment(transfers, lanes, {
+      turn: number,
+      statusOf: this.#deps.bodyStatuses(),
+      goesElsewhere: (message) => this.#offerOf(group, message) === "omitted",
+    });
     this.#recall("discarded", discarded);
     if (messages.length === 0) return;
     this.#busy.add(group);
     const writer = new ByteWriter();
     encodeShip(writer, { group, number, items: messages });
-    this.#propose(writer.take(), messages.length, () => this.#busy.delete(group));
+    this.#offers.set(group, { number });
+    this.#shipsPending += 1;
+    this.#shipsBegun += 1;
+    this.#propose(writer.take(), messages.length, () => {
+      this.#shipsPending -= 1;
+      this.#busy.delete(group);
+    });
   }
 
   /** Reads the bodies of the shipment in flight to a group, and sends it. */
@@ -148,7 +202,9 @@ export class Courier {
     const { node } = this.#deps;
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
-    const shipment = transfers.shipment(group);
+    const shipment = this.#addressed(group, number);
+    const unpurged = (): number => transfers.shipment(group).filter(Boolean).length;
+    const unpurgedBefore = unpurged();
     this.#busy.add(group);
     const present = shipment.filter((message) => message !== undefined);
     const send = (records: readonly Uint8Array[]): void => {
@@ -175,11 +231,26 @@ export class Courier {
       },
       {
         // A purge releases the bodies, so a read that had to wait must not begin after one.
-        isObsolete: () =>
-          this.#isStopped || transfers.shipment(group).filter(Boolean).length < present.length,
+        isObsolete: () => this.#isStopped || unpurged() < unpurgedBefore,
         dropped: () => this.#busy.delete(group),
       },
     );
+  }
+
+  /** Returns the shipment in flight with its partitions filled in, and without the messages that must go elsewhere. */
+  #addressed(group: GroupId, number: number): readonly (OutboxMessage | undefined)[] {
+    const shipment = this.#deps.machine().transfers.shipment(group);
+    const own = this.#offers.get(group);
+    const isOwn = own?.number === number;
+    const offers =
+      (isOwn ? own.partitions : undefined) ?? shipment.map((each) => this.#offerOf(group, each));
+    if (isOwn) own.partitions = offers;
+    return shipment.map((message, position) => {
+      const offer = offers[position] ?? "omitted";
+      if (message === undefined || offer === "omitted") return undefined;
+      if (offer === "queue") return message;
+      return { ...message, envelope: { ...message.envelope, target: offer.queueId } };
+    });
   }
 
   #onReadFailed(group: GroupId, failure: StoreFailure): void {
@@ -199,15 +270,38 @@ export class Courier {
     this.#groupPauses.set(group, this.#nowMs + RETRY_AFTER_MS);
   }
 
-  #settle(group: GroupId, number: number, results: Uint8Array): void {
+  #settle(group: GroupId, number: number, reported: Uint8Array): void {
+    const results = reported.slice();
+    const own = this.#offers.get(group);
+    // The results of an inherited shipment may belong to a copy that named other partitions.
+    const offers = own?.number === number ? own.partitions : undefined;
     for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
-      const isLeft = results[position] === DELIVERY.omitted || results[position] === DELIVERY.full;
-      if (isLeft && message !== undefined)
-        this.#queuePauses.set(message.target, this.#nowMs + RETRY_AFTER_MS);
+      if (message === undefined || results[position] === DELIVERY.stored) continue;
+      if (results[position] === DELIVERY.noQueue) {
+        if (this.#isUndeliverable(message)) continue;
+        results[position] = DELIVERY.omitted;
+        const offer = offers?.[position];
+        const partitions = this.#target(message.target)?.partitions ?? [];
+        if (
+          typeof offer === "object" &&
+          this.#destinations.recordRefusal(partitions, message, offer)
+        )
+          continue;
+      }
+      this.#queuePauses.set(message.target, this.#nowMs + RETRY_AFTER_MS);
     }
     const writer = new ByteWriter();
     encodeSettleShipment(writer, { group, number, results });
     this.#propose(writer.take(), results.length, () => this.#busy.delete(group));
+  }
+
+  /**
+   * A sealed or deleted partition also answers that there is no such queue. The answer is therefore final only if the
+   * catalogue confirms it.
+   */
+  #isUndeliverable({ target, envelope }: OutboxMessage): boolean {
+    if (this.#deps.node.metadata()?.transfers.locate(target) === "gone") return true;
+    return this.#target(target)?.isFifo === !envelope.isFifo;
   }
 
   /** Proposes a command. If it takes effect, the next step follows at once, and otherwise at the next poll. */

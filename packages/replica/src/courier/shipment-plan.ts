@@ -12,6 +12,8 @@ import type { BodyStatus } from "../repair/lost-bodies.ts";
 export const SHIPMENT_BYTES_MAX: number = 1024 * 1024;
 /** The maximum number of held-back messages that one plan skips in a lane. */
 const HELD_BACK_MAX = 5_000;
+/** The maximum number of messages for other groups that one plan skips in a lane. */
+const PASSED_OVER_MAX = 1_000;
 
 /** The messages to ship, and the discarded messages that were found on the way. */
 export interface ShipmentPlan {
@@ -26,7 +28,12 @@ export interface ShipmentPlan {
 export function planShipment(
   transfers: Pick<TransferView, "messages">,
   lanes: readonly Lane[],
-  options: { readonly turn: number; statusOf(message: OutboxMessage): BodyStatus },
+  options: {
+    readonly turn: number;
+    statusOf(message: OutboxMessage): BodyStatus;
+    /** Returns true if a message must go to a partition in another group. All messages of a FIFO group agree. */
+    goesElsewhere?(message: OutboxMessage): boolean;
+  },
 ): ShipmentPlan {
   const messages: OutboxMessage[] = [];
   const discarded: OutboxMessage[] = [];
@@ -37,7 +44,13 @@ export function planShipment(
   for (const lane of [...lanes.slice(first), ...lanes.slice(0, first)]) {
     const heldBack = new HeldBack();
     const end = messages.length + share;
+    let passedOver = 0;
     for (const message of transfers.messages(lane)) {
+      if (options.goesElsewhere?.(message) === true) {
+        passedOver += 1;
+        if (passedOver === PASSED_OVER_MAX) break;
+        continue;
+      }
       // A shipped message is on its way to the group that held the target before, and nothing may overtake it.
       if (message.isShipped || messages.length === end || heldBack.count === HELD_BACK_MAX) break;
       const status = options.statusOf(message);

@@ -9,7 +9,12 @@ import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { QueueRates, ZERO_RATES } from "./queue-rates.ts";
-import { groupDetails, listQueueStats, type QueueStatsSources } from "./queue-stats.ts";
+import {
+  groupDetails,
+  listPartitionStats,
+  listQueueStats,
+  type QueueStatsSources,
+} from "./queue-stats.ts";
 
 type Reply = (reply: EngineReply) => void;
 
@@ -107,7 +112,8 @@ export class Inspector {
     };
     const result = listQueueStats(sources, query);
     if (machine.level < GROUPS_LEVEL) return result;
-    return { details: groupDetails(machine, result.queues), ...result };
+    const details = groupDetails(machine, result.queues, listPartitionStats(sources, query));
+    return { details, ...result };
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

@@ -7,6 +7,7 @@ import type {
   GroupDetails,
   InspectQuery,
   InspectResult,
+  PartitionStatsRow,
   QueueStatsRow,
   QueueStatsSortKey,
 } from "../api/inspect-query.ts";
@@ -27,13 +28,9 @@ export function listQueueStats(
   sources: QueueStatsSources,
   query: Extract<InspectQuery, { kind: "stats" }>,
 ): Extract<InspectResult, { kind: "stats" }> {
-  const { all } = sources;
-  const { search, sort, descending, offset, limit } = query;
-  const target = search.toLowerCase();
-  const names = new Set(query.names);
-  const found = all.filter(
-    ({ name }) => name.toLowerCase().includes(target) && (names.size === 0 || names.has(name)),
-  );
+  const all = sources.all.filter(({ parent }) => parent === undefined);
+  const { sort, descending, offset, limit } = query;
+  const found = all.filter(filterOf(query));
   const compare = comparatorFor(sort, sources);
   const page = sortedPage(
     found,
@@ -49,16 +46,41 @@ export function listQueueStats(
   };
 }
 
+/** Returns the statistics of all partitions that match the query's filter. */
+export function listPartitionStats(
+  sources: QueueStatsSources,
+  query: Extract<InspectQuery, { kind: "stats" }>,
+): readonly PartitionStatsRow[] {
+  const matches = filterOf(query);
+  return sources.all.flatMap((queue) => {
+    const { parent } = queue;
+    return parent !== undefined && matches(queue) ? { parent, ...statsOf(queue, sources) } : [];
+  });
+}
+
+function filterOf(query: Extract<InspectQuery, { kind: "stats" }>): (queue: QueueStats) => boolean {
+  const target = query.search.toLowerCase();
+  const names = new Set(query.names);
+  return ({ name }) => name.toLowerCase().includes(target) && (names.size === 0 || names.has(name));
+}
+
 /** Returns the details that accompany a page of statistics in a cluster with data groups. */
-export function groupDetails(machine: QueueMachine, page: readonly QueueStatsRow[]): GroupDetails {
+export function groupDetails(
+  machine: QueueMachine,
+  page: readonly QueueStatsRow[],
+  partitions: readonly PartitionStatsRow[],
+): GroupDetails {
   const all = machine.expiries();
-  const ids = new Set(page.map(({ id }) => id));
+  const ids = new Set([...page, ...partitions].map(({ id }) => id));
+  const partitionedQueues = machine.remoteQueues.partitionedCount;
   const count = all.reduce((sum, queue) => sum + queue.count, 0);
   return {
     dataGroups: [...machine.remoteQueues.counts.keys()].sort((a, b) => a - b),
     expiries: all.filter(({ id }) => ids.has(id)),
     expired: { count, lastAtMs: all[0]?.lastAtMs ?? 0 },
     moveSources: machine.runningMoveSources(),
+    ...(partitions.length > 0 && { partitions }),
+    ...(partitionedQueues > 0 && { partitionedQueues }),
   };
 }
 

@@ -4,13 +4,16 @@
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import type { CommandKind, QueueId, QueueMachine } from "@kqueuey/queue";
+import type { CommandKind, DrainWindows, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   COMMAND,
   commandVersion,
   GROUPS_LEVEL,
   isKeyHash,
+  KEY_WINDOW_MS,
   leasesOf,
+  PARTITIONS_LEVEL,
+  RETRY_WINDOW_MS,
   requestIdBytes,
   SENDS,
   validateCommand,
@@ -18,6 +21,7 @@ import {
 import type { Raft, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
+import type { ReplicaLimits } from "../api/replica-deps.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import { ADMINISTRATIVE } from "../metadata/queue-routing.ts";
@@ -30,7 +34,7 @@ import type { PendingCommand } from "./proposals.ts";
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps {
   readonly raft: Pick<Raft, "readIndex">;
-  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo"> &
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo" | "watch" | "knows"> &
     InspectorDeps["receives"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
@@ -43,6 +47,8 @@ export interface RequestAdmissionDeps {
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
+  /** Returns the cluster time. */
+  clusterNow(): number;
   /** Returns the highest feature level that all members support. */
   supportedLevel(): number;
 }
@@ -56,12 +62,25 @@ const REQUEST_BYTES = 200;
 /** The feature level from which all members support the `fail` command, which records why processing failed. */
 const LEVEL_OF_FAIL = 2;
 
-/** A read-only request. */
-type Read = Exclude<EngineRequest, { kind: "command" | "receive" | "inspect" }>;
+/** `syncQueue` is not among these. It raises the level of its data group, because group 0 has that level already. */
+const MAY_NEED_PARTITIONS: ReadonlySet<CommandKind> = new Set([
+  "reserveQueue",
+  "partitionQueue",
+  "advancePartition",
+  "startMove",
+]);
+const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDOW_MS };
+
+/** A linearizable read. */
+type Read = Extract<
+  EngineRequest,
+  { kind: "describe" | "moveTasks" | "find" | "locate" | "isKnown" | "list" }
+>;
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
 export class RequestAdmission {
   readonly #proposedBytesMax: number;
+  readonly #drainWindows: DrainWindows;
   readonly #deps: RequestAdmissionDeps;
   readonly #inspector: Inspector;
   /** The requests that arrived before this leader was ready. */
@@ -70,7 +89,11 @@ export class RequestAdmission {
   /** The number of proposed sends whose outcome is not yet known. */
   #sendsInFlight = 0;
 
-  constructor(limits: { readonly proposedBytesMax: number }, deps: RequestAdmissionDeps) {
+  constructor(
+    limits: Pick<ReplicaLimits, "proposedBytesMax" | "drainWindows">,
+    deps: RequestAdmissionDeps,
+  ) {
+    this.#drainWindows = limits.drainWindows ?? DRAIN_WINDOWS;
     this.#proposedBytesMax = limits.proposedBytesMax;
     this.#deps = deps;
     this.#inspector = new Inspector(deps);
@@ -93,9 +116,19 @@ export class RequestAdmission {
       case "describe":
       case "moveTasks":
       case "find":
+      case "locate":
       case "isKnown":
       case "list":
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
+        return;
+      case "watch":
+        this.#deps.receives.watch(ticket, request.queueId, nowMs + request.waitMs);
+        return;
+      case "knowsReceive":
+        ticket.reply({ kind: "known", isKnown: this.#knowsReceive(request.command) });
+        return;
+      case "drainStage":
+        ticket.reply({ kind: "drained", stage: this.#drainStage(request.queueId) });
         return;
       case "inspect":
         this.#submitRead(ticket, () =>
@@ -103,6 +136,18 @@ export class RequestAdmission {
         );
         return;
     }
+  }
+
+  #knowsReceive(command: Uint8Array): boolean {
+    const valid = validateCommand(command);
+    if (!valid.ok || valid.kind !== "receive" || valid.length !== command.length) return false;
+    return valid.queueId !== 0 && this.#deps.receives.knows(command, valid.queueId);
+  }
+
+  /** A stage never goes back, so even a deposed leader may report it. */
+  #drainStage(queueId: QueueId): "sealed" | "quiet" | "finished" {
+    const at = { nowMs: this.#deps.clusterNow(), ...this.#drainWindows };
+    return this.#deps.machine().partitions.drainStage(queueId, at) ?? "sealed";
   }
 
   #holdUntilReady(ticket: Ticket, request: EngineRequest): void {
@@ -154,18 +199,9 @@ export class RequestAdmission {
       return;
     }
     if (this.#collides(ticket, request)) return;
-    const earlierOutcome = this.#deps
-      .machine()
-      .archivedOutcome(command, { kind: valid.kind, queueId });
+    const earlierOutcome = this.#outcomeWithoutLog(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
       this.#replyWithOutcome(ticket, valid, earlierOutcome);
-      return;
-    }
-    // The source needs the results of a shipment that was applied, even if the disks are full by now.
-    const results =
-      valid.kind === "deliver" ? this.#deps.machine().transfers.resultsOf(command) : undefined;
-    if (results !== undefined) {
-      ticket.reply({ kind: "outcome", outcome: { kind: "delivered", results } });
       return;
     }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
@@ -206,6 +242,24 @@ export class RequestAdmission {
     );
   }
 
+  /** Returns the outcome of a command if it is already certain. The caller gets it even if the disks are full. */
+  #outcomeWithoutLog(
+    command: Uint8Array,
+    of: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
+  ): Extract<EngineReply, { kind: "outcome" }>["outcome"] | undefined {
+    const machine = this.#deps.machine();
+    const archived = machine.archivedOutcome(command, of);
+    if (archived !== undefined || !SENDS.has(of.kind)) return archived;
+    if (of.queueId === 0) {
+      const results = machine.transfers.resultsOf(command);
+      return results && { kind: "delivered", results };
+    }
+    const isMoved = machine.partitions.turnsAway(of.queueId, command, of.kind === "sendFifo");
+    return isMoved && !machine.isKnownRequest(command)
+      ? { kind: "rejected", reason: "moved" }
+      : undefined;
+  }
+
   /** The reply to a change of a queue waits until the queue's data group has that change. */
   #replyWithOutcome(
     ticket: Ticket,
@@ -221,6 +275,8 @@ export class RequestAdmission {
   /** Returns true if every member supports this kind of command. */
   #isSupportedByAll(kind: CommandKind, command: Uint8Array): boolean {
     if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();
+    if (MAY_NEED_PARTITIONS.has(kind) && commandVersion(command) > PARTITIONS_LEVEL)
+      return this.#deps.machine().level >= PARTITIONS_LEVEL;
     const needsGroups = ADMINISTRATIVE.has(kind) && commandVersion(command) > GROUPS_LEVEL;
     if (needsGroups || COMMAND[kind] >= COMMAND.setLayout)
       return this.#deps.machine().level >= GROUPS_LEVEL;
@@ -318,6 +374,8 @@ export class RequestAdmission {
         return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
       case "find":
         return { kind: "found", entry: machine.findQueue(request.name) };
+      case "locate":
+        return { kind: "found", entry: machine.catalogueEntry(request.queueId) };
       case "isKnown":
         return { kind: "known", isKnown: machine.isKnownRequestHash(request.hash) };
       case "list":

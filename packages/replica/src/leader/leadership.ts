@@ -14,6 +14,7 @@ import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
+import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
@@ -71,6 +72,7 @@ export class Leadership {
   readonly #deps: LeadershipDeps;
   readonly #tasks: LeaderTasks;
   readonly #reconciler: Reconciler;
+  readonly #drains: DrainMonitor;
   readonly #hold = new Hold({
     add: (command, operations, pending) => this.#add(command, operations, pending),
     flush: () => {
@@ -110,7 +112,9 @@ export class Leadership {
       later: (task) => node.later(task),
       failed: (failure) => deps.storeFailed(failure),
     });
-    this.#reconciler = new Reconciler({ machine, propose, call: node.call, later: node.later });
+    const metadataDeps = { machine, propose, call: node.call, later: node.later };
+    this.#reconciler = new Reconciler(metadataDeps);
+    this.#drains = new DrainMonitor(metadataDeps);
     this.#courier = new Courier({
       machine,
       propose,
@@ -129,6 +133,7 @@ export class Leadership {
       reconciler: this.#reconciler,
       role: () => deps.role(),
       isReady: () => this.#isReady,
+      clusterNow: () => clock.now(deps.nowMs()),
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
       isStorageFull: () => !deps.fullDisks.acceptsSends,
     });
@@ -165,6 +170,7 @@ export class Leadership {
     const clusterNow = clock.now(nowMs);
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
+    this.#drains.run(nowMs);
     this.#courier.run(nowMs);
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#hold.isActive) return;
@@ -190,6 +196,7 @@ export class Leadership {
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
     this.#courier.stop();
+    this.#drains.stop();
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
     this.#hold.loseAll();

@@ -11,6 +11,7 @@ export const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
   "confirmQueue",
   "setQueue",
   "purgeQueue",
+  "partitionQueue",
   "markDeleting",
   "deleteQueue",
   "forgetQueue",

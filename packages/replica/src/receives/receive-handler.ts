@@ -4,7 +4,7 @@
  * reads the message bodies and replies. If the caller has disconnected by then, the grant is undone.
  */
 import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
-import { clusterTime, duration, logIndex, monotonic, TransientMap } from "@kqueuey/base";
+import { logIndex, monotonic, TransientMap } from "@kqueuey/base";
 import type { GrantedOutcome, Outcome, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   attemptKeyBytes,
@@ -14,16 +14,18 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
-import { type EngineReply, failure, type Granted } from "../api/engine-request.ts";
+import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
+import { emptyGrant } from "./empty-grant.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
 import type { PausedQueues } from "./paused-queues.ts";
 import type { BudgetedRead } from "./response-budget.ts";
 import { undoGrantCommand } from "./undo-grant.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
+import { Watches } from "./watches.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {
@@ -85,6 +87,7 @@ export class ReceiveRegistry {
 export class ReceiveHandler {
   readonly #deps: ReceiveHandlerDeps;
   readonly #waiters: Waiters;
+  readonly #watches = new Watches();
   readonly #registry: ReceiveRegistry;
   readonly #woken = new Set<QueueId>();
   /** The grants whose undo proposal was lost. They are retried on the next tick. */
@@ -157,8 +160,9 @@ export class ReceiveHandler {
     const { command } = request;
     const untilMs = deadlineMs;
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
-    // A short poll does not wait for a send that is still being written.
-    const incoming = request.waitMs > 0 ? this.#waiters.incoming(queue) : 0;
+    // A short poll does not wait for a send that is still being written. At a partition it may be part of a long poll.
+    const mayWait = request.waitMs > 0 || machine.partitions.parentOf(queue) !== undefined;
+    const incoming = mayWait ? this.#waiters.incoming(queue) : 0;
     const isUnclaimed = !this.#isPaused(queue) && !this.#isDueToWaiters(queue);
     const available = isUnclaimed ? machine.receivable(queue) + incoming : 0;
     const isKnown = machine.isKnownRequest(command);
@@ -173,6 +177,8 @@ export class ReceiveHandler {
       this.#propose(receive);
     } else if (machine.describe(queue) === undefined) {
       ticket.reply(rejected("queue-not-found"));
+    } else if (machine.partitions.isSealed(queue)) {
+      ticket.reply(rejected("moved"));
     } else if (request.waitMs === 0) {
       ticket.reply(emptyGrant(queue));
     } else if (this.#waiters.full) {
@@ -181,6 +187,35 @@ export class ReceiveHandler {
       this.#register(receive);
       this.#waiters.wait(waiter);
     }
+  }
+
+  /** Replies as soon as a partition has messages that no receive has claimed, or at `untilMs`. */
+  watch(ticket: Ticket, queue: QueueId, untilMs: number): void {
+    this.#lastReceives.record(queue, this.#nowMs, this.#deps.machine());
+    this.#watches.add(queue, ticket, untilMs);
+    this.#answerWatches(queue);
+  }
+
+  /** Returns true if an earlier attempt of a valid receive was granted, or is about to be. */
+  knows(command: Uint8Array, queue: QueueId): boolean {
+    const machine = this.#deps.machine();
+    const attempt = attemptKeyBytes(command);
+    const key = requestKeyOf(command, { queue, attempt });
+    if (key !== undefined && this.#registry.byRequest.has(key)) return true;
+    return (
+      machine.isKnownRequest(command) ||
+      (attempt !== undefined && machine.isKnownAttempt(queue, attempt))
+    );
+  }
+
+  #answerWatches(queue: QueueId): void {
+    const machine = this.#deps.machine();
+    const claimed = this.#waiters.reserved(queue);
+    const receivable = machine.receivable(queue) + this.#waiters.incoming(queue) - claimed;
+    if (machine.nextSequence(queue) === undefined)
+      this.#watches.answer(queue, rejected("queue-not-found"));
+    else if (receivable > 0 && !this.#isPaused(queue))
+      this.#watches.answer(queue, { kind: "watched", receivable });
   }
 
   /**
@@ -261,6 +296,10 @@ export class ReceiveHandler {
         const receive = this.#registry.bySerial.get(waiter.serial);
         if (receive !== undefined) this.#propose(receive);
       }
+      if (this.#waiters.isAwaited(queue) && machine.partitions.isSealed(queue)) {
+        for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, rejected("moved"));
+      }
+      if (this.#watches.has(queue)) this.#answerWatches(queue);
     }
   }
 
@@ -284,6 +323,7 @@ export class ReceiveHandler {
   /** Retries lost undo proposals and ends the long polls whose wait time has expired. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
+    this.#watches.tick(nowMs);
     for (const grant of this.#undoRetries.splice(0)) this.undo(grant);
     for (;;) {
       const waiter = this.#waiters.takeExpired(nowMs);
@@ -305,6 +345,7 @@ export class ReceiveHandler {
 
   /** Redirects all waiting receives to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
+    this.#watches.answerAll({ kind: "not-leader", leader });
     for (const waiter of this.#waiters.takeAll()) {
       const receive = this.#registry.bySerial.get(waiter.serial);
       if (receive === undefined) continue;
@@ -481,31 +522,6 @@ function textOf(bytes: Uint8Array): string {
   return text;
 }
 
-function rejected(reason: "queue-not-found" | "queue-deleted"): EngineReply {
+function rejected(reason: "queue-not-found" | "queue-deleted" | "moved"): EngineReply {
   return { kind: "outcome", outcome: { kind: "rejected", reason } };
-}
-
-/** Builds an empty response. */
-function emptyGrant(queue: QueueId): Granted {
-  const grant: GrantedOutcome = {
-    kind: "granted",
-    queueId: queue,
-    replayed: false,
-    grantFirst: 0,
-    grantCount: 0,
-    count: 0,
-    leaseMs: duration(0),
-    nowMs: clusterTime(0),
-    sequences: new Float64Array(0),
-    entries: new Float64Array(0),
-    offsets: new Uint32Array(0),
-    tokens: new Float64Array(0),
-    deadlines: new Float64Array(0),
-    receiveCounts: new Uint32Array(0),
-    firstReceived: new Float64Array(0),
-    originQueues: undefined,
-    originSequences: undefined,
-    sourceQueues: undefined,
-  };
-  return { kind: "granted", grant, records: [], checked: true };
 }

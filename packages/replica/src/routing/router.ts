@@ -165,7 +165,7 @@ export class Router {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
     }
-    const waitMs = request.kind === "receive" ? request.waitMs : 0;
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
     const call: Call = {
       serial,
       group,
@@ -442,7 +442,7 @@ export class Router {
   }
 
   #withTimeLeft(call: Call): TracedRequest {
-    if (call.request.kind !== "receive") return call.request;
+    if (!("waitMs" in call.request)) return call.request;
     const waitMs = Math.max(0, Math.round(call.waitUntilMs - this.#nowMs));
     return waitMs === call.request.waitMs ? call.request : { ...call.request, waitMs };
   }
@@ -451,7 +451,7 @@ export class Router {
     if (call.state.kind !== "waiting") call.mayHaveExecuted = true;
     // From now on, a known request id may stem from an earlier attempt, or from the caller's retry at another node.
     const { request } = call;
-    if ("command" in request && request.isFirstTry)
+    if ("isFirstTry" in request && request.isFirstTry)
       call.request = { ...request, isFirstTry: false };
     const pause = between(this.#deps.random, RETRY_DELAY_MS.from, RETRY_DELAY_MS.to);
     call.state = { kind: "waiting", untilMs: this.#nowMs + pause };

@@ -36,6 +36,9 @@ export const LEVEL_2 = "level-2";
 /** The node reads the formats of feature level 3, and hosts and reaches data groups. */
 export const LEVEL_3 = "level-3";
 
+/** The node reads the formats of feature level 4, and hosts and reaches the partitions of queues. */
+export const LEVEL_4 = "level-4";
+
 /** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
@@ -62,17 +65,19 @@ export const FEATURES: readonly string[] = [
   WIDE_WINDOW,
   LINEAGE,
   LEVEL_3,
+  LEVEL_4,
 ];
 
-/** The features without level 3. Tests use them to found a cluster that keeps all its queues in group 0. */
+/** The features below level 3. Tests use them to found a cluster that keeps all its queues in group 0. */
 export const FEATURES_WITHOUT_GROUPS: readonly string[] = FEATURES.filter(
-  (name) => name !== LEVEL_3,
+  (name) => name !== LEVEL_3 && name !== LEVEL_4,
 );
 
 /** Returns the highest feature level for which `supports` accepts the feature name. */
 export function highestLevel(supports: (feature: string) => boolean): number {
   if (!supports(LEVEL_2)) return 1;
-  return supports(LEVEL_3) ? 3 : 2;
+  if (!supports(LEVEL_3)) return 2;
+  return supports(LEVEL_4) ? 4 : 3;
 }
 
 /** The maximum number of names in a frame. A frame with more is malformed. */

@@ -18,6 +18,7 @@ import {
   type InspectedMessage,
   type InspectQuery,
   type InspectResult,
+  type PartitionStatsRow,
   QUEUE_STATS_SORTS,
   type QueueStatsRow,
 } from "../api/inspect-query.ts";
@@ -139,12 +140,7 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       writer.u32(result.queueCount);
       writeStats(writer, result.total);
       writer.u16(result.queues.length);
-      for (const queue of result.queues) {
-        writer.u48(queue.id);
-        writer.text(queue.name);
-        writer.u48(queue.deadLetterQueue);
-        writeStats(writer, queue);
-      }
+      for (const queue of result.queues) writeRow(writer, queue);
       if (result.details !== undefined) writeDetails(writer, result.details);
       return;
   }
@@ -169,12 +165,7 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
       const found = reader.u32();
       const queueCount = reader.u32();
       const total = readStats(reader);
-      const queues = readList(reader, (each): QueueStatsRow | undefined => {
-        const id = readId(each);
-        const name = each.text();
-        const deadLetterQueue = readId(each) ?? 0;
-        return id && { id, name, deadLetterQueue, ...readStats(each) };
-      });
+      const queues = readList(reader, readRow);
       if (queues === undefined) return undefined;
       const result = { kind: "stats", queues, found, total, queueCount } as const;
       if (kind === STATS) return result;
@@ -186,6 +177,21 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
   }
 }
 
+function writeRow(writer: ByteWriter, queue: QueueStatsRow): void {
+  writer.u48(queue.id);
+  writer.text(queue.name);
+  writer.u48(queue.deadLetterQueue);
+  writeStats(writer, queue);
+}
+
+function readRow(reader: ByteReader): QueueStatsRow | undefined {
+  const id = readId(reader);
+  const name = reader.text();
+  const deadLetterQueue = readId(reader) ?? 0;
+  return id && { id, name, deadLetterQueue, ...readStats(reader) };
+}
+
+/** The fields for partitions are the last of a frame, and are present only if there are any. */
 function writeDetails(writer: ByteWriter, details: GroupDetails): void {
   writer.u16(details.dataGroups.length);
   for (const group of details.dataGroups) writer.u16(group);
@@ -197,6 +203,14 @@ function writeDetails(writer: ByteWriter, details: GroupDetails): void {
   writeExpired(writer, details.expired);
   writer.u16(details.moveSources.length);
   for (const name of details.moveSources) writer.text(name);
+  const { partitions = [], partitionedQueues = 0 } = details;
+  if (partitions.length + partitionedQueues === 0) return;
+  writer.u32(partitionedQueues);
+  writer.u32(partitions.length);
+  for (const partition of partitions) {
+    writer.u48(partition.parent);
+    writeRow(writer, partition);
+  }
 }
 
 function readDetails(reader: ByteReader): GroupDetails | undefined {
@@ -207,7 +221,21 @@ function readDetails(reader: ByteReader): GroupDetails | undefined {
   });
   const expired = readExpired(reader);
   const moveSources = readList(reader, (each) => each.text());
-  return dataGroups && expiries && moveSources && { dataGroups, expiries, expired, moveSources };
+  if (!(dataGroups && expiries && moveSources)) return undefined;
+  const details = { dataGroups, expiries, expired, moveSources };
+  if (reader.remaining === 0) return details;
+  const partitionedQueues = reader.u32();
+  const partitions: PartitionStatsRow[] = [];
+  for (let left = reader.u32(); left > 0; left--) {
+    const [parent, row] = [readId(reader), readRow(reader)];
+    if (parent === undefined || row === undefined) return undefined;
+    partitions.push({ parent, ...row });
+  }
+  return {
+    ...details,
+    ...(partitions.length > 0 && { partitions }),
+    ...(partitionedQueues > 0 && { partitionedQueues }),
+  };
 }
 
 function writeExpired(writer: ByteWriter, { count, lastAtMs }: Expired): void {

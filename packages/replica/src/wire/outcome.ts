@@ -46,6 +46,7 @@ const REASONS: readonly RejectionReason[] = [
   "wrong-kind",
   "not-as-expected",
   "purged-recently",
+  "moved",
 ];
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 

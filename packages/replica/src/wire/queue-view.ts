@@ -1,4 +1,7 @@
-/** The wire format of a queue's description: its attributes, tags and message counts. */
+/**
+ * The wire format of a queue's description: its attributes, tags and message counts. A sealed partition's
+ * ends with one more byte, so a description must be the last part of its frame.
+ */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { FifoAttributes, QueueAttributes, QueueView, Texts } from "@kqueuey/queue";
@@ -42,6 +45,7 @@ export function encodeView(writer: ByteWriter, view: QueueView): void {
   writer.u48(view.outbox);
   writer.u32(view.noisyGroups);
   writer.u48(view.availableQuiet);
+  if (view.isSealed === true) writer.u8(1);
 }
 
 /** Decodes a queue's description. Returns undefined if the bytes are malformed. */
@@ -60,8 +64,10 @@ export function decodeView(reader: ByteReader): QueueView | undefined {
   const outbox = reader.u48();
   const noisyGroups = reader.u32();
   const availableQuiet = reader.u48();
-  if (!reader.ok || id === 0) return undefined;
+  const isSealed = reader.remaining > 0;
+  if ((isSealed && reader.u8() !== 1) || !reader.ok || id === 0) return undefined;
   return {
+    ...(isSealed && { isSealed }),
     id: queueId(id),
     name,
     placement,

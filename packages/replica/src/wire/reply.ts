@@ -3,8 +3,8 @@ import type { ByteReader } from "@kqueuey/base";
 import { ByteWriter, groupId, nodeId } from "@kqueuey/base";
 import { isErrorCode } from "@kqueuey/contract";
 import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
-import { queueId } from "@kqueuey/queue";
-import type { EngineReply } from "../api/engine-request.ts";
+import { decodePartitions, encodePartitions, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
+import type { EngineReply, SentMessage } from "../api/engine-request.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { decodeInspectResult, encodeInspectResult } from "./inspect.ts";
 import { decodeTasks, encodeTasks } from "./move-tasks.ts";
@@ -21,6 +21,13 @@ const NOT_LEADER = 7;
 const TASKS = 8;
 const INSPECTED = 9;
 const KNOWN = 16;
+/** The kinds from here on answer requests that need the feature `level-4`. */
+const WATCHED = 17;
+const DRAINED = 18;
+const SENT_EACH = 19;
+/** A grant that follows the u16 group of its partition. */
+const GRANTED_BY = 20;
+const DRAIN_STAGES = ["sealed", "quiet", "finished"] as const;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
 /** Encodes a reply. */
@@ -32,7 +39,8 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       encodeOutcome(writer, reply.outcome);
       break;
     case "granted":
-      writer.u8(GRANTED);
+      writer.u8(reply.group === undefined ? GRANTED : GRANTED_BY);
+      if (reply.group !== undefined) writer.u16(reply.group);
       encodeGranted(writer, reply);
       break;
     case "described":
@@ -63,6 +71,11 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       writer.u8(KNOWN);
       writer.u8(reply.isKnown ? 1 : 0);
       break;
+    case "watched":
+    case "drained":
+    case "sentEach":
+      encodePartitionReply(writer, reply);
+      break;
     case "failed":
       writer.u8(FAILED);
       writer.text(reply.code);
@@ -76,11 +89,41 @@ export function encodeReply(reply: EngineReply): Uint8Array {
   return writer.take();
 }
 
+function encodePartitionReply(
+  writer: ByteWriter,
+  reply: Extract<EngineReply, { kind: "watched" | "drained" | "sentEach" }>,
+): void {
+  switch (reply.kind) {
+    case "watched":
+      writer.u8(WATCHED);
+      writer.u48(reply.receivable);
+      return;
+    case "drained":
+      writer.u8(DRAINED);
+      writer.u8(DRAIN_STAGES.indexOf(reply.stage));
+      return;
+    case "sentEach":
+      writer.u8(SENT_EACH);
+      writer.u16(reply.messages.length);
+      for (const message of reply.messages) {
+        writer.u48(message.queueId);
+        writer.u48(message.sequence);
+        writer.u8(message.isDuplicate ? 1 : 0);
+      }
+      return;
+  }
+}
+
 /** Decodes a reply, which shares memory with `reader`. Returns undefined if the bytes are malformed. */
 export function decodeReply(reader: ByteReader): EngineReply | undefined {
   const kind = reader.u8();
   if (kind === GRANTED) return decodeGranted(reader);
-  const reply = decodeSmall(kind, reader);
+  if (kind === GRANTED_BY) {
+    const group = groupId(reader.u16());
+    const granted = decodeGranted(reader);
+    return granted && { group, ...granted };
+  }
+  const reply = kind >= WATCHED ? decodePartitionReply(kind, reader) : decodeSmall(kind, reader);
   return reader.ok && reader.remaining === 0 ? reply : undefined;
 }
 
@@ -131,6 +174,22 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
   }
 }
 
+function decodePartitionReply(kind: number, reader: ByteReader): EngineReply | undefined {
+  if (kind === WATCHED) return { kind: "watched", receivable: reader.u48() };
+  if (kind === DRAINED) {
+    const stage = DRAIN_STAGES[reader.u8()];
+    return stage && { kind: "drained", stage };
+  }
+  if (kind !== SENT_EACH) return undefined;
+  const messages: SentMessage[] = [];
+  for (let left = reader.u16(); left > 0; left--) {
+    const [id, number, isDuplicate] = [reader.u48(), reader.u48(), reader.u8() === 1];
+    if (id === 0 || number === 0) return undefined;
+    messages.push({ queueId: queueId(id), sequence: sequence(number), isDuplicate });
+  }
+  return { kind: "sentEach", messages };
+}
+
 /** Omits the creation parameters, because only the leader resumes an unfinished creation. */
 function encodeEntry(writer: ByteWriter, entry: CatalogueEntry): void {
   writer.text(entry.name);
@@ -138,6 +197,7 @@ function encodeEntry(writer: ByteWriter, entry: CatalogueEntry): void {
   writer.u16(entry.group);
   writer.u32(entry.placement);
   writer.u8(CATALOGUE_STATES.indexOf(entry.state));
+  if (entry.group === PARTITIONED) encodePartitions(writer, entry.partitions ?? []);
 }
 
 function decodeEntry(reader: ByteReader): CatalogueEntry | undefined {
@@ -147,5 +207,6 @@ function decodeEntry(reader: ByteReader): CatalogueEntry | undefined {
   const placement = reader.u32();
   const state = CATALOGUE_STATES[reader.u8()];
   if (!reader.ok || id === 0 || state === undefined) return undefined;
-  return { name, queueId: queueId(id), group, placement, state, creation: undefined };
+  const entry = { name, queueId: queueId(id), group, placement, state, creation: undefined };
+  return group === PARTITIONED ? { partitions: decodePartitions(reader), ...entry } : entry;
 }

@@ -1,7 +1,7 @@
 /** The wire format of the requests that a node forwards to the leader. See frame.ts for the enclosing frame. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
-import type { EngineRequest } from "../api/engine-request.ts";
+import type { CommandRequest, EngineRequest, ReceiveRequest } from "../api/engine-request.ts";
 import { decodeInspectQuery, encodeInspectQuery } from "./inspect.ts";
 
 const COMMAND = 1;
@@ -15,11 +15,27 @@ const INSPECT = 7;
 const IS_KNOWN = 16;
 const FIRST_COMMAND = 17;
 const FIRST_RECEIVE = 18;
+/** The kinds from here on need the feature `level-4`. */
+const LOCATE = 19;
+const WATCH = 20;
+const KNOWS_RECEIVE = 21;
+const DRAIN_STAGE = 22;
+/** Precedes a command or a receive for a partitioned queue: u8 flags · u32 route · the request. */
+const ROUTED = 23;
+const HAS_ROUTE = 1;
+const MAY_BE_RETRY = 2;
+const ABOUT_QUEUE = {
+  describe: DESCRIBE,
+  moveTasks: MOVE_TASKS,
+  locate: LOCATE,
+  drainStage: DRAIN_STAGE,
+} as const;
 const HASH_BYTES = 16;
 
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
   const writer = new ByteWriter();
+  if (request.kind === "command" || request.kind === "receive") encodeRouting(writer, request);
   switch (request.kind) {
     case "command":
       writer.u8(request.isFirstTry === true ? FIRST_COMMAND : COMMAND);
@@ -31,12 +47,20 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       writer.raw(request.command);
       break;
     case "describe":
-      writer.u8(DESCRIBE);
+    case "moveTasks":
+    case "locate":
+    case "drainStage":
+      writer.u8(ABOUT_QUEUE[request.kind]);
       writer.u48(request.queueId);
       break;
-    case "moveTasks":
-      writer.u8(MOVE_TASKS);
+    case "watch":
+      writer.u8(WATCH);
       writer.u48(request.queueId);
+      writer.u32(request.waitMs);
+      break;
+    case "knowsReceive":
+      writer.u8(KNOWS_RECEIVE);
+      writer.raw(request.command);
       break;
     case "find":
       writer.u8(FIND);
@@ -60,12 +84,36 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
   return writer.take();
 }
 
+function encodeRouting(
+  writer: ByteWriter,
+  { route, mayBeRetry }: CommandRequest | ReceiveRequest,
+): void {
+  const flags = (route === undefined ? 0 : HAS_ROUTE) | (mayBeRetry === true ? MAY_BE_RETRY : 0);
+  if (flags === 0) return;
+  writer.u8(ROUTED);
+  writer.u8(flags);
+  writer.u32(route ?? 0);
+}
+
 /**
  * Decodes a request, which shares memory with `bytes`, or returns undefined if they are malformed. Commands are not
  * validated. `precondition` comes from the enclosing frame.
  */
 export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineRequest | undefined {
   const reader = new ByteReader(bytes);
+  if (bytes[0] !== ROUTED) return readRequest(reader, precondition);
+  reader.skip(1);
+  const [flags, route] = [reader.u8(), reader.u32()];
+  const request = readRequest(reader, precondition);
+  if (request?.kind !== "command" && request?.kind !== "receive") return undefined;
+  const mayBeRetry = (flags & MAY_BE_RETRY) === 0 ? undefined : true;
+  return { route: (flags & HAS_ROUTE) === 0 ? undefined : route, mayBeRetry, ...request };
+}
+
+function readRequest(
+  reader: ByteReader,
+  precondition: number | undefined,
+): EngineRequest | undefined {
   const kind = reader.u8();
   switch (kind) {
     case COMMAND:
@@ -86,11 +134,20 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
       return reader.ok && reader.remaining === 0 ? { kind: "isKnown", hash } : undefined;
     }
     case DESCRIBE:
-    case MOVE_TASKS: {
-      const id = reader.u48();
+      return readAboutQueue(reader, "describe");
+    case MOVE_TASKS:
+      return readAboutQueue(reader, "moveTasks");
+    case LOCATE:
+      return readAboutQueue(reader, "locate");
+    case DRAIN_STAGE:
+      return readAboutQueue(reader, "drainStage");
+    case WATCH: {
+      const [id, waitMs] = [reader.u48(), reader.u32()];
       if (!reader.ok || id === 0 || reader.remaining > 0) return undefined;
-      return { kind: kind === DESCRIBE ? "describe" : "moveTasks", queueId: queueId(id) };
+      return { kind: "watch", queueId: queueId(id), waitMs };
     }
+    case KNOWS_RECEIVE:
+      return { kind: "knowsReceive", command: reader.raw(reader.remaining) };
     case FIND: {
       const name = reader.text();
       return reader.ok && reader.remaining === 0 ? { kind: "find", name } : undefined;
@@ -109,4 +166,12 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
     default:
       return undefined;
   }
+}
+
+function readAboutQueue(
+  reader: ByteReader,
+  kind: keyof typeof ABOUT_QUEUE,
+): EngineRequest | undefined {
+  const id = reader.u48();
+  return reader.ok && id > 0 && reader.remaining === 0 ? { kind, queueId: queueId(id) } : undefined;
 }

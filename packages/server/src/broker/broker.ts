@@ -25,7 +25,7 @@ export interface QueueAttributes {
   readonly receiveWaitMs: number;
   /** The queue to which a message is moved after `maximumReceives` (1 … 1,000) receives without an acknowledgement. */
   readonly deadLetter: { readonly queue: string; readonly maximumReceives: number } | undefined;
-  /** The settings of a FIFO queue, or undefined for a standard queue. The scope cannot be changed after creation. */
+  /** The settings of a FIFO queue, or undefined for a standard queue. The scope changes only with the partitions. */
   readonly fifo:
     | {
         readonly deduplicationScope: "queue" | "messageGroup";
@@ -45,6 +45,11 @@ export interface QueueAttributes {
         readonly inFlightPercent: number;
       }
     | undefined;
+  /**
+   * The number of partitions: 1 … 64. A description omits it for a queue that has never been partitioned. A FIFO queue
+   * can be partitioned only with the deduplication scope `messageGroup`.
+   */
+  readonly partitions?: number | undefined;
 }
 
 /**
@@ -77,8 +82,24 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** Wall-clock time in ms at which the queue was paused, or undefined if it is not paused. */
   readonly pausedAtMs: number | undefined;
-  /** The data group that holds the queue's messages. It is absent for a queue in group 0. */
+  /** The data group that holds the queue's messages. It is absent for a queue in group 0 or with partitions. */
   readonly raftGroup?: number;
+  /** The partitions that may have messages, oldest first. It is absent if the queue has never been partitioned. */
+  readonly partitions?: readonly PartitionDescription[];
+}
+
+/** One partition of a queue, and its message counts. */
+export interface PartitionDescription {
+  /** Increases with each change of the number of partitions. */
+  readonly generation: number;
+  /** The position in the generation, from 0. */
+  readonly index: number;
+  readonly raftGroup: number;
+  /** True if a newer generation takes the new messages. The partition is removed once nothing needs it. */
+  readonly isDraining: boolean;
+  readonly available: number;
+  readonly inFlight: number;
+  readonly delayed: number;
 }
 
 /** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */

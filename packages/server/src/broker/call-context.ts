@@ -25,6 +25,11 @@ export interface CallContext {
    * as a different call.
    */
   readonly isFirstTry?: boolean;
+  /**
+   * True if the caller states that a receive is not a retry. A partitioned queue then need not ask every partition for
+   * an earlier attempt. Unlike `isFirstTry`, it does not change which calls count as the same.
+   */
+  readonly isFirstReceive?: boolean | undefined;
   /** Aborts when the caller disconnects or its deadline passes. A waiting receive then leases no messages. */
   readonly signal: CallSignal;
 }

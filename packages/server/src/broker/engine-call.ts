@@ -9,7 +9,8 @@ import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
 import { withRandomRequestId } from "./request-ids.ts";
 
-type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
+/** A reply other than a failure. */
+export type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
 
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
@@ -38,7 +39,10 @@ export function callEngine(
             "the cluster has no leader at the moment: try again shortly",
           ),
         );
-      else if (reply.kind === "known" && "command" in request) {
+      else if (
+        reply.kind === "known" &&
+        (request.kind === "command" || request.kind === "receive")
+      ) {
         const command = withRandomRequestId(request.command);
         resolve(callEngine(engine, group, { ...request, command, isFirstTry: false }));
       } else resolve(reply);
@@ -67,6 +71,13 @@ export class AppliedToDeletedQueueError extends KQueueyError {
       "INVALID_ARGUMENT",
       `the request id was already used on an earlier queue named ${queue}: use a unique request id per call`,
     );
+  }
+}
+
+/** A call used an outdated location of its queue and has changed nothing. `QueueCalls` runs it again. */
+export class OutdatedLocationError extends KQueueyError {
+  constructor(queue: string) {
+    super("UNAVAILABLE", `the partitions of queue ${queue} are being changed: try again`);
   }
 }
 
@@ -124,6 +135,7 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
     case "not-as-expected":
     case "wrong-state":
     case "wrong-group":
+    case "moved":
       return new KQueueyError("UNAVAILABLE", `queue ${queue} is being changed: try again`);
     case "malformed":
       return new KQueueyError(
@@ -144,4 +156,10 @@ export function unexpectedReply(reply: SuccessReply): KQueueyError {
     "INTERNAL",
     `unexpected engine reply of kind "${reply.kind}": please report this bug`,
   );
+}
+
+/** A `catch` handler that turns QUEUE_NOT_FOUND into undefined. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
+  throw error;
 }

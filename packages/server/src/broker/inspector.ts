@@ -3,6 +3,7 @@
  * Raft group, and converts internal ids and cluster times into names and durations.
  */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { PeekOrder } from "@kqueuey/queue";
 import { messageId, messageIdBytes, readBodyRecord } from "@kqueuey/queue";
@@ -13,7 +14,7 @@ import {
   QUEUE_STATS_SORTS,
 } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
+import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { buildExplanation } from "./explanation.ts";
 import type {
   Explanation,
@@ -25,6 +26,8 @@ import type {
   QueueStatsPage,
   QueueStatsQuery,
 } from "./inspect-api.ts";
+import { type Holder, holdersOf } from "./partitions.ts";
+import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import type { QueuePauses } from "./queues/queue-pauses.ts";
@@ -45,6 +48,12 @@ const STATS_NAMES_MAX = 65_535;
 const UNMATCHABLE_LENGTH = 128;
 
 type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;
+
+/** What a queue or partition knows about a message. */
+interface FoundMessage {
+  readonly response: ResponseOf<"explained">;
+  readonly where: Holder;
+}
 
 /** The clocks that `Inspector` reads. */
 export interface InspectorDeps {
@@ -68,14 +77,26 @@ export class Inspector implements InspectApi {
     const { state, ...rest } = query;
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
     return this.#calls.onQueue(context, from, async (location) => {
-      const { queueId } = location;
-      const query = { kind: "peek", queueId, order: ORDERS[state], ...rest } as const;
-      const response = await this.#query(context, location, query);
-      if (response.kind !== "peeked") throw unexpectedResponse(response, from);
+      await this.#calls.confirmPartitions(context, from, location);
+      const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
+        const query = {
+          kind: "peek",
+          queueId: holder.queueId,
+          order: ORDERS[state],
+          ...rest,
+        } as const;
+        const response = await this.#query(context, holder, query);
+        if (response.kind !== "peeked") throw unexpectedResponse(response, from);
+        return { holder, ...response };
+      });
+      const { found, nextAfter } = mergePeeks(await Promise.all(pages), {
+        order: ORDERS[state],
+        limit: query.limit,
+      });
       const messages = await Promise.all(
-        response.messages.map((seen) => this.#toPeekedMessage(context, location, seen)),
+        found.map(({ holder, message }) => this.#toPeekedMessage(context, holder, message)),
       );
-      return { messages, nextAfter: response.nextAfter, queue: from };
+      return { messages, nextAfter, queue: from };
     });
   }
 
@@ -109,7 +130,7 @@ export class Inspector implements InspectApi {
         message: isReadable
           ? message
           : message && { ...message, lastFailure: undefined, groupId: undefined },
-        blocker: blocker && this.#summarize(group, blocker),
+        blocker: blocker && this.#summarize(where.group, blocker),
         deadLetterQueue,
         pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
         waiting,
@@ -139,23 +160,50 @@ export class Inspector implements InspectApi {
     context: CallContext,
     { queue, location }: { readonly queue: string; readonly location: QueueLocation },
     id: Uint8Array,
-  ): Promise<{ readonly response: ResponseOf<"explained">; readonly where: QueueLocation }> {
-    const ask = (at: QueueLocation): Promise<InspectResult> =>
-      this.#query(context, at, { kind: "explain", queueId: at.queueId, id });
-    const response = await ask(location);
-    if (response.kind !== "explained") throw unexpectedResponse(response, queue);
-    const here = { response, where: location };
+  ): Promise<FoundMessage> {
+    await this.#calls.confirmPartitions(context, queue, location);
+    const here = await this.#search(context, { queue, location }, id);
+    const { response } = here;
     const isSettled = response.message !== undefined || response.why.fate !== undefined;
     if (isSettled || this.#calls.engine.layout === undefined) return here;
     const { directory } = this.#calls;
     const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
-    if (deadLetter === undefined || deadLetter.group === location.group) return here;
-    const there = await ask(deadLetter);
-    if (there.kind !== "explained" || there.message === undefined) return here;
-    // The message has moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
-    if (there.why.deadLetterQueue !== undefined) return here;
-    const why = { ...response.why, deadLetterQueue: deadLetter.queueId };
-    return { response: { ...response, why, message: there.message }, where: deadLetter };
+    const target = deadLetter && (await directory.locate(deadLetter.queueId, context.signal));
+    if (target === undefined || target.queueId === location.queueId) return here;
+    if (target.group === location.group && target.partitions === undefined) return here;
+    const there = await this.#search(context, { queue: target.name, location: target }, id).catch(
+      ignoreNotFound,
+    );
+    const { message, why: whyThere } = there?.response ?? {};
+    // The message may have moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
+    if (there === undefined || message === undefined || whyThere?.deadLetterQueue !== undefined)
+      return here;
+    const why = { ...response.why, deadLetterQueue: target.queueId };
+    return { response: { ...response, why, message }, where: there.where };
+  }
+
+  /** Asks every partition of a queue about a message, and returns the response that says the most. */
+  async #search(
+    context: CallContext,
+    { queue, location }: { readonly queue: string; readonly location: QueueLocation },
+    id: Uint8Array,
+  ): Promise<FoundMessage> {
+    const all = await Promise.all(
+      holdersOf(location).map(async (where): Promise<FoundMessage> => {
+        const response = await this.#query(context, where, {
+          kind: "explain",
+          queueId: where.queueId,
+          id,
+        });
+        if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+        return { response, where };
+      }),
+    );
+    return (
+      all.find(({ response }) => response.message !== undefined) ??
+      all.find(({ response }) => response.why.fate !== undefined) ??
+      must(all.at(-1), "a partition")
+    );
   }
 
   async #query(

@@ -2,6 +2,7 @@
  * The steps shared by all calls on a queue: resolving the queue's name to its id and Raft group, proposing commands,
  * and converting rejections to errors.
  */
+import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
   GrantedOutcome,
@@ -10,23 +11,36 @@ import type {
   RejectionReason,
   RequestId,
 } from "@kqueuey/queue";
-import { COMMAND, isKeyHash } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import { COMMAND, hashAtPartition, isKeyHash, MOVED_SEQUENCE, PARTITIONED } from "@kqueuey/queue";
+import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
+import type { CallSignal } from "./call-signal.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 import {
   AppliedToDeletedQueueError,
   callEngine,
+  ignoreNotFound,
+  OutdatedLocationError,
   queueNotFound,
   rejectionError,
+  type SuccessReply,
   unexpectedReply,
 } from "./engine-call.ts";
+import { holdersOf, routeOf } from "./partitions.ts";
 import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
 import { isFirstTryAt, RequestIds } from "./request-ids.ts";
 
 /** The outcome of a command other than a receive. */
 export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
 type Done = Exclude<CommandOutcome, { kind: "rejected" }>;
+
+type SentEach = Extract<SuccessReply, { kind: "sentEach" }>;
+type MessageRequest = Extract<EngineRequest, { kind: "command" | "receive" }> & {
+  readonly caller: CallSignal;
+};
+
+/** How often one call looks its queue up again. Each repeat means that the queue has changed during the call. */
+const REFRESHES_MAX = 4;
 
 /** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
 export interface PreconditionFailed {
@@ -56,7 +70,7 @@ export class QueueCalls {
     );
   }
 
-  /** Runs `call` with the queue's location. If the local replica was stale, it asks the leader and retries once. */
+  /** Runs `call` with the queue's location. If the local replica was stale, it asks the leader and retries. */
   onQueue<T>(
     context: CallContext,
     queue: string,
@@ -94,7 +108,7 @@ export class QueueCalls {
     let location =
       // The local lookup nearly always succeeds, which avoids an `await` on every call.
       this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
-    for (let isFresh = false; ; ) {
+    for (let refreshes = 0; ; ) {
       try {
         return await call(location, context);
       } catch (error) {
@@ -102,38 +116,85 @@ export class QueueCalls {
           context = { ...caller, requestId: `${caller.requestId}\0${location.queueId}` };
           continue;
         }
-        if (isFresh || !KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
+        const isNotFound = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
+        if (!(isNotFound || error instanceof OutdatedLocationError)) throw error;
+        if (refreshes === REFRESHES_MAX) throw error;
         const fresh = await this.directory.findAtLeader(queue, caller.signal).catch(ignoreNotFound);
-        if (fresh === undefined || fresh.queueId === location.queueId) throw error;
+        if (fresh === undefined) throw isNotFound ? error : queueNotFound(queue);
+        if (isSameLocation(fresh, location)) throw error;
         location = fresh;
         context = caller;
-        isFresh = true;
+        refreshes += 1;
       }
     }
   }
 
   /**
    * Confirms a location with the leader before reporting an error that depends on it. If the name now refers to another
-   * queue, this rejects with QUEUE_NOT_FOUND, which makes `onQueue` retry.
+   * queue, or the partitions have changed, this rejects with an error that makes `onQueue` retry.
    */
   async confirmLocation(
     context: CallContext,
     queue: string,
     location: QueueLocation,
   ): Promise<void> {
-    const { queueId } = await this.directory.findAtLeader(queue, context.signal);
-    if (queueId !== location.queueId) throw queueNotFound(queue);
+    const fresh = await this.directory.findAtLeader(queue, context.signal);
+    if (fresh.queueId !== location.queueId) throw queueNotFound(queue);
+    if (!isSameLocation(fresh, location)) throw new OutdatedLocationError(queue);
+  }
+
+  /** Confirms that a location lists every partition with messages, before a call that goes to each of them. */
+  async confirmPartitions(
+    context: CallContext,
+    queue: string,
+    location: QueueLocation,
+  ): Promise<void> {
+    if (location.partitions === undefined) {
+      if (this.engine.layout === undefined) return;
+      const view = await this.directory.viewAtLeader(location, context.signal);
+      if (view?.isSealed !== true) return;
+    }
+    await this.confirmLocation(context, queue, location);
   }
 
   /** Returns whether the group has applied an earlier attempt of a call. A retry then gets the original result. */
-  async isRetry(context: CallContext, { group }: QueueLocation, id: RequestId): Promise<boolean> {
-    if (group === CATALOGUE) return this.ids.isRetry(id);
+  async isRetry(context: CallContext, location: QueueLocation, id: RequestId): Promise<boolean> {
+    if (location.group === CATALOGUE) return this.ids.isRetry(id);
     const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
     if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
-    const request = { kind: "isKnown", hash: id.hash, caller: context.signal } as const;
-    const reply = await callEngine(this.engine, group, request);
-    if (reply.kind !== "known") throw unexpectedReply(reply);
-    return reply.isKnown;
+    const answers = holdersOf(location).map(async ({ group, queueId }) => {
+      const hash = hashAtPartition(id.hash, location.queueId, queueId);
+      const reply = await callEngine(this.engine, group, {
+        kind: "isKnown",
+        hash,
+        caller: context.signal,
+      });
+      if (reply.kind !== "known") throw unexpectedReply(reply);
+      return reply.isKnown;
+    });
+    return (await Promise.all(answers)).includes(true);
+  }
+
+  /**
+   * Makes a send or a receive. If the queue has been partitioned without this node knowing yet, its former location
+   * turns the call away, and the same command goes on to the partitions.
+   */
+  callMessages(
+    context: CallContext,
+    group: GroupId,
+    request: MessageRequest,
+  ): Promise<SuccessReply> {
+    if (group === PARTITIONED) return this.#callPartitions(context, request);
+    return callEngine(this.engine, group, request).then((reply) => {
+      return wasTurnedAway(reply) ? this.#callPartitions(context, request) : reply;
+    });
+  }
+
+  #callPartitions(context: CallContext, request: MessageRequest): Promise<SuccessReply> {
+    const route = routeOf(context);
+    const isFirst = context.isFirstTry === true || context.isFirstReceive === true;
+    const mayBeRetry = route !== undefined && !isFirst;
+    return callEngine(this.engine, PARTITIONED, { route, mayBeRetry, ...request });
   }
 
   /** Proposes a command, and throws if the state machine rejects it. */
@@ -156,19 +217,19 @@ export class QueueCalls {
   }
 
   /**
-   * Proposes a command only if the queue's attributes still match the precondition that the command was validated
-   * against.
+   * Proposes a send only if the queue's attributes still match the precondition that it was validated against.
    */
   async conditionalCommand(
     context: CallContext,
     { group, queue }: Target,
     conditional: { readonly command: Uint8Array; readonly precondition: number },
-  ): Promise<(Done & { readonly wasResent?: true }) | PreconditionFailed> {
+  ): Promise<(Done & { readonly wasResent?: true }) | SentEach | PreconditionFailed> {
     const { command, precondition } = conditional;
     const isFirstTry = isFirstTryAt(group, context);
     const { signal: caller } = context;
     const request = { kind: "command", command, precondition, isFirstTry, caller } as const;
-    const reply = await callEngine(this.engine, group, request);
+    const reply = await this.callMessages(context, group, request);
+    if (reply.kind === "sentEach") return reply;
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);
       return { kind: "precondition-failed", attributes: reply.view.attributes };
@@ -192,7 +253,14 @@ export class QueueCalls {
   }
 }
 
-function ignoreNotFound(error: unknown): undefined {
-  if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
-  throw error;
+function isSameLocation(one: QueueLocation, other: QueueLocation): boolean {
+  return one.queueId === other.queueId && one.placement === other.placement;
+}
+
+/** Returns true if a sealed partition has turned away a call, or some messages of a FIFO send. */
+function wasTurnedAway(reply: SuccessReply): boolean {
+  if (reply.kind !== "outcome") return false;
+  const { outcome } = reply;
+  if (outcome.kind === "rejected") return outcome.reason === "moved";
+  return outcome.kind === "sent" && outcome.sequences?.includes(MOVED_SEQUENCE) === true;
 }

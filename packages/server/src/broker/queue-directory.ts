@@ -1,19 +1,32 @@
 /** Resolves queue names, ids and attributes, either from the local replica (which may be stale) or from the leader. */
 import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
-import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import type {
+  CatalogueEntry,
+  Partition,
+  QueueAttributes,
+  QueueId,
+  QueueView,
+} from "@kqueuey/queue";
+import { PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
+import type { EngineReply, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
 
 /** A queue's id and the Raft group that holds it. */
 export interface QueueLocation {
   readonly queueId: QueueId;
+  /** `PARTITIONED` if the queue has partitions. */
   readonly group: GroupId;
+  /** Increases whenever the partitions change. A location that is not from the catalogue lacks it. */
+  readonly placement?: number;
+  readonly partitions?: readonly Partition[] | undefined;
 }
 
 /** The Raft group that holds the catalogue, which maps queue names to ids. */
 export const CATALOGUE: GroupId = groupId(0);
+
+type Described = Extract<EngineReply, { kind: "described" }>;
 
 /** The part of the engine that lookups need. */
 export type DirectoryEngine = Pick<NodeEngine, "replica" | "call" | "cancel">;
@@ -41,6 +54,25 @@ export class QueueDirectory {
     return reply.entry;
   }
 
+  /** Looks up a queue by id: at the leader if it can have partitions, and otherwise in the local replica. */
+  async locate(
+    queueId: QueueId,
+    signal: CallSignal | undefined,
+  ): Promise<CatalogueEntry | undefined> {
+    const machine = this.#engine.replica(CATALOGUE)?.machine;
+    let entry = machine?.catalogueEntry(queueId);
+    if ((machine?.level ?? 1) >= PARTITIONS_LEVEL) {
+      const reply = await callEngine(this.#engine, CATALOGUE, {
+        kind: "locate",
+        queueId,
+        caller: signal,
+      });
+      if (reply.kind !== "found") throw unexpectedReply(reply);
+      entry = reply.entry;
+    }
+    return entry?.state === "active" ? entry : undefined;
+  }
+
   /** Returns the queue's attributes from the local replica of group 0, which has those of every queue. */
   localAttributes({ queueId }: QueueLocation): QueueAttributes | undefined {
     return this.#engine.replica(CATALOGUE)?.machine.attributes(queueId);
@@ -52,20 +84,37 @@ export class QueueDirectory {
     location: QueueLocation,
     signal: CallSignal | undefined,
   ): Promise<QueueAttributes> {
-    const view = await this.viewAtLeader(location, signal);
+    // The attributes of a partitioned queue must not depend on all its groups.
+    const view = await (location.group === PARTITIONED
+      ? this.definitionAtLeader(location, signal)
+      : this.viewAtLeader(location, signal));
     if (view === undefined) throw queueNotFound(name);
     return view.attributes;
   }
 
   /** Returns the view of the queue at the leader of its group, or undefined if it was deleted. */
   async viewAtLeader(
-    { group, queueId }: QueueLocation,
+    location: QueueLocation,
     signal: CallSignal | undefined,
   ): Promise<QueueView | undefined> {
+    return (await this.#describe(location, signal)).view;
+  }
+
+  /** Like `viewAtLeader`, but counts the messages of all partitions even if the location is too old to list them. */
+  async describe(location: QueueLocation, signal: CallSignal | undefined): Promise<Described> {
+    const described = await this.#describe(location, signal);
+    if (described.view?.isSealed !== true) return described;
+    return this.#describe({ group: PARTITIONED, queueId: location.queueId }, signal);
+  }
+
+  async #describe(
+    { group, queueId }: QueueLocation,
+    signal: CallSignal | undefined,
+  ): Promise<Described> {
     const request = { kind: "describe", queueId, caller: signal } as const;
     const reply = await callEngine(this.#engine, group, request);
     if (reply.kind !== "described") throw unexpectedReply(reply);
-    return reply.view;
+    return reply;
   }
 
   /**
@@ -89,8 +138,9 @@ export class QueueDirectory {
     return (await this.definitionAtLeader(location, signal))?.name;
   }
 
-  /** Returns the name of a queue from the local replica. */
+  /** Returns the name of a queue, or of the queue that a partition belongs to, from the local replica. */
   nameOf(queueId: QueueId): string | undefined {
-    return this.#engine.replica(CATALOGUE)?.machine.catalogueEntry(queueId)?.name;
+    const machine = this.#engine.replica(CATALOGUE)?.machine;
+    return machine?.catalogueEntry(machine.remoteQueues.parentOf(queueId) ?? queueId)?.name;
   }
 }

@@ -4,14 +4,7 @@
  */
 import { equalBytes, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type {
-  Base64Url,
-  FencingToken,
-  GrantedOutcome,
-  Mac,
-  QueueId,
-  Receipt,
-} from "@kqueuey/queue";
+import type { Base64Url, Grant, GrantedOutcome, Mac, Receipt } from "@kqueuey/queue";
 import {
   decodeReceipt,
   decodeReceiptRun,
@@ -80,27 +73,29 @@ export class Receipts {
     return { tail: grantMac(whole, this.#mac), ...packReceipts(whole, grant) };
   }
 
-  /**
-   * Verifies packed receipts and returns the first fencing token of their grant. Returns RECEIPT_INVALID if this
-   * cluster did not issue them for this queue.
-   */
-  readRun(run: ReceiptRun, queueId: QueueId): FencingToken | KQueueyError {
+  /** Verifies packed receipts and returns their grant, or undefined if this cluster did not issue them. */
+  readRun(run: ReceiptRun): Grant | undefined {
     const result = decodeReceiptRun(run, this.#mac);
-    if (result.ok && result.grant.queueId === queueId) return result.grant.grantFirst;
-    return new KQueueyError(
-      "RECEIPT_INVALID",
-      "the packed receipts were not issued by this cluster for this queue: pass them exactly as received",
-    );
+    return result.ok ? result.grant : undefined;
   }
 
-  /** Decodes a handle. Returns RECEIPT_INVALID if this cluster did not issue it for this queue. */
-  read(handle: string, queueId: QueueId): Receipt | KQueueyError {
+  /** Decodes a handle. Returns undefined if this cluster did not issue it. */
+  read(handle: string): Receipt | undefined {
     const result = decodeReceipt(handle, this.#mac, BASE64);
-    if (result.ok && result.receipt.queueId === queueId) return result.receipt;
-    const shown = handle.length > 80 ? `${handle.slice(0, 80)}…` : handle;
-    return new KQueueyError(
-      "RECEIPT_INVALID",
-      `receipt handle "${shown}" was not issued by this cluster for this queue: pass it exactly as received`,
-    );
+    return result.ok ? result.receipt : undefined;
   }
+}
+
+/** Creates the error for a receipt handle, or without one for packed receipts, that the queue did not issue. */
+export function invalidReceipt(handle?: string): KQueueyError {
+  if (handle === undefined) {
+    const text =
+      "the packed receipts were not issued by this cluster for this queue: pass them exactly as received";
+    return new KQueueyError("RECEIPT_INVALID", text);
+  }
+  const shown = handle.length > 80 ? `${handle.slice(0, 80)}…` : handle;
+  return new KQueueyError(
+    "RECEIPT_INVALID",
+    `receipt handle "${shown}" was not issued by this cluster for this queue: pass it exactly as received`,
+  );
 }

@@ -33,6 +33,8 @@ export interface MemoryClusterOptions {
   readonly groups?: boolean;
   /** Shortens the planner's waits. */
   readonly placement?: NodeConfig["placement"];
+  /** Shortens the times for which sealed partitions are kept. */
+  readonly drainWindows?: NodeConfig["limits"]["drainWindows"];
   /** The wall-clock time when the constructor returns. It is later only if several elections in a row fail. */
   readonly startMs?: number;
   /** The disks from which the nodes start, in the order of their ids. They are empty by default. */
@@ -322,6 +324,7 @@ export class MemoryCluster {
       config: testEngineConfig(number, count, {
         joins,
         clientUrl: () => clientUrl(number),
+        limits: { drainWindows: options.drainWindows, ...testEngineConfig(number, count).limits },
         ...(placement !== undefined && { placement }),
         ...(options.groups === false && { features: FEATURES_WITHOUT_GROUPS }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),

@@ -41,7 +41,13 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       return { kind: "found", exists: reply.entry?.state === "active" };
     case "listed":
       return { kind: "listed", queues: reply.names };
+    case "sentEach": {
+      const ids = reply.messages.map(({ queueId, sequence }) => messageIdOf(queueId, sequence));
+      return { kind: "sent", messageIds: ids };
+    }
     case "tasks":
+    case "watched":
+    case "drained":
     case "known":
     case "inspected":
       return { kind: "done", changed: false };

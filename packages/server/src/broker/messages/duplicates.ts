@@ -5,8 +5,17 @@
  */
 import { ByteWriter, RecentMap } from "@kqueuey/base";
 import type { QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
-import { encodeTombstone, fencingToken, ID_END, sequence, withContent } from "@kqueuey/queue";
+import {
+  encodeTombstone,
+  fencingToken,
+  hashAtPartition,
+  ID_END,
+  partitionsOnRoute,
+  sequence,
+  withContent,
+} from "@kqueuey/queue";
 import type { CallContext, SendResult } from "../broker.ts";
+import { routeOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 
@@ -35,7 +44,8 @@ export class DuplicateDetector {
   }
 
   /** Returns a sequence number below which every message of the queue is known to be stored already. */
-  storedBelow({ group, queueId }: QueueLocation): number {
+  storedBelow({ group, queueId, partitions }: QueueLocation): number {
+    if (partitions !== undefined) return 0;
     const local = this.#calls.engine.replica(group)?.machine.nextSequence(queueId) ?? 0;
     return Math.max(local, (this.#returned.get(queueId) ?? 0) + 1);
   }
@@ -54,28 +64,31 @@ export class DuplicateDetector {
   async isFirstAttempt({ context, queue, location, requestId }: SendCall): Promise<boolean> {
     if (context.requestId === undefined) return true;
     if (requestId.kind !== "hash") return false;
-    const writer = new ByteWriter(64);
-    encodeTombstone(writer, {
-      requestId: { kind: "hash", hash: withContent(requestId.hash, MARKER_CONTENT) },
-      queueId: location.queueId,
-      leases: [NO_LEASE],
+    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const { partitions } = location;
+    const holders = partitions ? partitionsOnRoute(partitions, routeOf(context) ?? 0) : [location];
+    const answers = holders.map(({ group, queueId }) => {
+      const writer = new ByteWriter(64);
+      const hash = hashAtPartition(marker, location.queueId, queueId);
+      encodeTombstone(writer, { requestId: { kind: "hash", hash }, queueId, leases: [NO_LEASE] });
+      // If the marker fails, the messages report their own errors or results.
+      return this.#calls.command(context, { group, queue }, writer.view()).then(
+        (outcome) => outcome.kind === "settled" && !outcome.replayed,
+        () => false,
+      );
     });
-    // If the marker fails, the messages report their own errors or results.
-    return this.#calls.command(context, { group: location.group, queue }, writer.view()).then(
-      (outcome) => outcome.kind === "settled" && !outcome.replayed,
-      () => false,
-    );
+    return !(await Promise.all(answers)).includes(false);
   }
 }
 
-/** Marks each result that has the sequence number of an earlier result, unless that one is a duplicate itself. */
+/** Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. */
 export function markRepeats(results: readonly SendResult[]): readonly SendResult[] {
   if (results.length === 1) return results;
-  const seen = new Set<number>();
+  const seen = new Set<string>();
   return results.map((result) => {
     if (!result.ok || result.duplicate === true) return result;
-    if (seen.has(result.sequence)) return { duplicate: true, ...result };
-    seen.add(result.sequence);
+    if (seen.has(result.messageId)) return { duplicate: true, ...result };
+    seen.add(result.messageId);
     return result;
   });
 }

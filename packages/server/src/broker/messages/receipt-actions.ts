@@ -1,18 +1,11 @@
 /**
  * Implements the calls that act on receipts: acknowledge (`tombstone`), extend and release. It verifies the receipt
- * handles, proposes one command for the valid handles and returns a result for every handle.
+ * handles, proposes one command for the valid handles of each partition and returns a result for every handle.
  */
 
-import { ByteWriter, decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type {
-  LeaseReference,
-  LeaseRun,
-  QueueId,
-  Receipt,
-  RequestId,
-  SettledOutcome,
-} from "@kqueuey/queue";
+import type { LeaseReference, LeaseRun, QueueId, RequestId, SettledOutcome } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
   encodeExtend,
@@ -24,6 +17,7 @@ import {
   FAILURE_BYTES_MAX,
   NO_REQUEST_ID,
   RECEIPT_PART_BYTES,
+  requestIdAtPartition,
   SETTLED,
 } from "@kqueuey/queue";
 import type {
@@ -33,9 +27,12 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
+import type { Holder } from "../partitions.ts";
 import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
+import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
+import { holderOf, isDraining } from "./receipt-holders.ts";
 
 /** One action on a batch of receipts. */
 interface ReceiptAction {
@@ -55,6 +52,20 @@ interface ReceiptCommand {
   readonly requestId: RequestId;
   readonly queueId: QueueId;
   readonly leases: readonly LeaseReference[];
+}
+
+/** One attempt of a call with receipts. */
+interface ReceiptCall {
+  readonly context: CallContext;
+  readonly queue: string;
+  readonly location: QueueLocation;
+}
+
+/** The receipts of a call that one queue or partition issued, and their positions in the call. */
+interface Share<Item> {
+  readonly holder: Holder;
+  readonly items: Item[];
+  readonly positions: number[];
 }
 
 /** Serves the broker's calls that act on receipts. */
@@ -163,46 +174,58 @@ export class ReceiptActions {
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {
-      const read = runs.map((run) => receipts.readRun(run, location.queueId));
-      if (read.some((each) => typeof each !== "number")) {
-        await this.#calls.confirmLocation(context, queue, location);
+      const call = { context, queue, location };
+      const grants = runs.map((run) => receipts.readRun(run));
+      const { shares, unheld } = this.#divide(location, grants);
+      if (unheld.size > 0) await this.#calls.confirmLocation(context, queue, location);
+      const counts = runs.map(({ parts }) => parts.length / RECEIPT_PART_BYTES);
+      const starts: number[] = [];
+      let total = 0;
+      for (const count of counts) {
+        starts.push(total);
+        total += count;
       }
-      const valid: LeaseRun[] = [];
-      read.forEach((grantFirst, at) => {
-        const parts = runs[at]?.parts;
-        if (typeof grantFirst === "number" && parts !== undefined)
-          valid.push({ grantFirst, parts });
-      });
-      const settled =
-        valid.length === 0
-          ? undefined
-          : await this.#tombstoneValidRuns(context, queue, { location, valid });
-      const results: ReceiptResult[] = [];
-      let ordinal = 0;
-      read.forEach((grantFirst, at) => {
-        const count = (runs[at]?.parts.length ?? 0) / RECEIPT_PART_BYTES;
-        for (let i = 0; i < count; i++) {
-          if (typeof grantFirst !== "number") results.push({ ok: false, error: grantFirst });
-          else if (settled !== undefined) results.push(receiptResult(settled, ordinal++));
+      const results = new Array<ReceiptResult>(total);
+      for (const [at, isGone] of unheld) {
+        const start = starts[at] ?? 0;
+        results.fill(
+          isGone ? GONE : { ok: false, error: invalidReceipt() },
+          start,
+          start + (counts[at] ?? 0),
+        );
+      }
+      await forEach(shares, async ({ holder, items, positions }) => {
+        const valid = items.map(({ grantFirst }, i): LeaseRun => {
+          return { grantFirst, parts: must(runs[positions[i] ?? 0], "a run").parts };
+        });
+        const outcome = await this.#tombstoneValidRuns(call, holder, valid);
+        let ordinal = 0;
+        for (const at of positions) {
+          const start = starts[at] ?? 0;
+          for (let i = 0; i < (counts[at] ?? 0); i++)
+            results[start + i] = receiptResult(outcome, ordinal++);
         }
       });
       return results;
     });
   }
 
-  async #tombstoneValidRuns(
-    context: CallContext,
-    queue: string,
-    { location, valid }: { readonly location: QueueLocation; readonly valid: readonly LeaseRun[] },
-  ): Promise<SettledOutcome> {
-    const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
+  #tombstoneValidRuns(
+    call: ReceiptCall,
+    holder: Holder,
+    valid: readonly LeaseRun[],
+  ): Promise<SettledOutcome | "gone"> {
+    const { context, queue, location } = call;
+    const id = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
       valid.reduce((checksum, { parts }) => crc(parts, checksum), 0),
     );
     let bytes = 64;
     for (const { parts } of valid) bytes += parts.length * 2;
     const writer = new ByteWriter(bytes);
-    encodePackedTombstone(writer, { requestId, queueId: location.queueId, runs: valid });
-    return this.#propose(context, { group: location.group, queue }, writer.view());
+    const { queueId } = holder;
+    const requestId = requestIdAtPartition(id, location.queueId, queueId);
+    encodePackedTombstone(writer, { requestId, queueId, runs: valid });
+    return this.#propose(call, holder, writer.view());
   }
 
   async #settle(
@@ -212,59 +235,90 @@ export class ReceiptActions {
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {
-      const { group, queueId } = location;
       const results: ReceiptResult[] = [];
-      const leases: Receipt[] = [];
-      const positions: number[] = [];
-      handles.forEach((handle, at) => {
-        const receipt = receipts.read(handle, queueId);
-        if (receipt instanceof Error) {
-          results[at] = { ok: false, error: receipt };
-        } else {
-          leases.push(receipt);
-          positions.push(at);
-        }
-      });
-      if (leases.length < handles.length)
-        await this.#calls.confirmLocation(context, queue, location);
-      if (leases.length === 0) return results;
-      const requestId = this.#calls.ids.make(context, action, queue, (crc) =>
+      const read = handles.map((handle) => receipts.read(handle));
+      const { shares, unheld } = this.#divide(location, read);
+      if (unheld.size > 0) await this.#calls.confirmLocation(context, queue, location);
+      for (const [at, isGone] of unheld) {
+        results[at] = isGone ? GONE : { ok: false, error: invalidReceipt(handles[at]) };
+      }
+      if (shares.length === 0) return results;
+      const id = this.#calls.ids.make(context, action, queue, (crc) =>
         contentOfValues(content, crc),
       );
-      const command = { requestId, queueId, leases };
-      const first = encodeCommand(encode, command, positions);
-      const to = { group, queue };
-      const outcome =
-        fallback === undefined
-          ? await this.#propose(context, to, first)
-          : await this.#proposeWithFallback(context, to, [
-              first,
-              () => encodeCommand(fallback, command, positions),
-            ]);
-      positions.forEach((at, ordinal) => {
-        results[at] = receiptResult(outcome, ordinal);
+      await forEach(shares, async ({ holder, items: leases, positions }) => {
+        const { queueId } = holder;
+        const command = {
+          requestId: requestIdAtPartition(id, location.queueId, queueId),
+          queueId,
+          leases,
+        };
+        const first = encodeCommand(encode, command, positions);
+        const second = fallback && (() => encodeCommand(fallback, command, positions));
+        const outcome = await this.#propose({ context, queue, location }, holder, first, second);
+        positions.forEach((at, ordinal) => {
+          results[at] = receiptResult(outcome, ordinal);
+        });
       });
       return results;
     });
   }
 
-  async #propose(
-    context: CallContext,
-    to: { readonly group: QueueLocation["group"]; readonly queue: string },
-    command: Uint8Array,
-  ): Promise<SettledOutcome> {
-    return settled(await this.#calls.command(context, to, command));
+  /**
+   * Divides verified receipts among the partitions that issued them. `unheld` has the positions of the others, with
+   * true if the receipt's partition has drained and false if the receipt is invalid.
+   */
+  #divide<Item extends { readonly queueId: QueueId }>(
+    location: QueueLocation,
+    items: readonly (Item | undefined)[],
+  ): { readonly shares: readonly Share<Item>[]; readonly unheld: ReadonlyMap<number, boolean> } {
+    const shares: Share<Item>[] = [];
+    const unheld = new Map<number, boolean>();
+    items.forEach((item, at) => {
+      let share = shares.find(({ holder }) => holder.queueId === item?.queueId);
+      const holder =
+        share?.holder ?? (item && holderOf(this.#calls.directory, location, item.queueId));
+      if (item === undefined || holder === undefined || holder === "gone") {
+        unheld.set(at, holder === "gone");
+        return;
+      }
+      if (share === undefined) {
+        share = { holder, items: [], positions: [] };
+        shares.push(share);
+      }
+      share.items.push(item);
+      share.positions.push(at);
+    });
+    return { shares, unheld };
   }
 
-  async #proposeWithFallback(
-    context: CallContext,
-    to: { readonly group: QueueLocation["group"]; readonly queue: string },
-    [first, second]: readonly [Uint8Array, () => Uint8Array],
-  ): Promise<SettledOutcome> {
-    const proposal = { ...to, command: first };
-    const outcome = await this.#calls.commandUnless("wrong-state", context, proposal);
-    return outcome === undefined ? this.#propose(context, to, second()) : settled(outcome);
+  /** Proposes a command, and then `fallback` if the leader rejects the first one with "wrong-state". */
+  async #propose(
+    { context, queue, location }: ReceiptCall,
+    holder: Holder,
+    command: Uint8Array,
+    fallback?: () => Uint8Array,
+  ): Promise<SettledOutcome | "gone"> {
+    const to = { group: holder.group, queue };
+    try {
+      if (fallback === undefined) return settled(await this.#calls.command(context, to, command));
+      const outcome = await this.#calls.commandUnless("wrong-state", context, { ...to, command });
+      return settled(outcome ?? (await this.#calls.command(context, to, fallback())));
+    } catch (error) {
+      const isNotFound = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
+      if (isNotFound && isDraining(location, holder)) return "gone";
+      throw error;
+    }
   }
+}
+
+/** Runs `action` for all shares at once. Nearly every call has only one. */
+function forEach<Item>(
+  shares: readonly Share<Item>[],
+  action: (share: Share<Item>) => Promise<void>,
+): Promise<unknown> {
+  const [only] = shares;
+  return only !== undefined && shares.length === 1 ? action(only) : Promise.all(shares.map(action));
 }
 
 function settled(outcome: CommandOutcome): SettledOutcome {
@@ -294,7 +348,8 @@ function truncateFailure(failure: string): string {
   return decodeUtf8(bytes.subarray(0, end)) ?? "";
 }
 
-function receiptResult(outcome: SettledOutcome, ordinal: number): ReceiptResult {
+function receiptResult(outcome: SettledOutcome | "gone", ordinal: number): ReceiptResult {
+  if (outcome === "gone") return GONE;
   switch (outcome.results[ordinal] ?? SETTLED.stale) {
     case SETTLED.ok:
       return EFFECTIVE;

@@ -7,8 +7,7 @@ import type { GrantedOutcome } from "@kqueuey/queue";
 import { encodeReceive } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
-import type { CallSignal } from "../call-signal.ts";
-import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
+import { queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
@@ -32,13 +31,13 @@ const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 
 /** A receive request that is retried until it gets messages or its wait time elapses. */
 interface Poll {
+  readonly context: CallContext;
   readonly queue: string;
   readonly location: QueueLocation;
   readonly command: Uint8Array;
   readonly isFirstTry: boolean;
   /** When the call arrived. The queue may have been deleted and recreated since then. */
   readonly startedMs: MonotonicMs;
-  readonly signal: CallSignal;
 }
 
 /**
@@ -77,11 +76,11 @@ export class Receiver {
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
       });
-      const { group } = location;
       const command = writer.view();
-      const isFirstTry = isFirstTryAt(group, context);
-      const poll = { queue, location, command, isFirstTry, startedMs, signal: context.signal };
+      const isFirstTry = isFirstTryAt(location.group, context);
+      const poll = { context, queue, location, command, isFirstTry, startedMs };
       const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
+      const { group = location.group } = granted;
       return makeDelivery(granted, {
         group,
         secret,
@@ -96,13 +95,13 @@ export class Receiver {
   }
 
   async #waitTime(
-    { queue, location, signal }: Poll,
+    { queue, location, context }: Poll,
     waitMs: number | undefined,
   ): Promise<WaitTime> {
     if (waitMs !== undefined) return { waitMs, precondition: undefined };
     const attributes =
       this.#calls.directory.localAttributes(location) ??
-      (await this.#calls.directory.attributesAtLeader(queue, location, signal));
+      (await this.#calls.directory.attributesAtLeader(queue, location, context.signal));
     return { waitMs: attributes.receiveWaitMs, precondition: receivePrecondition(attributes) };
   }
 
@@ -111,7 +110,7 @@ export class Receiver {
    * the leader, because the leader wakes polls only when messages arrive, and this queue already has messages.
    */
   async #poll(poll: Poll, waitTime: WaitTime): Promise<Granted> {
-    const { location, queue, command, startedMs, signal } = poll;
+    const { context, location, queue, command, startedMs } = poll;
     let { waitMs, precondition } = waitTime;
     let isLast = false;
     for (;;) {
@@ -123,9 +122,9 @@ export class Receiver {
         waitMs: leftMs,
         precondition,
         isFirstTry: poll.isFirstTry,
-        caller: signal,
+        caller: context.signal,
       } as const;
-      const reply = await callEngine(this.#calls.engine, location.group, request);
+      const reply = await this.#calls.callMessages(context, location.group, request);
       if (reply.kind === "granted") return reply;
       if (reply.kind === "described") {
         // The queue's receive wait time has changed.

@@ -4,7 +4,7 @@
  * so that the leader can detect that the attributes have changed.
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
-import { ByteWriter } from "@kqueuey/base";
+import { ByteWriter, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes, SendMessage, SentOutcome } from "@kqueuey/queue";
 import {
@@ -16,7 +16,7 @@ import {
   messageIdRun,
   sequence,
 } from "@kqueuey/queue";
-import { sendPrecondition } from "@kqueuey/replica";
+import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import type { QueueCalls } from "../queue-calls.ts";
@@ -59,10 +59,12 @@ interface Validation {
 /** A send call, and for a keyed message to a standard queue whether this is the call's first attempt. */
 type StoreCall = SendCall & { readonly isFirstAttempt?: Promise<boolean> };
 
-/** The outcome of a send command, in which the messages with a sequence number below `newFrom` are duplicates. */
+/** The messages that a send command has stored. */
 interface Stored {
-  readonly outcome: SentOutcome;
-  readonly newFrom: number;
+  readonly count: number;
+  /** Whether two of them may be the same message. */
+  readonly mayRepeat: boolean;
+  at(ordinal: number): SentMessage;
 }
 
 /** Serves the broker's send calls. */
@@ -157,6 +159,8 @@ export class Sender {
   ): Promise<readonly SendResult[]> {
     const { queueId } = sent.location;
     const isFirstAttempt = this.#duplicates.isFirstAttempt(sent);
+    // The messages may go to other partitions than the marker, so no log orders them after it.
+    if (sent.location.partitions !== undefined) await isFirstAttempt;
     const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
       this.#store(call, some, validateBatch(some, attributes));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
@@ -209,19 +213,18 @@ export class Sender {
         command,
         precondition,
       });
-      if (outcome.kind === "sent") {
-        if (mayRepeat) this.#duplicates.observe(outcome);
-        // A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before.
-        let newFrom = outcome.replayed ? 0 : (outcome.newFrom ?? storedBelow);
-        if (outcome.replayed && sent.isFirstAttempt !== undefined && (await sent.isFirstAttempt)) {
-          newFrom = outcome.wasResent === true ? storedBelow : Number.POSITIVE_INFINITY;
-        }
-        const stored = { outcome, newFrom };
+      if (outcome.kind === "sent" || outcome.kind === "sentEach") {
+        if (mayRepeat && outcome.kind === "sent") this.#duplicates.observe(outcome);
+        const isRetry = outcome.kind === "sent" && outcome.replayed && !(await sent.isFirstAttempt);
+        const stored =
+          outcome.kind === "sent"
+            ? storedBy(outcome, { storedBelow, isRetry })
+            : storedEach(outcome.messages);
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
-        if (outcome.count === messages.length) {
+        if (stored.count === messages.length) {
           return this.#results(messages, { ...validation, messageErrors: undefined }, stored);
         }
-        if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
+        if (stored.count !== accepted.length) throw partiallyStoredError(sent.queue);
         return this.#results(messages, validation, stored);
       }
       if (outcome.kind !== "precondition-failed")
@@ -294,20 +297,40 @@ export class Sender {
             new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
         };
       }
-      const { outcome, newFrom } = stored;
-      const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);
+      const { queueId, sequence: number, isDuplicate } = stored.at(ordinal);
       ordinal += 1;
-      const id = messageId(secret, outcome.queueId, number);
+      const id = messageId(secret, queueId, number);
       let sent: SendResult & { ok: true } = { ok: true, messageId: id, sequence: number };
       const warning = delayWarning(message, attributes);
-      if (number < newFrom) sent = { duplicate: true, ...sent };
+      if (isDuplicate) sent = { duplicate: true, ...sent };
       else if (warning !== undefined) sent = { warning, ...sent };
       return attributes.fifo === undefined
         ? sent
         : { sequenceNumber: sequenceNumberOf(number), ...sent };
     });
-    return stored?.outcome.sequences === undefined ? results : markRepeats(results);
+    return stored?.mayRepeat === true ? markRepeats(results) : results;
   }
+}
+
+/** A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before. */
+function storedBy(
+  outcome: SentOutcome & { readonly wasResent?: true },
+  { storedBelow, isRetry }: { readonly storedBelow: number; readonly isRetry: boolean },
+): Stored {
+  const { queueId, count, sequences, firstSequence, replayed, wasResent } = outcome;
+  let newFrom = outcome.newFrom ?? storedBelow;
+  if (isRetry) newFrom = 0;
+  else if (replayed) newFrom = wasResent === true ? storedBelow : Number.POSITIVE_INFINITY;
+  const at = (ordinal: number): SentMessage => {
+    const number = sequence(sequences?.[ordinal] ?? firstSequence + ordinal);
+    return { queueId, sequence: number, isDuplicate: number < newFrom };
+  };
+  return { count, mayRepeat: sequences !== undefined, at };
+}
+
+function storedEach(messages: readonly SentMessage[]): Stored {
+  const at = (ordinal: number): SentMessage => must(messages[ordinal], "a result for each message");
+  return { count: messages.length, mayRepeat: true, at };
 }
 
 function validateBatch(messages: readonly NewMessage[], attributes: QueueAttributes): Validation {

@@ -1,24 +1,34 @@
 /**
  * Starts, lists and cancels move tasks, the background jobs that redrive messages. The commands and reads go to the
- * Raft group of the source queue. The destination may be in any group.
+ * Raft group of the source queue, or of each of its partitions. The destination may be in any group.
  */
 
-import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { ByteWriter, equalBytes, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { MoveOutcome, MoveTaskView, QueueId } from "@kqueuey/queue";
+import type {
+  CancelMoveCommand,
+  MoveOutcome,
+  MoveTaskView,
+  QueueId,
+  StartMoveCommand,
+} from "@kqueuey/queue";
 import {
   encodeCancelMove,
   encodeSetQueue,
   encodeStartMove,
   MOVES_RUNNING_MAX,
+  NO_REQUEST_ID,
+  requestIdAtPartition,
 } from "@kqueuey/queue";
 import type { Broker, CallContext, MoveTask } from "../broker.ts";
 import {
   callEngine,
   ifAppliedToDeletedQueue,
   queueNotFound,
+  rejectionError,
   unexpectedReply,
 } from "../engine-call.ts";
+import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { CATALOGUE, type QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
@@ -27,8 +37,14 @@ import {
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
 } from "./move-destinations.ts";
+import { mergeTasks } from "./partition-tasks.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
+
+interface TaskCall {
+  readonly context: CallContext;
+  readonly queue: string;
+}
 
 interface NamedLocation extends QueueLocation {
   readonly name: string;
@@ -58,21 +74,68 @@ export class MoveTasks {
       );
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
-    const started = this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
+    const started = this.#calls.onQueue(context, queue, async (location) => {
+      const { queueId } = location;
+      await this.#calls.confirmPartitions(context, queue, location);
       if (target !== undefined)
         await this.#storeDestinationName(context, { queueId, queue }, target);
-      const writer = new ByteWriter();
-      encodeStartMove(writer, {
-        requestId,
-        queueId,
-        taskId,
-        destination: target?.queueId,
-        perSecond: options.messagesPerSecond,
-      });
-      const outcome = await this.#command(context, { group, queue }, writer.view());
-      return { taskId: formatUuid(outcome.taskId) };
+      const { messagesPerSecond: perSecond } = options;
+      const command = { requestId, queueId, taskId, destination: target?.queueId, perSecond };
+      if (location.partitions === undefined)
+        await this.#start({ context, queue }, location, command);
+      else await this.#startInPartitions({ context, queue }, location, command);
+      return { taskId: formatUuid(taskId) };
     });
     return started.catch(ifAppliedToDeletedQueue({ taskId: formatUuid(taskId) }));
+  }
+
+  #start(
+    { context, queue }: TaskCall,
+    holder: Holder,
+    command: StartMoveCommand,
+  ): Promise<MoveOutcome> {
+    const { group, queueId } = holder;
+    const requestId = requestIdAtPartition(command.requestId, command.queueId, queueId);
+    const writer = new ByteWriter();
+    encodeStartMove(writer, { ...command, requestId, queueId });
+    return this.#command(context, { group, queue }, writer.view());
+  }
+
+  /**
+   * Starts the task in one partition after the other, so that of two concurrent callers at least one meets the other's
+   * task and withdraws its own. The partitions that have messages share the rate.
+   */
+  async #startInPartitions(
+    call: TaskCall,
+    location: QueueLocation,
+    command: StartMoveCommand,
+  ): Promise<void> {
+    const { context, queue } = call;
+    const isOther = ({ status, taskId }: MoveTaskView): boolean =>
+      status === "running" && !equalBytes(taskId, command.taskId);
+    if ((await this.#tasksOf(call, location)).some(isOther))
+      throw rejectionError("task-running", queue);
+    const { depths = [] } = await this.#calls.directory.describe(location, context.signal);
+    const stocked = depths.filter(
+      ({ available, inFlight, delayed }) => available + inFlight + delayed > 0,
+    ).length;
+    const shares = stocked > 1 ? stocked : undefined;
+    const holders = holdersOf(location);
+    for (const [at, holder] of holders.entries()) {
+      await this.#start(call, holder, { ...command, shares }).catch(async (error: unknown) => {
+        // After any other error the caller retries, which completes the start.
+        if (
+          KQueueyError.is(error) &&
+          (error.code === "TASK_RUNNING" || error.code === "LIMIT_REACHED")
+        )
+          await Promise.allSettled(
+            holders
+              .slice(0, at)
+              .map((each) => this.#cancel(call, each, { ...command, requestId: NO_REQUEST_ID })),
+          );
+        throw error;
+      });
+    }
   }
 
   async cancel(
@@ -87,26 +150,59 @@ export class MoveTasks {
         `${taskId} is not a valid task id: expected a UUID`,
       );
     }
-    return this.#calls.onCurrentQueue(caller, queue, async ({ group, queueId }, context) => {
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      await this.#calls.confirmPartitions(context, queue, location);
+      const call = { context, queue };
       const requestId = this.#calls.ids.make(context, "cancelMove", queue);
-      const writer = new ByteWriter();
-      encodeCancelMove(writer, { requestId, queueId, taskId: bytes });
-      const { moved } = await this.#command(context, { group, queue }, writer.view());
-      return { moved };
+      const command = { requestId, queueId: location.queueId, taskId: bytes };
+      if (location.partitions === undefined)
+        return { moved: (await this.#cancel(call, location, command)).moved };
+      // The task may have ended in some partitions already.
+      const cancelled = holdersOf(location).map((holder) =>
+        this.#cancel(call, holder, command).catch(ignoreEnded),
+      );
+      if ((await Promise.all(cancelled)).every((outcome) => outcome === undefined))
+        throw rejectionError("task-not-found", queue);
+      const tasks = await this.#tasksOf(call, location);
+      return { moved: tasks.find((task) => equalBytes(task.taskId, bytes))?.moved ?? 0 };
     });
   }
 
+  #cancel(
+    { context, queue }: TaskCall,
+    holder: Holder,
+    command: CancelMoveCommand,
+  ): Promise<MoveOutcome> {
+    const { group, queueId } = holder;
+    const writer = new ByteWriter();
+    const requestId = requestIdAtPartition(command.requestId, command.queueId, queueId);
+    encodeCancelMove(writer, { requestId, queueId, taskId: command.taskId });
+    return this.#command(context, { group, queue }, writer.view());
+  }
+
   list(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
-    return this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
+    return this.#calls.onQueue(context, queue, async (location) => {
+      await this.#calls.confirmPartitions(context, queue, location);
+      const tasks = await this.#tasksOf({ context, queue }, location);
+      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
+      const from = { context, group: location.group, storedNames };
+      return Promise.all(tasks.map((task) => this.#toMoveTask(from, task)));
+    });
+  }
+
+  async #tasksOf(
+    { context, queue }: TaskCall,
+    location: QueueLocation,
+  ): Promise<readonly MoveTaskView[]> {
+    const lists = holdersOf(location).map(async ({ group, queueId }) => {
       const request = { kind: "moveTasks", queueId, caller: context.signal } as const;
       const reply = await callEngine(this.#calls.engine, group, request);
       if (reply.kind !== "tasks") throw unexpectedReply(reply);
       if (reply.tasks === undefined) throw queueNotFound(queue);
-      const view = await this.#calls.directory.viewAtLeader({ group, queueId }, context.signal);
-      const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
-      const from = { context, group, storedNames };
-      return Promise.all(reply.tasks.map((task) => this.#toMoveTask(from, task)));
+      return reply.tasks;
     });
+    return mergeTasks(await Promise.all(lists));
   }
 
   /**
@@ -182,6 +278,11 @@ export class MoveTasks {
       startedAtMs,
     };
   }
+}
+
+function ignoreEnded(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "TASK_NOT_FOUND") return undefined;
+  throw error;
 }
 
 /** Formats 16 bytes as a UUID. */

@@ -23,6 +23,7 @@ import {
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSetQueue,
+  PARTITIONS_LEVEL,
   queueId as queueIdOf,
 } from "@kqueuey/queue";
 import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
@@ -32,11 +33,19 @@ import {
   ifAppliedToDeletedQueue,
   queueNotFound,
 } from "../engine-call.ts";
+import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
+import {
+  changePartitions,
+  checkPartitionCount,
+  describePartitions,
+  requirePartitionSupport,
+  wideDeduplicationError,
+} from "./queue-partitions.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 import { allowsSource } from "./redrive-allow-policy.ts";
 
@@ -94,7 +103,8 @@ export class QueueAdmin {
     const catalogue = { group: CATALOGUE, queue: name };
     const reserving = new ByteWriter();
     const candidates = await this.#deps?.groupsForNewQueue();
-    const reserve = { name, group: CATALOGUE, candidates, attributes, extra, tags };
+    const partitions = await this.#partitionsOfNew(name, options.attributes, candidates);
+    const reserve = { name, group: CATALOGUE, candidates, partitions, attributes, extra, tags };
     encodeReserveQueue(reserving, {
       requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
       ...reserve,
@@ -113,6 +123,7 @@ export class QueueAdmin {
       const { deadLetter } = view.attributes;
       const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
       checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
+      await this.#checkPartitions(context, name, options.attributes.partitions);
       if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
       const { maximumReceives } = deadLetter;
       const known = { deadLetter: { queue: name, maximumReceives } };
@@ -145,9 +156,16 @@ export class QueueAdmin {
 
   describe(context: CallContext, name: string): Promise<QueueDescription> {
     return this.#calls.onQueue(context, name, async (location) => {
-      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      const { view, depths } = await this.#calls.directory.describe(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
       const description = await this.#description(view, context.signal);
+      if (depths !== undefined) {
+        const attributes = {
+          partitions: depths.at(-1)?.partition.count,
+          ...description.attributes,
+        };
+        return { ...description, attributes, partitions: describePartitions(depths) };
+      }
       return location.group === CATALOGUE
         ? description
         : { raftGroup: location.group, ...description };
@@ -162,6 +180,8 @@ export class QueueAdmin {
       extra.set(key, text === "" ? undefined : text);
     }
     const tags = new Map(Object.entries(options.tags ?? {}));
+    // This change comes first, because it has more reasons to be rejected than the others.
+    await this.#setPartitions(context, name, options.attributes);
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const header = {
@@ -174,6 +194,45 @@ export class QueueAdmin {
       await this.#calls.command(context, { group: CATALOGUE, queue: name }, writer.take());
     });
     await set.catch(ifAppliedToDeletedQueue(undefined));
+  }
+
+  async #setPartitions(
+    context: CallContext,
+    name: string,
+    { partitions: count, fifo }: QueueAttributeChanges,
+  ): Promise<void> {
+    if (count === undefined) return;
+    checkPartitionCount(count);
+    // Below the level of partitions, every queue has one.
+    const level = this.#calls.engine.replica(CATALOGUE)?.machine.level ?? 1;
+    if (count === 1 && level < PARTITIONS_LEVEL) return;
+    const candidates = (await this.#deps?.groupsForNewQueue()) ?? [];
+    await requirePartitionSupport(this.#calls, candidates);
+    await changePartitions(this.#calls, context, { name, count, fifo, candidates });
+  }
+
+  /** Returns the number of partitions for a reservation, or undefined if the new queue has only one. */
+  async #partitionsOfNew(
+    name: string,
+    { partitions: count = 1, fifo }: QueueAttributeChanges,
+    candidates: readonly GroupId[] = [],
+  ): Promise<number | undefined> {
+    checkPartitionCount(count);
+    if (count === 1) return undefined;
+    if (fifo?.deduplicationScope === "queue") throw wideDeduplicationError(name);
+    await requirePartitionSupport(this.#calls, candidates);
+    return count;
+  }
+
+  /** Throws QUEUE_EXISTS unless the existing queue has the requested number of partitions. */
+  async #checkPartitions(
+    context: CallContext,
+    name: string,
+    count: number | undefined,
+  ): Promise<void> {
+    if (count === undefined) return;
+    const location = await this.#calls.directory.findAtLeader(name, context.signal);
+    if (partitionCountOf(location) !== count) throw differenceError(name, "partitions");
   }
 
   replaceText(
@@ -224,9 +283,10 @@ export class QueueAdmin {
     if (location === undefined) return this.#awaitDeletion(context, name);
     const { group, queueId } = location;
     // The confirmation of a data group has already freed the name.
-    if (group !== CATALOGUE) return;
-    await this.#step(context, { name, queueId }, "delete");
-    await this.#step(context, { name, queueId }, "forget");
+    if (group === CATALOGUE) {
+      await this.#step(context, { name, queueId }, "delete");
+      await this.#step(context, { name, queueId }, "forget");
+    }
     await this.#deps?.pauses.forget(queueId);
   }
 
@@ -341,10 +401,13 @@ function resolveSelfReference<T extends EngineChanges>(attributes: T, location: 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
 function checkEqual(view: QueueView, request: Parameters<typeof differingAttribute>[1]): void {
   const attribute = differingAttribute(view, request);
-  if (attribute === undefined) return;
-  throw new KQueueyError(
+  if (attribute !== undefined) throw differenceError(view.name, attribute);
+}
+
+function differenceError(name: string, attribute: string): KQueueyError {
+  return new KQueueyError(
     "QUEUE_EXISTS",
-    `queue ${view.name} already exists with a different value of ${attribute}: set the queue's attributes to change it`,
+    `queue ${name} already exists with a different value of ${attribute}: set the queue's attributes to change it`,
     { details: { attribute } },
   );
 }

@@ -7,7 +7,7 @@
  */
 import { ByteWriter } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
-import { encodeSetQueue, queueId } from "@kqueuey/queue";
+import { encodeSetQueue, PAUSE_SETTING_PREFIX, queueId } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { ifAppliedToDeletedQueue } from "../engine-call.ts";
@@ -16,8 +16,6 @@ import { CATALOGUE } from "../queue-directory.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../settings/feature-level.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
-
-const PREFIX = "paused/";
 
 /** Tracks the paused queues and keeps the engine in sync with the settings. */
 export class QueuePauses {
@@ -47,8 +45,8 @@ export class QueuePauses {
   /** The names of the paused queues, sorted. */
   get names(): readonly string[] {
     const { directory } = this.#calls;
-    const ids = [...this.#paused.keys(), ...(this.#pausedInDataGroups?.keys() ?? [])];
-    return ids.flatMap((id) => directory.nameOf(id) ?? []).sort();
+    const ids = new Set([...this.#paused.keys(), ...(this.#pausedInDataGroups?.keys() ?? [])]);
+    return [...ids].flatMap((id) => directory.nameOf(id) ?? []).sort();
   }
 
   /** Pauses or resumes the queue. Returns false if it was already in that state. */
@@ -59,7 +57,7 @@ export class QueuePauses {
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
       if (isPaused) await requireSettingsLevel(this.#engine, "pausing a queue");
-      const name = `${PREFIX}${location.queueId}`;
+      const name = `${PAUSE_SETTING_PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })
         : await this.#settings.delete(name);
@@ -72,7 +70,7 @@ export class QueuePauses {
   /** Removes the setting of a deleted queue. A failure is harmless, because queue ids are never reused. */
   async forget(queue: QueueId): Promise<void> {
     if (!this.#paused.has(queue)) return;
-    await this.#settings.delete(`${PREFIX}${queue}`).catch(() => false);
+    await this.#settings.delete(`${PAUSE_SETTING_PREFIX}${queue}`).catch(() => false);
   }
 
   async #setInDataGroup(
@@ -89,6 +87,11 @@ export class QueuePauses {
       .commandUnless("not-as-expected", context, request)
       .catch(ifAppliedToDeletedQueue("deleted" as const));
     if (outcome === "deleted") return true;
+    // A queue that was paused in group 0 keeps that setting when it is partitioned.
+    if (!isPaused && this.#paused.has(id)) {
+      await this.#settings.delete(`${PAUSE_SETTING_PREFIX}${id}`);
+      this.#read();
+    }
     // The next call on this node must see the change. A replayed outcome may have been superseded long ago.
     if (outcome?.kind !== "done" || !outcome.replayed)
       await awaitLocalApply(this.#settings, () => (this.pausedAtMs(id) !== undefined) === isPaused);
@@ -101,8 +104,8 @@ export class QueuePauses {
 
   #read(): void {
     const paused = new Map<QueueId, number>();
-    for (const { name, value } of this.#settings.list(PREFIX)) {
-      const id = Number(name.slice(PREFIX.length));
+    for (const { name, value } of this.#settings.list(PAUSE_SETTING_PREFIX)) {
+      const id = Number(name.slice(PAUSE_SETTING_PREFIX.length));
       if (Number.isSafeInteger(id) && id > 0) paused.set(queueId(id), Number(value));
     }
     this.#paused = paused;

@@ -6,15 +6,25 @@
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueId } from "@kqueuey/queue";
-import type { Expired, InspectQuery, InspectResult, QueueStatsSortKey } from "@kqueuey/replica";
+import type {
+  Expired,
+  InspectQuery,
+  InspectResult,
+  QueueStatsRow,
+  QueueStatsSortKey,
+} from "@kqueuey/replica";
 import type { CallSignal } from "../call-signal.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { QueueStats, QueueStatsPage } from "../inspect-api.ts";
+import { holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { CATALOGUE, type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
 type StatsQuery = Extract<InspectQuery, { kind: "stats" }>;
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
+
+/** The page of one group, and all its partitions that match the filter. */
+type GroupPage = QueueStatsPage & { readonly partitions: readonly QueueStats[] };
 
 /** The collaborators of `listQueueStats`. */
 export interface QueueStatsDeps {
@@ -48,18 +58,43 @@ export async function listQueueStats(
   const first = await askLeader(deps.calls.engine, CATALOGUE, query, signal);
   // The list comes from the leader, because the local replica may not know yet that a group has its first queue.
   const dataGroups = first.details?.dataGroups ?? [];
-  if (dataGroups.length === 0) return toPage(deps, CATALOGUE, first);
+  if (dataGroups.length === 0) return withoutPartitions(toPage(deps, CATALOGUE, first));
   const pages = await Promise.all([
     query.offset === 0 ? toPage(deps, CATALOGUE, first) : readHead(deps, CATALOGUE, query, signal),
     ...dataGroups.map((group) => readHead(deps, group, query, signal)),
   ]);
-  const all = pages.flatMap(({ queues }) => queues).sort(comparatorOf(query));
+  const partitioned = sumByQueue(pages.flatMap(({ partitions }) => partitions));
+  const all = pages.flatMap(({ queues }) => queues);
+  // For a moment after a queue's first change, its former location still lists it as a whole queue.
+  const whole = all.filter(({ queue }) => !partitioned.has(queue));
+  const twice = all.filter(({ queue }) => partitioned.has(queue));
+  const sums = sumByQueue([...partitioned.values(), ...twice]);
+  const sorted = [...whole, ...sums.values()].sort(comparatorOf(query));
+  const uncounted = (first.details?.partitionedQueues ?? 0) - twice.length;
   return {
-    queues: all.slice(query.offset, query.offset + query.limit),
+    queues: sorted.slice(query.offset, query.offset + query.limit),
     total: totalOf(pages.map(({ total }) => total)),
-    found: pages.reduce((sum, { found }) => sum + found, 0),
-    queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, 0),
+    found: pages.reduce((sum, { found }) => sum + found, sums.size - twice.length),
+    queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, uncounted),
   };
+}
+
+function withoutPartitions({ partitions: _, ...page }: GroupPage): QueueStatsPage {
+  return page;
+}
+
+/** Adds up the statistics that have the same queue. */
+function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats> {
+  const sums = new Map<string, QueueStats>();
+  for (const stats of all) {
+    const { queue, isPaused, deadLetterQueue } = stats;
+    const known = sums.get(queue);
+    sums.set(
+      queue,
+      known ? { ...totalOf([known, stats]), queue, isPaused, deadLetterQueue } : stats,
+    );
+  }
+  return sums;
 }
 
 /** Returns the names of the queues whose running move tasks count against the same limit as a task of `queue`. */
@@ -71,11 +106,15 @@ export async function runningMoveSources(
   const machine = engine.replica(CATALOGUE)?.machine;
   const local = machine?.runningMoveSources() ?? [];
   if (machine?.layout === undefined) return local;
-  const { group } = await new QueueDirectory(engine).findAtLeader(queue, signal);
-  if (group === CATALOGUE) return local;
+  const location = await new QueueDirectory(engine).findAtLeader(queue, signal);
+  if (location.group === CATALOGUE) return local;
   const order = { sort: "name", descending: false, offset: 0, limit: 0 } as const;
   const query = { kind: "stats", search: "", names: [queue], ...order } as const;
-  return (await askLeader(engine, group, query, signal)).details?.moveSources ?? [];
+  const groups = new Set(holdersOf(location).map(({ group }) => group));
+  const results = await Promise.all(
+    [...groups].map((group) => askLeader(engine, group, query, signal)),
+  );
+  return [...new Set(results.flatMap(({ details }) => details?.moveSources ?? []))];
 }
 
 /** Adds up statistics. */
@@ -108,7 +147,7 @@ async function readHead(
   group: GroupId,
   query: StatsQuery,
   signal: CallSignal,
-): Promise<QueueStatsPage> {
+): Promise<GroupPage> {
   const end = query.offset + query.limit;
   // The order may change between two requests, so a queue may be returned twice.
   const queues = new Map<string, QueueStats>();
@@ -139,7 +178,7 @@ async function askLeader(
 }
 
 /** Converts a leader's ids, rates and cluster times to names, rates per second and ages. */
-function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): QueueStatsPage {
+function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): GroupPage {
   const { engine, directory } = deps.calls;
   const nowMs = deps.clusterNow(group) ?? 0;
   // Every replica counts expiries itself, so those of group 0 do not depend on the leader's version.
@@ -165,14 +204,16 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Queu
     lastExpiredAtMs: expired?.count === 0 ? undefined : expired?.lastAtMs,
     isPaused: false,
   });
+  const rowOf = (seen: QueueStatsRow & { readonly parent?: QueueId }): QueueStats => ({
+    queue: seen.name,
+    ...statsOf(seen, expiriesById.get(seen.id)),
+    isPaused: deps.isPaused(seen.parent ?? seen.id),
+    deadLetterQueue:
+      seen.deadLetterQueue === 0 ? undefined : directory.nameOf(seen.deadLetterQueue),
+  });
   return {
-    queues: result.queues.map((seen) => ({
-      queue: seen.name,
-      ...statsOf(seen, expiriesById.get(seen.id)),
-      isPaused: deps.isPaused(seen.id),
-      deadLetterQueue:
-        seen.deadLetterQueue === 0 ? undefined : directory.nameOf(seen.deadLetterQueue),
-    })),
+    queues: result.queues.map(rowOf),
+    partitions: result.details?.partitions?.map(rowOf) ?? [],
     total: { queue: "", ...statsOf(result.total, allExpired) },
     found: result.found,
     queueCount: result.queueCount,

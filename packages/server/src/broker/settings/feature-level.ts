@@ -1,6 +1,6 @@
 /**
- * Guards the settings that release 0.1.0 ignores. A node can be rolled back to that release while the cluster is at
- * feature level 1, and would then serve clients as if the setting did not exist.
+ * Guards the calls that need a feature level. For example, a node can be rolled back to release 0.1.0 while the cluster
+ * is at level 1, and would then serve clients as if a replicated setting did not exist.
  */
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -15,17 +15,27 @@ const SETTINGS_LEVEL = 2;
 type Engine = Pick<NodeEngine, "replica" | "call" | "cancel">;
 
 /** Rejects with UNSAFE unless the feature level rules out a rollback to a version that would ignore `action`. */
-export async function requireSettingsLevel(engine: Engine, action: string): Promise<void> {
+export function requireSettingsLevel(engine: Engine, action: string): Promise<void> {
+  const because = "a node that runs or is rolled back to release 0.1.0 would ignore it";
+  return requireLevel(engine, SETTINGS_LEVEL, { action, because });
+}
+
+/** Rejects with UNSAFE unless the cluster has reached a feature level. */
+export async function requireLevel(
+  engine: Engine,
+  level: number,
+  { action, because }: { readonly action: string; readonly because: string },
+): Promise<void> {
   const replica = engine.replica(CATALOGUE);
   // Without the cluster's secret, the replica has not applied the first entries and does not know the level yet.
   if (replica?.machine.secret === undefined) {
     throw new KQueueyError("UNAVAILABLE", "this node is starting: try again");
   }
-  if (replica.machine.level >= SETTINGS_LEVEL) return;
-  if (replica.isNewCluster) return raiseNewCluster(engine, action);
+  if (replica.machine.level >= level) return;
+  if (replica.isNewCluster) return raiseNewCluster(engine, level, action);
   throw new KQueueyError(
     "UNSAFE",
-    `${action} requires feature level ${SETTINGS_LEVEL}, because a node that runs or is rolled back to release 0.1.0 would ignore it: upgrade all nodes, then run kqueuey cluster upgrade`,
+    `${action} requires feature level ${level}, because ${because}: upgrade all nodes, then run kqueuey cluster upgrade`,
   );
 }
 
@@ -33,14 +43,14 @@ export async function requireSettingsLevel(engine: Engine, action: string): Prom
  * The leader of a new cluster is about to raise the level, or has raised it without this node knowing yet. Requesting
  * the same change, which is idempotent, waits until it is committed.
  */
-async function raiseNewCluster(engine: Engine, action: string): Promise<void> {
+async function raiseNewCluster(engine: Engine, level: number, action: string): Promise<void> {
   const writer = new ByteWriter(32);
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: SETTINGS_LEVEL });
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;
   const reply = await callEngine(engine, CATALOGUE, request);
   if (reply.kind === "outcome" && reply.outcome.kind !== "rejected") return;
   throw new KQueueyError(
     "UNAVAILABLE",
-    `${action} must wait until all nodes of the new cluster have started and support feature level ${SETTINGS_LEVEL}: try again`,
+    `${action} must wait until all nodes of the new cluster have started and support feature level ${level}: try again`,
   );
 }

@@ -28,7 +28,7 @@ import {
 } from "./redrive-policy.ts";
 
 interface NumberAttribute {
-  readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness">;
+  readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness" | "partitions">;
   readonly range: (limits: SqsLimits) => SqsRange;
   /** Broker units per SQS unit: 1,000 for seconds, 1 for bytes. */
   readonly scale: number;

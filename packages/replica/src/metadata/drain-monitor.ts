@@ -1,0 +1,91 @@
+/**
+ * Follows the sealed partitions at the leader of group 0. It asks each one's group how far it has drained, records
+ * that, and has a finished partition deleted. A partition leaves the list that calls use before it is deleted. All
+ * progress is in the logs, so the next leader continues where this one stops.
+ */
+import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
+import type { DrainStep, Partition, QueueId } from "@kqueuey/queue";
+import { encodeAdvancePartition, encodeSyncQueue } from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { ReconcilerDeps } from "./reconciler.ts";
+
+const RUN_EVERY_MS = 100;
+/** The pause before a partition that has made no progress is asked again. */
+const ASK_EVERY_MS = 1_000;
+/** The maximum number of partitions that one run starts on. */
+const STARTS_MAX = 256;
+
+/** The monitor of one period of leadership. In a data group it has nothing to do. */
+export class DrainMonitor {
+  readonly #deps: ReconcilerDeps;
+  /** When each partition's next step may begin. It is infinite while a step is in progress. */
+  readonly #dueMs = new Map<QueueId, number>();
+  #nextRunMs = 0;
+  #nowMs = 0;
+  #isStopped = false;
+
+  constructor(deps: ReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Begins the steps that are due. */
+  run(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (nowMs < this.#nextRunMs) return;
+    this.#nextRunMs = nowMs + RUN_EVERY_MS;
+    const { draining } = this.#deps.machine().remoteQueues;
+    for (const id of this.#dueMs.keys()) if (!draining.has(id)) this.#dueMs.delete(id);
+    const dueMsOf = ({ queueId }: Partition): number => this.#dueMs.get(queueId) ?? 0;
+    const due = [...draining.values()].filter((partition) => dueMsOf(partition) <= nowMs);
+    due.sort((one, other) => dueMsOf(one) - dueMsOf(other));
+    for (const partition of due.slice(0, STARTS_MAX)) this.#step(partition);
+  }
+
+  /** Ends the monitor after a step-down. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #step(partition: Partition): void {
+    const { queueId, group } = partition;
+    this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
+    this.#deps.call(group, this.#requestFor(partition), (reply) =>
+      this.#deps.later(() => {
+        if (!this.#isStopped) this.#record(queueId, stepOf(partition, reply));
+      }),
+    );
+  }
+
+  #requestFor({ queueId, stage }: Partition): EngineRequest {
+    const { remoteQueues } = this.#deps.machine();
+    const retirement = stage === "finished" ? remoteQueues.syncCommand(queueId) : undefined;
+    if (retirement === undefined) return { kind: "drainStage", queueId };
+    const writer = new ByteWriter();
+    encodeSyncQueue(writer, retirement);
+    return { kind: "command", command: writer.take() };
+  }
+
+  #record(queueId: QueueId, step: DrainStep | undefined): void {
+    const pause = (): void => void this.#dueMs.set(queueId, this.#nowMs + ASK_EVERY_MS);
+    if (step === undefined) {
+      pause();
+      return;
+    }
+    const writer = new ByteWriter();
+    encodeAdvancePartition(writer, { queueId, step });
+    this.#deps.propose(writer.take(), 1, {
+      settled: (outcome) => {
+        if (outcome.kind === "done" && outcome.changed) this.#dueMs.delete(queueId);
+        else pause();
+      },
+      lost: pause,
+    });
+  }
+}
+
+/** Returns the progress that a reply shows, if any. */
+function stepOf({ stage }: Partition, reply: EngineReply): DrainStep | undefined {
+  if (reply.kind === "outcome") return reply.outcome.kind === "done" ? "removed" : undefined;
+  if (reply.kind !== "drained" || reply.stage === "sealed") return undefined;
+  return reply.stage === stage ? undefined : reply.stage;
+}

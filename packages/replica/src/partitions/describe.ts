@@ -1,0 +1,66 @@
+/**
+ * Describes a partitioned queue by adding up linearizable reads of all its partitions. A message never moves between
+ * partitions, so one that is present throughout the call counts exactly once. A newer generation has messages only if a
+ * partition of the newest known one is sealed, so the reads themselves show whether the list was complete.
+ */
+import { must } from "@kqueuey/base";
+import type { QueueId, QueueView } from "@kqueuey/queue";
+import type { EngineReply, PartitionDepth } from "../api/engine-request.ts";
+import { findNewerList, type PartitionList } from "./partition-list.ts";
+import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
+
+/** Ends `call` with the description of a queue, or with the failure of any partition. */
+export function describePartitions(
+  deps: PartitionDeps,
+  call: PartitionedCall,
+  queueId: QueueId,
+  known?: PartitionList,
+): void {
+  findNewerList({ deps, calls: call.inner }, { queueId, known }, (result) => {
+    if ("reply" in result) {
+      const isGone = isRejected(result.reply, "queue-not-found");
+      call.end(isGone ? { kind: "described", view: undefined } : result.reply);
+      return;
+    }
+    const { list } = result;
+    call.callEach(
+      list.partitions,
+      (partition) => ({ kind: "describe", queueId: partition.queueId }),
+      (replies) => {
+        const reply =
+          replies.find(({ kind }) => kind !== "described") ?? sum(queueId, list, replies);
+        if (reply === undefined) describePartitions(deps, call, queueId, list);
+        else call.end(reply);
+      },
+    );
+  });
+}
+
+/** Returns undefined if the list is out of date. */
+function sum(
+  id: QueueId,
+  { partitions }: PartitionList,
+  replies: readonly EngineReply[],
+): EngineReply | undefined {
+  const views = replies.flatMap((reply) => (reply.kind === "described" && reply.view) || []);
+  if (views.length < partitions.length) return undefined;
+  const newest = partitions.at(-1)?.generation;
+  if (views.some(({ isSealed }, at) => isSealed && partitions[at]?.generation === newest))
+    return undefined;
+  const total = (count: (view: QueueView) => number): number =>
+    views.reduce((before, view) => before + count(view), 0);
+  const view = {
+    ...must(views.at(-1), "a partition"),
+    id,
+    available: total(({ available }) => available),
+    inFlight: total(({ inFlight }) => inFlight),
+    delayed: total(({ delayed }) => delayed),
+    outbox: total(({ outbox }) => outbox),
+    noisyGroups: total(({ noisyGroups }) => noisyGroups),
+    availableQuiet: total(({ availableQuiet }) => availableQuiet),
+  };
+  const depths = views.map(({ available, inFlight, delayed }, at): PartitionDepth => {
+    return { partition: must(partitions[at], "a partition"), available, inFlight, delayed };
+  });
+  return { kind: "described", view, depths };
+}

@@ -1,0 +1,183 @@
+/**
+ * Serves the sends, receives and descriptions that name a partitioned queue, by calls to the groups of its partitions.
+ * Calls that name a partition themselves, such as those with receipts, go to its group directly. See
+ * docs/internals/groups/partitions.md.
+ */
+import type { GroupId } from "@kqueuey/base";
+import { type QueueId, type QueueMachine, validateCommand } from "@kqueuey/queue";
+import {
+  type CommandRequest,
+  type EngineReply,
+  failure,
+  type ReceiveRequest,
+  type TracedRequest,
+} from "../api/engine-request.ts";
+import type { NodeConfig } from "../api/node-config.ts";
+import { METADATA_GROUP } from "../placement/layout.ts";
+import type { RequestHandle } from "../routing/router.ts";
+import { describePartitions } from "./describe.ts";
+import { FifoSend } from "./fifo-send.ts";
+import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
+import { Poll, PollLine } from "./poll-line.ts";
+import { StandardSend } from "./standard-send.ts";
+
+const TICK_EVERY_MS = 10;
+/** A line is kept for this long after its last use, so that it remembers whose turn it is and which groups are down. */
+const LINE_KEPT_MS = 60_000;
+
+const MALFORMED = failure(
+  "MALFORMED_REQUEST",
+  "only a valid send, receive or description can name a partitioned queue",
+);
+const TOO_MANY = failure("THROTTLED", "too many receives are waiting: retry shortly");
+
+/** The limits of {@link PartitionRouter}. */
+export interface PartitionRouterLimits {
+  /** How long a call may wait for a leader. */
+  readonly timeoutMs: number;
+  /** The maximum number of receives in progress. */
+  readonly pollsMax: number;
+}
+
+/** Creates the router of a node. */
+export function createPartitionRouter(
+  { requestTimeoutMs, limits }: Pick<NodeConfig, "requestTimeoutMs" | "limits">,
+  node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
+    replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
+  },
+  wake: () => void,
+): PartitionRouter {
+  return new PartitionRouter(
+    { timeoutMs: requestTimeoutMs, pollsMax: limits.waitingPollsMax },
+    {
+      call: (group, request, done) => node.call(group, request, done),
+      cancel: (handle) => node.cancel(handle),
+      leaderOf: (group) => node.leaderOf(group),
+      localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
+      wake,
+    },
+  );
+}
+
+/** Routes this node's calls to partitioned queues. Its handles are negative, unlike those of the router. */
+export class PartitionRouter {
+  readonly #deps: PartitionDeps;
+  readonly #limits: PartitionRouterLimits;
+  readonly #calls = new Map<RequestHandle, PartitionedCall>();
+  readonly #lines = new Map<QueueId, { readonly line: PollLine; usedAtMs: number }>();
+  readonly #changed = new Set<PollLine>();
+  #handle = 0;
+  #sends = 0;
+  #polls = 0;
+  #nowMs = 0;
+  #nextTickMs = 0;
+
+  constructor(limits: PartitionRouterLimits, deps: PartitionDeps) {
+    this.#limits = limits;
+    this.#deps = deps;
+  }
+
+  /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
+  call(request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
+    this.#handle -= 1;
+    const handle = this.#handle;
+    const open = (ended?: () => void): PartitionedCall => {
+      const call = new PartitionedCall(this.#deps, (reply) => {
+        this.#calls.delete(handle);
+        ended?.();
+        if (reply !== undefined) done(reply);
+      });
+      this.#calls.set(handle, call);
+      return call;
+    };
+    if (request.kind === "receive") this.#receive(request, open);
+    else if (request.kind === "command") this.#send(request, open());
+    else if (request.kind === "describe") describePartitions(this.#deps, open(), request.queueId);
+    else done(MALFORMED);
+    return handle;
+  }
+
+  /** Cancels a call whose caller has gone. */
+  cancel(handle: RequestHandle): void {
+    this.#calls.get(handle)?.end(undefined);
+  }
+
+  /** Ends the wait of all long polls. */
+  endPolls(): void {
+    for (const { line } of this.#lines.values()) line.endWaits();
+  }
+
+  /** Fails every call in flight, for a shutdown without a reachable leader. */
+  endCalls(): void {
+    const text = "this node is stopping and cannot reach a leader: retry on another node";
+    for (const call of [...this.#calls.values()]) call.end(failure("UNAVAILABLE", text));
+  }
+
+  /** Advances the receives. Call it in every engine run, before the router's. */
+  run(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#lines.size === 0) return;
+    if (nowMs >= this.#nextTickMs) this.#tick();
+    const lines = [...this.#changed];
+    this.#changed.clear();
+    for (const line of lines) line.run(nowMs);
+  }
+
+  #tick(): void {
+    this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
+    for (const [queueId, entry] of this.#lines) {
+      if (!entry.line.isIdle) {
+        entry.usedAtMs = this.#nowMs;
+        this.#changed.add(entry.line);
+      } else if (this.#nowMs - entry.usedAtMs >= LINE_KEPT_MS) {
+        entry.line.close();
+        this.#lines.delete(queueId);
+      }
+    }
+  }
+
+  #send(request: CommandRequest, call: PartitionedCall): void {
+    const valid = validateCommand(request.command);
+    const kind = valid.ok && valid.length === request.command.length ? valid.kind : undefined;
+    if (kind === "sendFifo") new FifoSend(this.#deps, call, request).start();
+    else if (kind === "send" || kind === "sendGrouped") {
+      this.#sends += 1;
+      new StandardSend(this.#deps, call, request).start(this.#sends);
+    } else call.end(MALFORMED);
+  }
+
+  #receive(request: ReceiveRequest, open: (ended?: () => void) => PartitionedCall): void {
+    const valid = validateCommand(request.command);
+    if (!valid.ok || valid.kind !== "receive" || valid.queueId === 0) {
+      open().end(MALFORMED);
+      return;
+    }
+    if (this.#polls >= this.#limits.pollsMax) {
+      open().end(TOO_MANY);
+      return;
+    }
+    const line = this.#lineOf(valid.queueId);
+    const ended = (): void => {
+      this.#polls -= 1;
+      line.remove(poll);
+    };
+    const poll: Poll = new Poll(open(ended), request, valid.operations);
+    this.#polls += 1;
+    line.add(poll);
+  }
+
+  #lineOf(queueId: QueueId): PollLine {
+    const known = this.#lines.get(queueId);
+    if (known !== undefined) {
+      known.usedAtMs = this.#nowMs;
+      return known.line;
+    }
+    const changed = (): void => {
+      this.#changed.add(line);
+      this.#deps.wake();
+    };
+    const line = new PollLine(this.#deps, queueId, { timeoutMs: this.#limits.timeoutMs, changed });
+    this.#lines.set(queueId, { line, usedAtMs: this.#nowMs });
+    return line;
+  }
+}

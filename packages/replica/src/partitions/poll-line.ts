@@ -1,0 +1,314 @@
+/**
+ * The receives that this node has taken for one partitioned queue. A receive is at one partition at a time and does not
+ * wait there, so it is never granted twice. It passes through these phases:
+ *
+ * - `asking`: a retry asks all partitions whether one knows an earlier attempt.
+ * - `sweeping`: the receive tries each partition once. Short polls do this, and any receive after a failure.
+ * - `waiting`: a long poll waits in line until a watch reports messages.
+ */
+import { attemptKeyBytes, commandForPartition, type QueueId } from "@kqueuey/queue";
+import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
+import { emptyGrant } from "../receives/empty-grant.ts";
+import {
+  isRejected,
+  naming,
+  type PartitionDeps,
+  type PartitionedCall,
+  rejected,
+} from "./partitioned-call.ts";
+import { DOWN_AFTER_MS, type Source, Sources } from "./sources.ts";
+
+/** A shorter wait might end before the watches have been answered, so such a receive begins with a sweep. */
+const SWEEP_BELOW_MS = 1_000;
+
+const NO_LEADER = failure(
+  "UNAVAILABLE",
+  "no partition of the queue has a leader: an election is in progress or too many nodes are down; retry the request",
+);
+
+/** One receive. */
+export class Poll {
+  readonly call: PartitionedCall;
+  readonly request: ReceiveRequest;
+  readonly maxMessages: number;
+  phase: "new" | "asking" | "sweeping" | "waiting" = "new";
+  startedMs = 0;
+  /** When the wait for messages ends. */
+  untilMs = 0;
+  /** The partition that has the receive now. */
+  at: Source | undefined;
+  /** The partition that knows an earlier attempt. */
+  known: Source | undefined;
+  /** The number of partitions whose answer to that question is outstanding. */
+  unanswered = 0;
+  /** The partitions that the current sweep has tried. */
+  readonly tried: Set<Source> = new Set();
+  /** The best reason for which the sweep has no messages so far. */
+  result: "empty" | EngineReply | undefined;
+  /** False once an attempt may have been executed without this node knowing. */
+  isFirstTry: boolean;
+  hasWaited = false;
+
+  constructor(call: PartitionedCall, request: ReceiveRequest, maxMessages: number) {
+    this.call = call;
+    this.request = request;
+    this.maxMessages = maxMessages;
+    this.isFirstTry = request.isFirstTry === true;
+  }
+}
+
+/** The receives of one queue. */
+export class PollLine {
+  readonly #queueId: QueueId;
+  readonly #timeoutMs: number;
+  readonly #changed: () => void;
+  readonly #sources: Sources;
+  /** The receives that are not in line: new, asking, sweeping or at a partition. */
+  readonly #active = new Set<Poll>();
+  /** The long polls in line that have had their turn in vain, and those that have not had one yet. */
+  readonly #lines = [new Set<Poll>(), new Set<Poll>()] as const;
+  /** No long poll in line ends its wait before this time. */
+  #nextEndMs = Number.POSITIVE_INFINITY;
+  #nowMs = 0;
+
+  /** `changed` asks for a call of `run`. A receive fails if no partition responds for `timeoutMs` after its wait. */
+  constructor(
+    deps: PartitionDeps,
+    queueId: QueueId,
+    { timeoutMs, changed }: { readonly timeoutMs: number; readonly changed: () => void },
+  ) {
+    this.#queueId = queueId;
+    this.#timeoutMs = timeoutMs;
+    this.#changed = changed;
+    this.#sources = new Sources(deps, queueId, { changed, gone: () => this.#endAllAsDeleted() });
+  }
+
+  /** True if the line holds nothing that a later receive could use. */
+  get isIdle(): boolean {
+    return this.#active.size + this.#waiting === 0 && !this.#sources.hasWatches;
+  }
+
+  get #waiting(): number {
+    return this.#lines[0].size + this.#lines[1].size;
+  }
+
+  add(poll: Poll): void {
+    this.#active.add(poll);
+    this.#changed();
+  }
+
+  /** Forgets a receive that has ended. */
+  remove(poll: Poll): void {
+    for (const polls of [this.#active, ...this.#lines]) polls.delete(poll);
+  }
+
+  /** Ends the wait of every long poll. */
+  endWaits(): void {
+    for (const poll of this.#all()) poll.untilMs = 0;
+    this.#nextEndMs = 0;
+    this.#changed();
+  }
+
+  close(): void {
+    this.#sources.close();
+  }
+
+  /** Takes every step that is possible now. Call it after `changed`, and on every tick. */
+  run(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#sources.update(nowMs);
+    if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
+    for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
+    if (this.#waiting === 0) return;
+    this.#dispatch();
+    if (this.#waiting > 0) this.#sources.watchEmpty();
+  }
+
+  #advance(poll: Poll): void {
+    if (poll.phase === "new") this.#begin(poll);
+    if (poll.phase === "asking") {
+      const isOver = poll.unanswered === 0 || this.#nowMs - poll.startedMs >= DOWN_AFTER_MS;
+      if (poll.known === undefined && !isOver) return;
+      poll.call.inner.cancelAll();
+      this.#proceed(poll);
+    }
+    if (poll.at !== undefined) this.#leaveIfDown(poll, poll.at);
+    if (poll.at === undefined && poll.phase === "sweeping") this.#sweep(poll);
+  }
+
+  #begin(poll: Poll): void {
+    const sources = this.#sources;
+    if (poll.startedMs === 0) {
+      poll.startedMs = this.#nowMs;
+      poll.untilMs = this.#nowMs + poll.request.waitMs;
+      if (sources.all.length === 0) sources.refresh();
+    }
+    if (sources.all.length === 0) {
+      if (!sources.isRefreshing) poll.call.end(sources.listFailure ?? NO_LEADER);
+      return;
+    }
+    const { command, mayBeRetry } = poll.request;
+    const mustAsk = mayBeRetry === true || attemptKeyBytes(command) !== undefined;
+    if (mustAsk && sources.all.length > 1) this.#ask(poll);
+    else this.#proceed(poll);
+  }
+
+  #ask(poll: Poll): void {
+    const reachable = this.#sources.all.filter((source) => !this.#sources.isDown(source));
+    poll.phase = "asking";
+    poll.unanswered = reachable.length;
+    for (const source of reachable) {
+      const { group, queueId } = source.partition;
+      const command = commandForPartition(poll.request.command, queueId);
+      poll.call.inner.call(group, { kind: "knowsReceive", command }, (reply) => {
+        poll.unanswered -= 1;
+        if (reply.kind === "known" && reply.isKnown) poll.known = source;
+        this.#changed();
+      });
+    }
+  }
+
+  #proceed(poll: Poll): void {
+    const { waitMs, precondition } = poll.request;
+    // Only a partition's leader can tell that the wait time came from outdated attributes.
+    const mustSweep = waitMs < SWEEP_BELOW_MS || precondition !== undefined;
+    poll.phase = "sweeping";
+    if (poll.known !== undefined) this.#send(poll, poll.known);
+    else if (!mustSweep && this.#sources.all.length > 1) this.#wait(poll, this.#lines[1]);
+  }
+
+  #sweep(poll: Poll): void {
+    const sources = this.#sources;
+    const next = sources.choose(poll.request.route, (source) => !poll.tried.has(source));
+    if (next !== undefined) {
+      this.#send(poll, next);
+      return;
+    }
+    if (sources.isRefreshing) return;
+    const { result } = poll;
+    if (result === "empty") {
+      if (this.#nowMs < poll.untilMs) this.#wait(poll, this.#lines[0]);
+      else poll.call.end(emptyGrant(this.#queueId));
+      return;
+    }
+    const mayBeElecting = sources.all.some((source) => !poll.tried.has(source));
+    const deadlineMs = poll.startedMs + poll.request.waitMs + this.#timeoutMs;
+    if (!mayBeElecting || this.#nowMs >= deadlineMs)
+      poll.call.end(result ?? sources.listFailure ?? NO_LEADER);
+  }
+
+  #wait(poll: Poll, line: Set<Poll>): void {
+    poll.phase = "waiting";
+    poll.hasWaited = true;
+    poll.result = undefined;
+    poll.tried.clear();
+    this.#active.delete(poll);
+    line.add(poll);
+    this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
+  }
+
+  /** Sends the first long polls in line to the partitions that are expected to have messages. */
+  #dispatch(): void {
+    for (const line of this.#lines) {
+      for (const poll of line) {
+        const source = this.#sources.choose(poll.request.route, ({ expected }) => expected > 0);
+        if (source === undefined) return;
+        line.delete(poll);
+        this.#active.add(poll);
+        this.#send(poll, source);
+      }
+    }
+  }
+
+  #endExpiredWaits(): void {
+    const hasLeader = this.#sources.all.some((source) => this.#sources.hasLeader(source));
+    this.#nextEndMs = Number.POSITIVE_INFINITY;
+    for (const line of this.#lines) {
+      for (const poll of line) {
+        if (this.#nowMs < poll.untilMs) this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
+        else if (hasLeader) poll.call.end(emptyGrant(this.#queueId));
+        else {
+          // An empty response would hide the outage, so the receive waits for a leader like a short poll.
+          line.delete(poll);
+          this.#active.add(poll);
+          poll.phase = "sweeping";
+        }
+      }
+    }
+  }
+
+  #send(poll: Poll, source: Source): void {
+    const { group, queueId } = source.partition;
+    const { precondition, caller } = poll.request;
+    // The only partition can hold the long poll itself, and grant it in the same entry as a send.
+    const isOnly = this.#sources.all.length === 1;
+    const waitMs = isOnly ? Math.max(0, Math.round(poll.untilMs - this.#nowMs)) : 0;
+    const command = commandForPartition(poll.request.command, queueId);
+    const { isFirstTry } = poll;
+    source.expected = Math.max(0, source.expected - poll.maxMessages);
+    poll.at = source;
+    poll.tried.add(source);
+    const request = { kind: "receive", command, waitMs, precondition, isFirstTry, caller } as const;
+    poll.call.inner.call(group, request, (reply) => {
+      if (waitMs > 0 && reply.kind === "granted") poll.untilMs = 0;
+      poll.hasWaited ||= isRejected(reply, "queue-deleted");
+      this.#onReply(poll, source, reply);
+    });
+  }
+
+  #onReply(poll: Poll, source: Source, reply: EngineReply): void {
+    poll.at = undefined;
+    this.#changed();
+    if (reply.kind === "granted" && (reply.grant.count > 0 || reply.grant.replayed)) {
+      if (reply.grant.count < poll.maxMessages) source.expected = 0;
+      poll.call.end({ group: source.partition.group, ...reply });
+      return;
+    }
+    const isEmpty = reply.kind === "granted" || isRejected(reply, "moved");
+    const isGone = isRejected(reply, "queue-not-found") || isRejected(reply, "queue-deleted");
+    const isAtLimit = isRejected(reply, "in-flight-limit");
+    if (!isEmpty && !isGone && !isAtLimit && reply.kind !== "failed") {
+      poll.call.end(reply);
+      return;
+    }
+    if (reply.kind === "failed") poll.isFirstTry = false;
+    poll.result = betterResult(
+      poll.result,
+      isEmpty ? "empty" : isGone ? undefined : naming(source.partition, reply),
+    );
+    if (isEmpty && poll.phase === "waiting") this.#wait(poll, this.#lines[0]);
+    else poll.phase = "sweeping";
+    this.#sources.onNothing(source, reply);
+  }
+
+  /** Withdraws a receive from a partition that has lost its quorum, so that the other partitions can serve it. */
+  #leaveIfDown(poll: Poll, source: Source): void {
+    const sources = this.#sources;
+    if (!sources.isDown(source) || !sources.all.some((each) => sources.hasLeader(each))) return;
+    poll.call.inner.cancelAll();
+    this.#onReply(poll, source, failure("UNAVAILABLE", "it has no leader; retry the request"));
+  }
+
+  #endAllAsDeleted(): void {
+    for (const poll of this.#all())
+      poll.call.end(rejected(poll.hasWaited ? "queue-deleted" : "queue-not-found"));
+    this.#sources.close();
+  }
+
+  #all(): readonly Poll[] {
+    return [...this.#active, ...this.#lines[0], ...this.#lines[1]];
+  }
+}
+
+/**
+ * A partition at its limit of in-flight messages has messages, so the queue must not appear empty. A failure counts
+ * only if no partition has responded.
+ */
+function betterResult(known: Poll["result"], next: Poll["result"]): Poll["result"] {
+  const rankOf = (result: Poll["result"]): number => {
+    if (result === undefined) return 0;
+    if (result === "empty") return 2;
+    return result.kind === "failed" ? 1 : 3;
+  };
+  return rankOf(next) > rankOf(known) ? next : known;
+}

@@ -1,0 +1,196 @@
+/**
+ * The partitions of one queue as sources for this node's receives. While receives wait, the node keeps a watch at the
+ * leader of each partition that is not known to have messages. A watch is answered whenever messages can be received,
+ * including when it arrives, and is renewed after a change of leader, so no wake-up is lost.
+ */
+import type { NodeId } from "@kqueuey/base";
+import type { Partition, QueueId } from "@kqueuey/queue";
+import type { EngineReply } from "../api/engine-request.ts";
+import { findNewerList, newerLocalList, type PartitionList } from "./partition-list.ts";
+import { CallSet, isRejected, type PartitionDeps } from "./partitioned-call.ts";
+
+/** How long a watch waits at a leader before it must be renewed. */
+const WATCH_MS = 10_000;
+/** The pause before a partition that has failed is watched again. */
+const RETRY_AFTER_MS = 250;
+/** A partition that has had no leader for this long is not merely electing one. */
+export const DOWN_AFTER_MS = 2_000;
+
+/** One partition, and what this node knows about its messages. */
+export class Source {
+  partition: Partition;
+  /** How many more messages the partition is expected to have for this node. */
+  expected = 0;
+  retryAtMs = 0;
+  /** Orders the sources by when they were last chosen. */
+  turn = 0;
+  /** The last time at which the partition's group had a known leader. */
+  ledAtMs: number;
+  /** The leader that has the watch, or 0 if there is no watch. */
+  watchedAt: NodeId | 0 = 0;
+  readonly watch: CallSet;
+
+  constructor(partition: Partition, watch: CallSet, nowMs: number) {
+    this.partition = partition;
+    this.watch = watch;
+    this.ledAtMs = nowMs;
+  }
+
+  endWatch(): void {
+    this.watch.cancelAll();
+    this.watchedAt = 0;
+  }
+}
+
+/** The callbacks of {@link Sources}. */
+export interface SourcesEvents {
+  /** A source or the list has changed. */
+  changed(): void;
+  /** The queue has been deleted. */
+  gone(): void;
+}
+
+/** The sources of one queue. */
+export class Sources {
+  /** Oldest generation first. It is empty until the list is known. */
+  all: readonly Source[] = [];
+  /** Why the list could not be brought up to date the last time. */
+  listFailure: EngineReply | undefined;
+  readonly #deps: PartitionDeps;
+  readonly #queueId: QueueId;
+  readonly #events: SourcesEvents;
+  readonly #lookup: CallSet;
+  #list: PartitionList | undefined;
+  #isRefreshing = false;
+  #nowMs = 0;
+  #turn = 0;
+  #isTurnOfOld = false;
+
+  constructor(deps: PartitionDeps, queueId: QueueId, events: SourcesEvents) {
+    this.#deps = deps;
+    this.#queueId = queueId;
+    this.#events = events;
+    this.#lookup = new CallSet(deps);
+  }
+
+  /** True while the list is known to be out of date. */
+  get isRefreshing(): boolean {
+    return this.#isRefreshing;
+  }
+
+  get hasWatches(): boolean {
+    return this.all.some(({ watchedAt }) => watchedAt !== 0);
+  }
+
+  /** Follows this node's copy of the list, and the leaders of the partitions. */
+  update(nowMs: number): void {
+    this.#nowMs = nowMs;
+    const list = newerLocalList(this.#deps, this.#queueId, this.#list);
+    if (list !== undefined) this.#adopt(list);
+    for (const source of this.all) {
+      const leader = this.#deps.leaderOf(source.partition.group);
+      if (leader !== 0) source.ledAtMs = nowMs;
+      // A paused leader keeps its connections open, and would hold the watch until it times out.
+      if (source.watchedAt !== 0 && source.watchedAt !== leader) source.endWatch();
+    }
+  }
+
+  hasLeader({ partition }: Source): boolean {
+    return this.#deps.leaderOf(partition.group) !== 0;
+  }
+
+  isDown({ ledAtMs }: Source): boolean {
+    return this.#nowMs - ledAtMs >= DOWN_AFTER_MS;
+  }
+
+  /**
+   * Chooses among the sources that have a leader and that `isWanted` accepts. The draining generations get every second
+   * turn. The partition on the route comes next, because the client has called its leader. Routes are evenly spread
+   * and the other sources take turns, so none starves.
+   */
+  choose(route: number | undefined, isWanted: (source: Source) => boolean): Source | undefined {
+    const wanted = this.all.filter((source) => isWanted(source) && this.hasLeader(source));
+    if (wanted.length <= 1) return wanted[0];
+    const newest = this.all.at(-1)?.partition.generation;
+    const old = wanted.filter(({ partition }) => partition.generation !== newest);
+    const current = wanted.slice(old.length);
+    this.#isTurnOfOld = current.length === 0 || (old.length > 0 && !this.#isTurnOfOld);
+    const pool = this.#isTurnOfOld ? old : current;
+    const onRoute = pool.find(
+      ({ partition }) => route !== undefined && route % partition.count === partition.index,
+    );
+    const chosen = onRoute ?? pool.reduce((one, other) => (other.turn < one.turn ? other : one));
+    this.#turn += 1;
+    chosen.turn = this.#turn;
+    return chosen;
+  }
+
+  /** Starts a watch for each source from which no message is expected. */
+  watchEmpty(): void {
+    for (const source of this.all) {
+      const { expected, watchedAt, retryAtMs, partition } = source;
+      if (expected > 0 || watchedAt !== 0 || this.#nowMs < retryAtMs) continue;
+      source.watchedAt = this.#deps.leaderOf(partition.group);
+      if (source.watchedAt === 0) continue;
+      const request = { kind: "watch", queueId: partition.queueId, waitMs: WATCH_MS } as const;
+      source.watch.call(partition.group, request, (reply) => this.#onWatched(source, reply));
+    }
+  }
+
+  /** Learns from a reply that had no messages. */
+  onNothing(source: Source, reply: EngineReply): void {
+    source.expected = 0;
+    const isMoved = isRejected(reply, "moved");
+    if (!isMoved && reply.kind !== "granted") source.retryAtMs = this.#nowMs + RETRY_AFTER_MS;
+    const isNewest = source.partition.generation === this.all.at(-1)?.partition.generation;
+    const isGone = isRejected(reply, "queue-not-found") || isRejected(reply, "queue-deleted");
+    if (this.all.includes(source) && (isGone || (isMoved && isNewest))) this.refresh();
+  }
+
+  /** Looks for a newer list, unless that is already in progress. */
+  refresh(): void {
+    if (this.#isRefreshing) return;
+    this.#isRefreshing = true;
+    const wanted = { queueId: this.#queueId, known: this.#list };
+    findNewerList({ deps: this.#deps, calls: this.#lookup }, wanted, (result) => {
+      this.#isRefreshing = false;
+      if ("list" in result) this.#adopt(result.list);
+      else if (isRejected(result.reply, "queue-not-found")) this.#events.gone();
+      else this.listFailure = result.reply;
+      this.#events.changed();
+    });
+  }
+
+  /** Cancels all calls. */
+  close(): void {
+    this.#lookup.cancelAll();
+    for (const source of this.all) source.endWatch();
+  }
+
+  #onWatched(source: Source, reply: EngineReply): void {
+    source.watchedAt = 0;
+    if (reply.kind === "watched") source.expected = reply.receivable;
+    else {
+      this.onNothing(source, reply);
+      // One receive goes there, so that the callers learn of a failure that concerns every partition.
+      if (reply.kind === "failed") source.expected = 1;
+    }
+    this.#events.changed();
+  }
+
+  #adopt(list: PartitionList): void {
+    const before = new Map(this.all.map((source) => [source.partition.queueId, source]));
+    this.#list = list;
+    this.listFailure = undefined;
+    this.#lookup.cancelAll();
+    this.#isRefreshing = false;
+    this.all = list.partitions.map((partition) => {
+      const source = before.get(partition.queueId);
+      before.delete(partition.queueId);
+      if (source === undefined) return new Source(partition, new CallSet(this.#deps), this.#nowMs);
+      source.partition = partition;
+      return source;
+    });
+    for (const source of before.values()) source.endWatch();
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * The watches at a leader. A watch asks to be told when a partition has messages, so that the node that sent it can
+ * send a receive. It reserves nothing, so one that is lost or outlives its sender does no harm.
+ */
+import type { QueueId } from "@kqueuey/queue";
+import { type EngineReply, failure } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+
+/** The maximum number of watches. Each node has at most one per partition, plus some that it has just cancelled. */
+const WATCHES_MAX = 100_000;
+/** Expired watches are found this much later at most. Nothing waits for their replies. */
+const EXPIRE_EVERY_MS = 500;
+
+const NOTHING: EngineReply = { kind: "watched", receivable: 0 };
+
+interface Watch {
+  readonly ticket: Ticket;
+  readonly untilMs: number;
+}
+
+/** The watches of one period of leadership. */
+export class Watches {
+  readonly #byQueue = new Map<QueueId, Watch[]>();
+  #count = 0;
+  #nextExpiryMs = 0;
+
+  has(queue: QueueId): boolean {
+    return this.#count > 0 && this.#byQueue.has(queue);
+  }
+
+  add(queue: QueueId, ticket: Ticket, untilMs: number): void {
+    if (this.#count >= WATCHES_MAX) {
+      ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
+      return;
+    }
+    const watches = this.#byQueue.get(queue) ?? [];
+    this.#byQueue.set(queue, watches);
+    watches.push({ ticket, untilMs });
+    this.#count += 1;
+  }
+
+  /** Ends the watches of a queue with a reply. */
+  answer(queue: QueueId, reply: EngineReply): void {
+    this.#end(queue, reply, () => true);
+  }
+
+  /** Ends every watch with a reply. */
+  answerAll(reply: EngineReply): void {
+    for (const queue of [...this.#byQueue.keys()]) this.answer(queue, reply);
+  }
+
+  /** Ends the watches that have expired or were cancelled. */
+  tick(nowMs: number): void {
+    if (this.#count === 0 || nowMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = nowMs + EXPIRE_EVERY_MS;
+    for (const queue of [...this.#byQueue.keys()]) {
+      this.#end(queue, NOTHING, ({ ticket, untilMs }) => ticket.cancelled || untilMs <= nowMs);
+    }
+  }
+
+  #end(queue: QueueId, reply: EngineReply, isEnded: (watch: Watch) => boolean): void {
+    const all = this.#byQueue.get(queue) ?? [];
+    const ended = all.filter(isEnded);
+    if (ended.length === all.length) this.#byQueue.delete(queue);
+    else
+      this.#byQueue.set(
+        queue,
+        all.filter((watch) => !isEnded(watch)),
+      );
+    this.#count -= ended.length;
+    for (const { ticket } of ended) if (!ticket.cancelled) ticket.reply(reply);
+  }
+}

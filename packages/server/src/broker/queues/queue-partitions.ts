@@ -1,0 +1,98 @@
+/** Changes the number of a queue's partitions, and describes how far such a change has come. */
+import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import {
+  encodePartitionQueue,
+  GENERATION_MAX,
+  GENERATIONS_MAX,
+  PARTITIONS_LEVEL,
+  PARTITIONS_MAX,
+} from "@kqueuey/queue";
+import type { PartitionDepth } from "@kqueuey/replica";
+import type { CallContext, PartitionDescription, QueueAttributeChanges } from "../broker.ts";
+import {
+  callEngine,
+  ifAppliedToDeletedQueue,
+  rejectionError,
+  unexpectedReply,
+} from "../engine-call.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import { CATALOGUE } from "../queue-directory.ts";
+import { requireLevel } from "../settings/feature-level.ts";
+
+/** Throws INVALID_ATTRIBUTE if the number of partitions is out of range. */
+export function checkPartitionCount(count: number): void {
+  if (Number.isInteger(count) && count >= 1 && count <= PARTITIONS_MAX) return;
+  const text = `partitions is ${count}; it must be a whole number from 1 to ${PARTITIONS_MAX}`;
+  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+/** Rejects unless the cluster can have partitions, and `candidates` has a data group for them. */
+export async function requirePartitionSupport(
+  { engine }: QueueCalls,
+  candidates: readonly GroupId[],
+): Promise<void> {
+  await requireLevel(engine, PARTITIONS_LEVEL, {
+    action: "partitioning a queue",
+    because: "earlier releases cannot read partitions",
+  });
+  if (candidates.length > 0) return;
+  const text =
+    "the cluster has no data group for partitions yet: see kqueuey cluster plan, and try again";
+  throw new KQueueyError("UNAVAILABLE", text);
+}
+
+/** Creates the error for a FIFO queue whose deduplication ids apply across its message groups. */
+export function wideDeduplicationError(queue: string): KQueueyError {
+  const text = `queue ${queue} deduplicates across all its message groups, which partitions cannot do: set its deduplication scope to messageGroup in the same call`;
+  return new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+/** A request to change the number of partitions. */
+export interface PartitionChange {
+  readonly name: string;
+  readonly count: number;
+  /** The FIFO attributes of the same call. */
+  readonly fifo: QueueAttributeChanges["fifo"];
+  readonly candidates: readonly GroupId[];
+}
+
+/**
+ * Resolves once the new partitions take all new messages. The old ones drain afterwards. A queue in group 0 moves to
+ * the data groups even if the number stays 1.
+ */
+export async function changePartitions(
+  calls: QueueCalls,
+  context: CallContext,
+  { name, count, fifo, candidates }: PartitionChange,
+): Promise<void> {
+  const changed = calls.onQueue(context, name, async ({ queueId }) => {
+    const writer = new ByteWriter();
+    const requestId = calls.ids.make(context, "partition", name, () => count);
+    const narrowsDeduplication = fifo?.deduplicationScope === "messageGroup";
+    encodePartitionQueue(writer, { requestId, queueId, count, narrowsDeduplication, candidates });
+    const request = { kind: "command", command: writer.take(), caller: context.signal } as const;
+    const reply = await callEngine(calls.engine, CATALOGUE, request);
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    if (reply.outcome.kind !== "rejected") return;
+    const { reason } = reply.outcome;
+    if (reason === "wrong-kind") throw wideDeduplicationError(name);
+    if (reason !== "limit-reached") throw rejectionError(reason, name);
+    const text = `the partitions of queue ${name} cannot be changed now: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
+    throw new KQueueyError("LIMIT_REACHED", text);
+  });
+  await changed.catch(ifAppliedToDeletedQueue(undefined));
+}
+
+/** Converts the counts of the partitions for a queue's description. */
+export function describePartitions(
+  depths: readonly PartitionDepth[],
+): readonly PartitionDescription[] {
+  return depths.map(({ partition: { generation, index, group, stage }, ...counts }) => ({
+    generation,
+    index,
+    raftGroup: group,
+    isDraining: stage !== "open",
+    ...counts,
+  }));
+}

@@ -1,0 +1,176 @@
+/** Tests changing the number of partitions of a queue that is in use. */
+import { must } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import {
+  bodiesOf,
+  context,
+  FIFO,
+  message,
+  numbered,
+  PartitionBench,
+  WINDOWS,
+} from "../../test/partition-bench.ts";
+import type { ReceivedMessage } from "./broker.ts";
+
+const BODIES = numbered("m", 12);
+
+describe("changing the partitions", () => {
+  test("keeps messages, receipts and retries, and removes the old partitions once they have drained", async () => {
+    const bench = new PartitionBench();
+    await bench.create("q");
+    const ids = await bench.sendEach("q", BODIES);
+    const held = await bench.receive("q", { maxMessages: 2 });
+    await bench.set("q", { partitions: 4 });
+    const later = await bench.sendEach("q", numbered("later", 12));
+    await bench.set("q", { partitions: 2 });
+    expect(await bench.sendEach("q", [...BODIES, ...numbered("later", 12)])).toEqual([
+      ...ids,
+      ...later,
+    ]);
+    const { partitions = [], ...counts } = await bench.describe("q");
+    expect(counts).toMatchObject({ available: 22, inFlight: 2, attributes: { partitions: 2 } });
+    expect(partitions.filter(({ isDraining }) => !isDraining)).toHaveLength(2);
+    expect(await bench.drain("q")).toHaveLength(22);
+    bench.cluster.advance(WINDOWS.retryMs + 2_000);
+    expect(bench.stagesOf("q")).toEqual(["quiet", "open", "open"]);
+    expect(await bench.acknowledge("q", held)).toEqual(["effective", "effective"]);
+    bench.awaitRetirement("q");
+    expect(await bench.acknowledge("q", held)).toEqual(["gone", "gone"]);
+  });
+
+  test("keeps an empty partition for as long as its deduplication keys count", async () => {
+    const bench = new PartitionBench({ nodes: 1 });
+    await bench.create("q");
+    const keyed = [message("a", { deduplicationId: "key" })];
+    const [first] = await bench.send("q", keyed);
+    await bench.drain("q");
+    await bench.set("q", { partitions: 3 });
+    bench.cluster.advance(WINDOWS.keyMs - 2_000);
+    expect(await bench.send("q", keyed)).toEqual([{ ...first, duplicate: true }]);
+    bench.awaitRetirement("q");
+    expect(await bench.drain("q")).toEqual([]);
+  });
+
+  test("releases a long poll that waits at the queue's former location", async () => {
+    const bench = new PartitionBench();
+    await bench.create("q");
+    const waiting = bench.cluster.node.broker.receive(context(), "q", {
+      maxMessages: 1,
+      waitMs: 20_000,
+    });
+    bench.cluster.advance(200);
+    await bench.set("q", { partitions: 4 });
+    await bench.sendEach("q", ["a"]);
+    expect(bodiesOf((await bench.finish(waiting)).messages)).toEqual(["a"]);
+  });
+
+  test("keeps every FIFO message group in order, with growing sequence numbers and tokens", async () => {
+    const bench = new PartitionBench();
+    await bench.create("q.fifo", { fifo: { ...FIFO.fifo, deduplicationScope: "queue" } });
+    await expect(bench.set("q.fifo", { partitions: 8 })).rejects.toMatchObject({
+      code: "INVALID_ATTRIBUTE",
+    });
+    const groups = numbered("g", 6);
+    const received: ReceivedMessage[] = [];
+    const rounds = 12;
+    for (let round = 0; round < rounds; round++) {
+      if (round === 3) await bench.set("q.fifo", { partitions: 8, ...FIFO });
+      if (round === 7) await bench.set("q.fifo", { partitions: 2 });
+      const batch = groups.map((groupId) => message(`${groupId} ${round}`, { groupId }));
+      const sent = await bench.send("q.fifo", batch, `round ${round}`);
+      const again = await bench.send("q.fifo", batch, `round ${round} again`);
+      expect(again).toEqual(sent.map((result) => ({ ...result, duplicate: true })));
+      // Some message groups become empty and move on, while the others stay behind.
+      for (let turn = 0; turn < 3; turn++) {
+        const some = await bench.receive("q.fifo", { maxMessages: 2 });
+        received.push(...some);
+        await bench.acknowledge("q.fifo", some.length > 0 ? some : received.slice(0, 1));
+      }
+    }
+    received.push(...(await bench.drain("q.fifo")));
+    for (const group of groups) {
+      const own = received.filter(({ groupId }) => groupId === group);
+      expect(bodiesOf(own)).toEqual(numbered(`${group} `, rounds));
+      const numbers = own.map(({ sequenceNumber }) => sequenceNumber);
+      expect(numbers).toEqual(numbers.toSorted());
+      const tokens = own.map(({ fencingToken }) => fencingToken);
+      expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+    }
+    bench.awaitRetirement("q.fifo");
+  });
+
+  test("a FIFO message does not overtake a leased one in a sealed partition, and other groups go on", async () => {
+    const bench = new PartitionBench();
+    await bench.create("q.fifo", FIFO);
+    await bench.send("q.fifo", [message("a1", { groupId: "a" }), message("b1", { groupId: "b" })]);
+    await bench.receive("q.fifo", { maxMessages: 1, visibilityTimeoutMs: 3_000 });
+    await bench.drain("q.fifo");
+    await bench.set("q.fifo", { partitions: 4 });
+    const batch = ["a2", "b1", "b2"].map((body) => message(body, { groupId: body.slice(0, 1) }));
+    const results = await bench.send("q.fifo", batch);
+    expect(results.map(({ duplicate }) => duplicate)).toEqual([undefined, true, undefined]);
+    expect(bodiesOf(await bench.drain("q.fifo"))).toEqual(["b2"]);
+    expect(bodiesOf(await bench.receive("q.fifo", { waitMs: 10_000 }))).toEqual(["a1", "a2"]);
+  });
+
+  test("dead letters follow a dead-letter queue that leaves the group of its source", async () => {
+    const bench = new PartitionBench({ nodes: 1 });
+    await bench.create("dead");
+    await bench.create("q", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+    await bench.set("dead", { partitions: 2 });
+    for (const body of ["while it is sealed", "after it is removed"]) {
+      await bench.sendEach("q", [body]);
+      await bench.receive("q", { visibilityTimeoutMs: 0 });
+      bench.awaitTransfers();
+      expect(bodiesOf(await bench.drain("dead"))).toEqual([body]);
+      bench.awaitRetirement("dead");
+    }
+  });
+
+  test("is refused while three earlier generations are draining", async () => {
+    const bench = new PartitionBench({ nodes: 1 });
+    await bench.create("q");
+    for (const partitions of [2, 3, 4]) {
+      await bench.sendEach("q", [`before ${partitions}`]);
+      await bench.set("q", { partitions });
+    }
+    await bench.sendEach("q", ["last"]);
+    await expect(bench.set("q", { partitions: 5 })).rejects.toMatchObject({
+      code: "LIMIT_REACHED",
+    });
+    await bench.set("q", { partitions: 4 });
+    expect(await bench.drain("q")).toHaveLength(4);
+  });
+
+  test("moves a paused queue of an upgraded cluster out of group 0", async () => {
+    const bench = new PartitionBench({ groups: false });
+    const { cluster } = bench;
+    await bench.create("q");
+    const ids = await bench.sendEach("q", BODIES);
+    const held = await bench.receive("q", { maxMessages: 1 });
+    await bench.run((broker) => broker.pauseQueue(context(), "q", true));
+    cluster.advance(31_000);
+    await expect(bench.set("q", { partitions: 2 })).rejects.toMatchObject({ code: "UNSAFE" });
+    await bench.upgrade();
+    await bench.set("q", { partitions: 1 });
+    expect(await bench.sendEach("q", BODIES)).toEqual(ids);
+    await bench.sendEach("q", ["new"]);
+    const { partitions = [], pausedAtMs } = await bench.describe("q");
+    expect(partitions).toMatchObject([
+      { raftGroup: 0, available: 11, inFlight: 1 },
+      { available: 1 },
+    ]);
+    expect(pausedAtMs).toBeDefined();
+    expect(await bench.drain("q")).toEqual([]);
+    await bench.run((broker) => broker.pauseQueue(context(), "q", false));
+    cluster.advance(200);
+    expect(await bench.drain("q")).toHaveLength(BODIES.length);
+    expect(await bench.acknowledge("q", held)).toEqual(["effective"]);
+    bench.awaitRetirement("q");
+    expect(must((await bench.describe("q")).partitions, "partitions")).toMatchObject([
+      { generation: 1 },
+    ]);
+    await bench.run((broker) => broker.deleteQueue(context(), "q"));
+    await bench.create("q");
+  });
+});

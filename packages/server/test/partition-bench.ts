@@ -1,0 +1,192 @@
+/** An in-memory cluster for the tests of partitioned queues, whose calls advance the time until they complete. */
+import { ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
+import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL } from "@kqueuey/queue";
+import { candidateGroups, FEATURES } from "@kqueuey/replica";
+import type {
+  Broker,
+  CallContext,
+  NewMessage,
+  QueueAttributeChanges,
+  QueueDescription,
+  ReceivedMessage,
+  ReceiveOptions,
+  SendResult,
+} from "../src/broker/broker.ts";
+import { CallAborter } from "../src/broker/call-signal.ts";
+import { callEngine } from "../src/broker/engine-call.ts";
+import { CATALOGUE } from "../src/broker/queue-directory.ts";
+import { MemoryCluster, type MemoryClusterOptions } from "../src/testing/memory-cluster.ts";
+import type { MemoryNode } from "../src/testing/memory-node.ts";
+
+/** The times for which a sealed partition recognises repeated sends. */
+export const WINDOWS = { retryMs: 5_000, keyMs: 15_000 } as const;
+/** The attributes of a FIFO queue that can be partitioned. */
+export const FIFO = {
+  fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication: true },
+} as const;
+
+/** Returns the context of a call. */
+export function context(requestId?: string): CallContext {
+  const signal = new CallAborter();
+  return { principal: "tester", signal, ...(requestId !== undefined && { requestId }) };
+}
+
+/** Returns a message with a text as its body. */
+export function message(body: string, fields: Partial<NewMessage> = {}): NewMessage {
+  return { body: encodeUtf8(body), attributes: [], ...fields };
+}
+
+/** Returns the bodies of messages as texts. */
+export function bodiesOf(messages: readonly { readonly body: Uint8Array }[]): string[] {
+  return messages.map(({ body }) => decodeUtf8(body) ?? "");
+}
+
+/** Returns `count` texts with a prefix and a number. */
+export function numbered(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+}
+
+/** A cluster whose running nodes take turns serving the calls. */
+export class PartitionBench {
+  readonly cluster: MemoryCluster;
+  #turn = 0;
+
+  constructor(options: MemoryClusterOptions = {}) {
+    this.cluster = new MemoryCluster({ nodes: 3, drainWindows: WINDOWS, ...options });
+  }
+
+  /** Makes a call, by default at the next running node. */
+  run<T>(start: (broker: Broker) => Promise<T>, node: MemoryNode = this.#next()): Promise<T> {
+    return this.finish(start(node.broker));
+  }
+
+  /** Advances the time until a call completes. */
+  async finish<T>(result: Promise<T>): Promise<T> {
+    const ended = result.then(
+      () => true,
+      () => true,
+    );
+    const turn = (): Promise<boolean> => new Promise((resolve) => setImmediate(resolve, false));
+    while (!(await Promise.race([ended, turn()]))) this.cluster.advance(10);
+    return result;
+  }
+
+  async create(queue: string, attributes: QueueAttributeChanges = {}): Promise<void> {
+    const options = { attributes, extra: {}, tags: {} };
+    await this.run((broker) => broker.createQueue(context(), queue, options));
+  }
+
+  set(queue: string, attributes: QueueAttributeChanges): Promise<void> {
+    return this.run((broker) =>
+      broker.setQueueAttributes(context(), queue, { attributes, extra: {} }),
+    );
+  }
+
+  describe(queue: string): Promise<QueueDescription> {
+    return this.run((broker) => broker.describeQueue(context(), queue));
+  }
+
+  /** Sends a batch. Throws if any message fails. */
+  async send(
+    queue: string,
+    messages: readonly NewMessage[],
+    requestId?: string,
+  ): Promise<readonly Extract<SendResult, { ok: true }>[]> {
+    const results = await this.run((broker) => broker.send(context(requestId), queue, messages));
+    return results.map((result) => {
+      if (!result.ok) throw result.error;
+      return result;
+    });
+  }
+
+  /** Sends each body in a call of its own, whose request id is the body. */
+  async sendEach(queue: string, bodies: readonly string[]): Promise<string[]> {
+    const ids: string[] = [];
+    for (const body of bodies)
+      ids.push(must((await this.send(queue, [message(body)], body))[0], "a result").messageId);
+    return ids;
+  }
+
+  async receive(
+    queue: string,
+    options: Partial<ReceiveOptions> = {},
+    requestId?: string,
+  ): Promise<readonly ReceivedMessage[]> {
+    const all = { maxMessages: 10, waitMs: 0, visibilityTimeoutMs: 600_000, ...options };
+    const delivery = await this.run((broker) => broker.receive(context(requestId), queue, all));
+    const { messages } = delivery;
+    delivery.written();
+    return messages;
+  }
+
+  /** Acknowledges messages, and returns "effective", or the reason or error code, for each. */
+  async acknowledge(queue: string, messages: readonly ReceivedMessage[]): Promise<string[]> {
+    const handles = messages.map(({ receiptHandle }) => receiptHandle);
+    const results = await this.run((broker) => broker.tombstone(context(), queue, handles));
+    return results.map((result) => {
+      if (!result.ok) return result.error.code;
+      return result.effective ? "effective" : result.reason;
+    });
+  }
+
+  /** Receives until the queue appears empty, and acknowledges each batch unless `keeps` is true. */
+  async drain(queue: string, { keeps = false } = {}): Promise<readonly ReceivedMessage[]> {
+    const all: ReceivedMessage[] = [];
+    for (;;) {
+      const some = await this.receive(queue);
+      if (some.length === 0) return all;
+      all.push(...some);
+      if (!keeps) await this.acknowledge(queue, some);
+    }
+  }
+
+  /** Restarts each node with all features, and raises the feature level. */
+  async upgrade(): Promise<void> {
+    const { cluster } = this;
+    for (const node of cluster.nodes) {
+      cluster.crash(node);
+      cluster.restart(node, { features: FEATURES });
+      cluster.advanceUntil("the node is ready", () => node.engine.unreadyReason() === undefined);
+    }
+    cluster.advance(1_000);
+    const writer = new ByteWriter();
+    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: PARTITIONS_LEVEL });
+    const request = { kind: "command", command: writer.take(), caller: undefined } as const;
+    await this.finish(callEngine(cluster.node.engine, CATALOGUE, request));
+    cluster.advanceUntil("every node has an active group", () =>
+      cluster.nodes.every(({ engine }) => candidateGroups(engine).length === cluster.nodes.length),
+    );
+  }
+
+  /** Returns the stages of a queue's partitions at the leader of group 0. */
+  stagesOf(queue: string): readonly string[] {
+    const metadata = this.cluster.leader.engine.replica(CATALOGUE);
+    return metadata?.machine.findQueue(queue)?.partitions?.map(({ stage }) => stage) ?? [];
+  }
+
+  /** Advances the time until a queue has only the partitions of its newest generation. */
+  awaitRetirement(queue: string): void {
+    this.cluster.advanceUntil("the old partitions are removed", () =>
+      this.stagesOf(queue).every((stage) => stage === "open"),
+    );
+  }
+
+  /** Advances the time until no dead letter or moved message is in transit, and no move task is running. */
+  awaitTransfers(): void {
+    const replicas = this.#running.flatMap(({ engine }) => [...engine.replicas()]);
+    this.cluster.advanceUntil("all transfers have ended", () =>
+      replicas.every(
+        ({ machine }) => machine.transfers.isIdle && machine.runningMoveSources().length === 0,
+      ),
+    );
+  }
+
+  get #running(): readonly MemoryNode[] {
+    return this.cluster.nodes.filter(({ isUp }) => isUp);
+  }
+
+  #next(): MemoryNode {
+    this.#turn += 1;
+    return must(this.#running[this.#turn % this.#running.length], "a running node");
+  }
+}
