@@ -39,19 +39,16 @@ describe("the queue list of Core", () => {
     for (const queue of queues) core.addQueue(queue);
     expect(core.queueOrder).toEqual([1, 2, 5, 7, 9]);
     for (const queue of queues.slice(1, 3)) core.removeQueue(queue);
-    expect([core.queueOrder, core.deletedQueues]).toEqual([
-      [1, 5, 7],
-      [2, 9],
-    ]);
+    expect(core.queueOrder).toEqual([1, 5, 7]);
     expect([...core.queues.keys()]).toEqual([5, 1, 7]);
     expect(core.queueChanges).toBe(7);
   });
 
   it("the ids of the last 1,024 deleted queues are kept", () => {
     const core = new Core(groupId(0));
-    for (let id = 1; id <= 1_024; id++) core.removeQueue(queueOf(id));
+    for (let id = 1; id <= 1_024; id++) core.rememberDeleted(queueId(id));
     expect(core.deletedQueues.length).toBe(1_024);
-    core.removeQueue(queueOf(1_025));
+    core.rememberDeleted(queueId(1_025));
     expect(core.deletedQueues.length).toBe(1_024);
     expect([core.deletedQueues[0], core.deletedQueues.at(-1)]).toEqual([2, 1_025]);
   });

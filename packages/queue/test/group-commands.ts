@@ -2,11 +2,17 @@
 import { ByteWriter, groupId, logIndex } from "@kqueuey/base";
 import type { QueueDefinition } from "../src/catalogue/remote-queue.ts";
 import { DEFAULT_ATTRIBUTES } from "../src/commands/attributes.ts";
+import { NO_REQUEST_ID } from "../src/commands/command.ts";
 import { encodeSetLayout } from "../src/commands/command-encoders.ts";
 import { endHoldCommand, holdCommand } from "../src/commands/hold-commands.ts";
 import { encodeRecoverGroup } from "../src/commands/recover-command.ts";
 import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
 import { queueId } from "../src/ids.ts";
+import {
+  type DrainStep,
+  encodeAdvancePartition,
+  encodePartitionQueue,
+} from "../src/partitions/partition-commands.ts";
 import { encodeCommand } from "./commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
@@ -45,11 +51,35 @@ export function confirmSync(id: number, version: number): Uint8Array {
   return encoded((writer) => encodeConfirmSync(writer, { queueId: queueId(id), version }));
 }
 
+/** Encodes a `partitionQueue`. */
+export function partitionQueue(
+  id: number,
+  count: number,
+  groups: readonly number[] = [1, 2],
+): Uint8Array {
+  const command = {
+    requestId: NO_REQUEST_ID,
+    queueId: queueId(id),
+    count,
+    narrowsDeduplication: false,
+  };
+  return encoded((writer) =>
+    encodePartitionQueue(writer, { candidates: groups.map(groupId), ...command }),
+  );
+}
+
+/** Encodes an `advancePartition`. */
+export function advancePartition(id: number, step: DrainStep): Uint8Array {
+  return encoded((writer) => encodeAdvancePartition(writer, { queueId: queueId(id), step }));
+}
+
 /** The samples. */
 export const GROUP_COMMANDS: readonly Uint8Array[] = [
   setLayout(1, 7, 8, 9),
   syncQueue(1, 1, {}),
   confirmSync(1, 1),
+  partitionQueue(1, 3),
+  advancePartition(1, "quiet"),
   holdCommand(5, 250),
   endHoldCommand(5, logIndex(9)),
   encoded((writer) =>

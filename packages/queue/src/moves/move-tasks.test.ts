@@ -18,6 +18,7 @@ function taskOf(changes: Partial<MoveTask> = {}): MoveTask {
     id: Uint8Array.from({ length: TASK_ID_BYTES }, (_, i) => i + 1),
     destination: 9,
     perSecond: 50,
+    shares: 1,
     horizon: 100,
     toMove: 70,
     startedAt: 1_000,

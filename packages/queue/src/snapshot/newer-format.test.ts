@@ -9,13 +9,13 @@ import { UNIT_KIND, unitKey } from "./units.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 4,
-    queue: 8,
-    catalogue: 2,
+    header: 5,
+    queue: 16,
+    catalogue: 4,
     page: 3,
     requests: 1,
     session: 1,
-    moves: 1,
+    moves: 2,
     fifo: 1,
   };
   for (const [name, supported] of Object.entries(newest)) {
@@ -26,11 +26,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(4))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(5))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(5))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(6))).toEqual({
     what: "entry 8",
-    found: 5,
-    supported: 4,
+    found: 6,
+    supported: 5,
   });
 });
 

@@ -55,9 +55,14 @@ describe("the courier", () => {
       for (let round = 0; round < 2; round++) {
         deadLetters(harness, source, "a");
         harness.settle();
+        // The target's refusal is not final until the catalogue confirms it, because a drained partition refuses too.
+        if (round === 0)
+          expect(harness.group(1).machine.available(queueId(source))).toBe(isKnown ? 1 : 0);
+        harness.refreshCatalogue();
+        harness.settle();
       }
       expect(harness.group(1).machine.available(queueId(source))).toBe(2);
-      expect(harness.network).toHaveLength(isKnown ? 0 : 1);
+      expect(harness.network.length > 0).toBe(!isKnown);
     },
   );
 

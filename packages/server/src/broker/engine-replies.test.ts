@@ -108,7 +108,8 @@ test("every broker call maps an unexpected reply to INTERNAL and a deleted queue
   const realCall = engine.call.bind(engine);
   for (const [reply, code, names] of replies) {
     engine.call = (group, request, done) => {
-      if (request.kind === "find") return realCall(group, request, done);
+      const isLookup = request.kind === "describe" && reply.kind === "outcome";
+      if (request.kind === "find" || isLookup) return realCall(group, request, done);
       done(reply);
       return 0;
     };
@@ -220,7 +221,7 @@ test("queue statistics include the age of the oldest message and the dead-letter
   expect(await broker.clusterStatus(call)).toMatchObject({
     clusterId: "memory",
     leader: 1,
-    level: 3,
+    level: 4,
     pausedQueues: [],
     nodes: [{ id: 1, healthy: true, conditions: [] }],
   });

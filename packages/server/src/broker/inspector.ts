@@ -77,7 +77,8 @@ export class Inspector implements InspectApi {
     const { state, ...rest } = query;
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
     return this.#calls.onQueue(context, from, async (location) => {
-      await this.#calls.confirmPartitions(context, from, location);
+      if (location.partitions !== undefined)
+        await this.#calls.confirmLocation(context, from, location);
       const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
         const query = {
           kind: "peek",
@@ -161,7 +162,8 @@ export class Inspector implements InspectApi {
     { queue, location }: { readonly queue: string; readonly location: QueueLocation },
     id: Uint8Array,
   ): Promise<FoundMessage> {
-    await this.#calls.confirmPartitions(context, queue, location);
+    if (location.partitions !== undefined)
+      await this.#calls.confirmLocation(context, queue, location);
     const here = await this.#search(context, { queue, location }, id);
     const { response } = here;
     const isSettled = response.message !== undefined || response.why.fate !== undefined;

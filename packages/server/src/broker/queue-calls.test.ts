@@ -116,7 +116,7 @@ test("a call is retried only if the name now refers to a different queue", async
   expect(await attempt("UNAVAILABLE")).toEqual([[2], ""]);
   expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[2], "find"]);
   calls.directory.findLocal = () => OLD;
-  expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find"]);
+  expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find find"]);
   await expect(calls.confirmLocation(call, "q", OLD)).rejects.toMatchObject({
     code: "QUEUE_NOT_FOUND",
   });

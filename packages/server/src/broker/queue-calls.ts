@@ -254,7 +254,7 @@ export class QueueCalls {
 }
 
 function isSameLocation(one: QueueLocation, other: QueueLocation): boolean {
-  return one.queueId === other.queueId && one.placement === other.placement;
+  return one.queueId === other.queueId && (one.placement ?? 1) === (other.placement ?? 1);
 }
 
 /** Returns true if a sealed partition has turned away a call, or some messages of a FIFO send. */

@@ -2,7 +2,7 @@
 import { clusterTime, duration, groupId } from "@kqueuey/base";
 import { type GrantedOutcome, queueId } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
-import { Receipts } from "./receipts.ts";
+import { invalidReceipt, Receipts } from "./receipts.ts";
 
 const SECRET = new Uint8Array(32).fill(7);
 const GROUP = groupId(1);
@@ -40,10 +40,10 @@ test("receipts decode to their sequence and token in any order", () => {
   const runs = numbers.map((n) => made.pack(GROUP, grantOf(n)));
   for (const n of [...numbers, 1, 20, 1, 13]) {
     const [first = "", second = ""] = handles[n - 1] ?? [];
-    expect(read.read(second, QUEUE)).toMatchObject({ sequence: n + 1, token: 10 * n + 2 });
-    expect(read.read(first, QUEUE)).toMatchObject({ sequence: n, token: 10 * n + 1 });
+    expect(read.read(second)).toMatchObject({ sequence: n + 1, token: 10 * n + 2 });
+    expect(read.read(first)).toMatchObject({ sequence: n, token: 10 * n + 1 });
     const run = runs[n - 1];
-    expect(run && read.readRun(run, QUEUE)).toBe(10 * n + 1);
+    expect(run && read.readRun(run)?.grantFirst).toBe(10 * n + 1);
   }
 });
 
@@ -51,30 +51,28 @@ test("recently issued receipts are verified from the MAC cache", () => {
   const receipts = new Receipts(SECRET);
   const handles = [1, 2, 3, 4].flatMap((n) => receipts.make(GROUP, grantOf(n)));
   const hashed = vi.spyOn(Buffer, "concat");
-  const read = handles.map((handle) => receipts.read(handle, QUEUE));
+  const read = handles.map((handle) => receipts.read(handle));
   expect(read).toMatchObject(handles.map(() => ({ queueId: QUEUE })));
   expect(hashed).not.toHaveBeenCalled();
-  receipts.read(receipts.make(GROUP, grantOf(5))[0] ?? "", QUEUE);
+  receipts.read(receipts.make(GROUP, grantOf(5))[0] ?? "");
   expect(hashed).toHaveBeenCalledOnce();
   hashed.mockRestore();
 });
 
-test("a receipt for another queue, from another cluster or with altered text is rejected", () => {
+test("a receipt from another cluster or with altered text is rejected", () => {
   const receipts = new Receipts(SECRET);
   const [handle = ""] = receipts.make(GROUP, grantOf(1));
   const run = receipts.pack(GROUP, grantOf(1));
   const other = new Receipts(new Uint8Array(32).fill(8));
   const rejected = [
-    receipts.read(handle, queueId(8)),
-    receipts.readRun(run, queueId(8)),
-    other.read(handle, QUEUE),
-    other.readRun(run, QUEUE),
-    receipts.read(`${handle}=`, QUEUE),
-    receipts.read(`${handle} `, QUEUE),
-    receipts.read("", QUEUE),
+    other.read(handle),
+    other.readRun(run),
+    receipts.read(`${handle}=`),
+    receipts.read(`${handle} `),
+    receipts.read(""),
   ];
-  expect(rejected).toMatchObject(rejected.map(() => ({ code: "RECEIPT_INVALID" })));
-  const shown = [80, 81].map((length) => receipts.read("x".repeat(length), QUEUE));
+  expect(rejected).toEqual(rejected.map(() => undefined));
+  const shown = [80, 81].map((length) => invalidReceipt("x".repeat(length)));
   expect(shown).toMatchObject([
     { message: expect.stringContaining(`"${"x".repeat(80)}"`) },
     { message: expect.stringContaining(`"${"x".repeat(80)}…"`) },

@@ -85,8 +85,8 @@ test("a destination's name is stored only once for repeated tasks", async () => 
     return kinds;
   };
   // Storing the name takes two commands: one in group 0, and its copy in the queue's data group.
-  expect(await startAndCancel()).toBe("find describe command command command");
-  expect(await startAndCancel()).toBe("find describe command");
+  expect(await startAndCancel()).toBe("find describe describe command command command");
+  expect(await startAndCancel()).toBe("find describe describe command");
 });
 
 test("a move task fails if the source queue is gone", async () => {

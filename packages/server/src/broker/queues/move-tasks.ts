@@ -24,6 +24,7 @@ import type { Broker, CallContext, MoveTask } from "../broker.ts";
 import {
   callEngine,
   ifAppliedToDeletedQueue,
+  OutdatedLocationError,
   queueNotFound,
   rejectionError,
   unexpectedReply,
@@ -182,9 +183,11 @@ export class MoveTasks {
 
   list(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
     return this.#calls.onQueue(context, queue, async (location) => {
-      await this.#calls.confirmPartitions(context, queue, location);
+      if (location.partitions !== undefined)
+        await this.#calls.confirmLocation(context, queue, location);
       const tasks = await this.#tasksOf({ context, queue }, location);
       const view = await this.#calls.directory.viewAtLeader(location, context.signal);
+      if (view?.isSealed === true) throw new OutdatedLocationError(queue);
       const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
       const from = { context, group: location.group, storedNames };
       return Promise.all(tasks.map((task) => this.#toMoveTask(from, task)));
