@@ -105,7 +105,7 @@ test("the old partition is sealed only when all new ones exist, and the change i
   expect(groups.apply(0, send(1))).toEqual({ kind: "rejected", reason: "moved" });
   expect(groups.apply(2, send(3))).toMatchObject({
     kind: "sent",
-    firstSequence: 2 ** 37 + 2 ** 30,
+    firstSequence: 2 ** 37 + 2 ** 30 + 1,
   });
 });
 
