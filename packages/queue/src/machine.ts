@@ -260,7 +260,7 @@ export class QueueMachine {
 
   #settingsOf(queueId: QueueId): Creation | undefined {
     const queue = this.#core.queues.get(queueId);
-    if (queue !== undefined && queue.partition === undefined) return queue;
+    if (queue !== undefined && queue.sealedAtMs === undefined) return queue;
     // A partition in group 0 that has drained gets no more changes.
     return this.remoteQueues.get(queueId)?.definition ?? queue;
   }

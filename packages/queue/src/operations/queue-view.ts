@@ -23,7 +23,7 @@ export interface QueueView extends FairnessView {
   readonly delayed: number;
   /** The number of messages in transit to a dead-letter queue in another Raft group. */
   readonly outbox: number;
-  /** Set if this is a sealed partition, so that newer partitions may hold more of the queue's messages. */
+  /** Set if this is a sealed partition or group 0's record of a partitioned queue, so that the counts are incomplete. */
   readonly isSealed?: true;
 }
 
@@ -32,8 +32,8 @@ export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return viewRemoteQueue(core, queueId);
   // A partition in group 0 that has drained gets no more changes.
-  const { attributes, extra, tags, modifiedAtMs } =
-    core.catalogue.byId(queueId)?.remote?.definition ?? queue;
+  const remote = queue.sealedAtMs === undefined ? undefined : core.catalogue.byId(queueId)?.remote;
+  const { attributes, extra, tags, modifiedAtMs } = remote?.definition ?? queue;
   return {
     id: queue.id,
     name: queue.name,
@@ -60,5 +60,7 @@ function viewRemoteQueue({ catalogue }: Core, id: QueueId): QueueView | undefine
   const counts = { available: 0, inFlight: 0, delayed: 0, outbox: 0 };
   const fairness = { noisyGroups: 0, availableQuiet: 0 };
   const times = { createdAtMs, modifiedAtMs };
-  return { id, name, placement, attributes, extra, tags, ...times, ...counts, ...fairness };
+  const view = { id, name, placement, attributes, extra, tags, ...times, ...counts, ...fairness };
+  // The caller may believe that the queue is still in group 0, and must not take it for empty.
+  return record.partitions === undefined ? view : { isSealed: true, ...view };
 }

@@ -76,7 +76,8 @@ export function confirmPartition(
   }
   let next = remote;
   const created = partitions.filter(({ stage }) => stage === "creating");
-  if (created.length > 0 && created.every(({ awaited, confirmed }) => confirmed >= awaited)) {
+  // A new partition must not describe the queue as it was before a change that an older one has already shown.
+  if (created.length > 0 && created.every(({ confirmed }) => confirmed === remote.version)) {
     if (created.length < partitions.length) next = { ...remote, version: remote.version + 1 };
     partitions = partitions.map((each) => opened(each, next.version));
     if (record.state === "reserved") core.catalogue.setState(record, "active");

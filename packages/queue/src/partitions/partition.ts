@@ -16,7 +16,7 @@ export const PARTITIONED: GroupId = groupId(0xffff);
 
 /** The stages of a partition. The order must not change, because the index is persisted. */
 export const PARTITION_STAGES = [
-  /** Not every group has confirmed the creation of its partition of this generation. No call may use it yet. */
+  /** Not every partition of this generation is known to have the queue's current version. No call may use it yet. */
   "creating",
   /** It belongs to the newest generation, and stores every send. */
   "open",
@@ -46,7 +46,7 @@ export interface Partition {
   readonly stage: PartitionStage;
   /** The first sequence number and fencing token. */
   readonly firstNumber: number;
-  /** The version of the queue's definition that the group must confirm to end the stage `creating` or `sealing`. */
+  /** The version of the queue's definition that created the partition or, from the stage `sealing` on, sealed it. */
   readonly awaited: number;
   /** The highest version that the group is known to have applied, or 0. */
   readonly confirmed: number;

@@ -4,7 +4,7 @@
  * partition of the newest known one is sealed, so the reads themselves show whether the list was complete.
  */
 import { must } from "@kqueuey/base";
-import type { QueueId, QueueView } from "@kqueuey/queue";
+import type { Partition, QueueId, QueueView } from "@kqueuey/queue";
 import type { EngineReply, PartitionDepth } from "../api/engine-request.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
 import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
@@ -49,8 +49,13 @@ function sum(
     return undefined;
   const total = (count: (view: QueueView) => number): number =>
     views.reduce((before, view) => before + count(view), 0);
+  // A change reaches the partitions at different times. All nodes, whatever their lists, take the attributes from the
+  // last partition of the oldest generation until that partition is sealed, so that no read goes back in time.
+  const defining = views.find(
+    ({ isSealed }, at) => !isSealed && isLastOfGeneration(partitions[at]),
+  );
   const view = {
-    ...must(views.at(-1), "a partition"),
+    ...must(defining, "an open partition"),
     id,
     available: total(({ available }) => available),
     inFlight: total(({ inFlight }) => inFlight),
@@ -63,4 +68,8 @@ function sum(
     return { partition: must(partitions[at], "a partition"), available, inFlight, delayed };
   });
   return { kind: "described", view, depths };
+}
+
+function isLastOfGeneration(partition: Partition | undefined): boolean {
+  return partition !== undefined && partition.index === partition.count - 1;
 }

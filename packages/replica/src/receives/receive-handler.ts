@@ -175,7 +175,8 @@ export class ReceiveHandler {
       this.#register(receive);
       this.#waiters.reserve(waiter, available);
       this.#propose(receive);
-    } else if (machine.describe(queue) === undefined) {
+    } else if (machine.nextSequence(queue) === undefined) {
+      // Group 0 can still describe a queue that has left it, but no message will ever arrive there.
       ticket.reply(rejected("queue-not-found"));
     } else if (machine.partitions.isSealed(queue)) {
       ticket.reply(rejected("moved"));
