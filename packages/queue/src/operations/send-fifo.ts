@@ -95,10 +95,18 @@ function sendOne(
 /**
  * Returns the sequence number of the message that a new one would duplicate, if there is any. It changes
  * `keys.deduplication` to the key under which the queue records the message.
+ *
+ * Partitioning narrows the scope to the message group. A sealed partition whose scope was the whole queue still
+ * recognises the keys that it recorded before the seal, but records new ones per message group.
  */
 export function lookUpDuplicate(core: Core, queue: QueueState, keys: FifoKeys): number | undefined {
-  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup(keys);
-  return queue.fifo?.deduplications.find(keys.deduplication, core.now)?.u48();
+  const recorded = queue.fifo?.deduplications;
+  if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {
+    const original = recorded?.find(keys.deduplication, core.now)?.u48();
+    if (original !== undefined || queue.sealedAtMs === undefined) return original;
+  }
+  scopeKeyToGroup(keys);
+  return recorded?.find(keys.deduplication, core.now)?.u48();
 }
 
 /** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */

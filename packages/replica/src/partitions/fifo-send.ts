@@ -79,7 +79,10 @@ export class FifoSend {
         const problems = replies.flatMap(
           (reply, at) => this.#record(reply, partsOf(must(partitions[at], "a partition"))) ?? [],
         );
-        const problem = problems.find((reply) => !isRejected(reply, "queue-not-found"));
+        // One partition's rejection must not hide that another may have stored its part.
+        const problem =
+          problems.find(isUncertain) ??
+          problems.find((reply) => !isRejected(reply, "queue-not-found"));
         if (problem !== undefined) this.#fail(problem);
         else if (problems.length > 0) this.#refresh(list);
         else {
@@ -132,8 +135,7 @@ export class FifoSend {
   /** A rejection promises that nothing was stored, which does not hold if another partition has stored its part. */
   #fail(reply: EngineReply): void {
     const isPartial = this.#results.some((result) => result !== undefined);
-    const isDefinite =
-      reply.kind === "failed" && reply.code !== "UNAVAILABLE" && reply !== OTHER_CONTENT;
+    const isDefinite = reply.kind === "failed" && !isUncertain(reply);
     if (!isPartial || !(isDefinite || isRejected(reply, "limit-reached"))) {
       this.#call.end(reply);
       return;
@@ -142,6 +144,10 @@ export class FifoSend {
     const text = `${why}; the messages for other partitions were stored: retry the whole batch`;
     this.#call.end(failure("UNAVAILABLE", text));
   }
+}
+
+function isUncertain(reply: EngineReply): boolean {
+  return reply.kind === "failed" && (reply.code === "UNAVAILABLE" || reply === OTHER_CONTENT);
 }
 
 function resultOf(outcome: SentOutcome, at: number): SentMessage | undefined {

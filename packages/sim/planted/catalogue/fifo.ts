@@ -172,13 +172,12 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/send-fifo.ts",
-        find: "  if (known !== undefined) return known.u48();",
-        replace: `  if (known !== undefined) {
-    const first = known.u48();
+        find: "  if (original !== undefined) return original;",
+        replace: `  if (original !== undefined) {
     scratch.truncate(0);
-    scratch.u48(first);
+    scratch.u48(original);
     fifo.deduplications.record(deduplicationKey, core.now, scratch.view());
-    return first;
+    return original;
   }`,
       },
     ],
@@ -192,9 +191,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/send-fifo.ts",
-        find: '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup();',
-        replace:
-          '  if (queue.attributes.fifo?.deduplicationScope === "messageGroup" && call.at < 0) scopeKeyToGroup();',
+        find: '  if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {',
+        replace: "  if (queue.attributes.fifo !== undefined) {",
       },
     ],
     caughtBy: ["responses", "counters"],
