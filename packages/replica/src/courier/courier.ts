@@ -72,9 +72,8 @@ export class Courier {
   readonly #destinations = new Destinations();
   /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
   readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
-  /** The number of `ship` commands that are proposed but not applied, and of those proposed so far. */
+  /** The number of `ship` commands that are proposed but not applied. */
   #shipsPending = 0;
-  #shipsBegun = 0;
   #isRecalling = false;
   #isStopped = false;
   #seenChanges = -1;
@@ -131,7 +130,7 @@ export class Courier {
 
   #groupsFor({ target }: Lane): readonly GroupId[] {
     const { partitions = [], isFifo = false } = this.#target(target) ?? {};
-    return this.#destinations.groupsFor(partitions, isFifo, this.#shipsBegun);
+    return this.#destinations.groupsFor(partitions, isFifo);
   }
 
   #target(queue: number): TransferTarget | undefined {
@@ -142,6 +141,9 @@ export class Courier {
     if (message === undefined) return "omitted";
     const partitions = this.#target(message.target)?.partitions;
     if (partitions === undefined) return "queue";
+    // A copy of the catalogue that is older than the message cannot tell whether it was sent to a newer generation.
+    const catalogue = this.#deps.node.metadata()?.transfers;
+    if (catalogue?.locate(message.envelope.originQueue) === "unknown") return "omitted";
     return this.#destinations.partitionIn(group, partitions, message) ?? "omitted";
   }
 
@@ -190,7 +192,6 @@ export class Courier {
     encodeShip(writer, { group, number, items: messages });
     this.#offers.set(group, { number });
     this.#shipsPending += 1;
-    this.#shipsBegun += 1;
     this.#propose(writer.take(), messages.length, () => {
       this.#shipsPending -= 1;
       this.#busy.delete(group);

@@ -1,8 +1,8 @@
 /**
- * Chooses the partitions for the outbox messages of partitioned queues. The stream makes a delivery exactly-once, so a
- * message for a standard queue may go to any open partition. A FIFO message is offered to each generation in turn, like
- * a send. The courier remembers which generations have turned its message group away. Those answers stay true, and a
- * courier that has forgotten them only asks again.
+ * Chooses the partitions for the outbox messages of partitioned queues. A message for a standard queue goes to the
+ * oldest partition on its route that is not known to be sealed. A FIFO message is offered to each generation in turn,
+ * like a send. The courier remembers which generations have turned its message group away. Those answers stay true, and
+ * a courier that has forgotten them only asks again.
  */
 import type { GroupId } from "@kqueuey/base";
 import {
@@ -20,12 +20,10 @@ export class Destinations {
   /** The newest generation that has turned each message group away, by target queue and group key. */
   readonly #passed = new Map<string, number>();
 
-  /** Returns the groups to which the next shipment of a lane may go. `turn` spreads those of a standard queue. */
-  groupsFor(partitions: readonly Partition[], isFifo: boolean, turn: number): readonly GroupId[] {
-    if (isFifo) return [...new Set(usablePartitions(partitions).map(({ group }) => group))];
-    const open = openOf(partitions);
-    const chosen = open[turn % Math.max(1, open.length)];
-    return chosen === undefined ? [] : [chosen.group];
+  /** Returns the groups to which the next shipment of a lane may go. */
+  groupsFor(partitions: readonly Partition[], isFifo: boolean): readonly GroupId[] {
+    const candidates = isFifo ? usablePartitions(partitions) : partitions.filter(mayStore);
+    return [...new Set(candidates.map(({ group }) => group))];
   }
 
   /** Returns the partition in `group` that a message must be offered to, or undefined if it must go elsewhere. */
@@ -34,15 +32,17 @@ export class Destinations {
     partitions: readonly Partition[],
     message: OutboxMessage,
   ): Partition | undefined {
-    if (!message.envelope.isFifo) {
-      const here = openOf(partitions).filter((partition) => partition.group === group);
-      return here[message.sequence % Math.max(1, here.length)];
-    }
+    const next = message.envelope.isFifo
+      ? this.#fifoPartition(partitions, message)
+      : standardPartition(partitions, message);
+    return next?.group === group ? next : undefined;
+  }
+
+  #fifoPartition(partitions: readonly Partition[], message: OutboxMessage): Partition | undefined {
     const passed = this.#passed.get(keyOf(message)) ?? -1;
-    const next = partitionsOnRoute(partitions, routeOf(message)).find(
+    return partitionsOnRoute(partitions, routeOf(message)).find(
       ({ generation }) => generation > passed,
     );
-    return next?.group === group ? next : undefined;
   }
 
   /** Records that a partition did not take a FIFO message. Returns false if the list has no newer one to offer it to. */
@@ -65,13 +65,28 @@ export class Destinations {
 }
 
 /**
- * Returns the partitions that take new messages. A generation gets none before a partition of the previous one is
- * sealed, because a description with an older list could not notice them.
+ * Returns the partition for a message of a standard queue. The message may have been in the queue before, and its
+ * fencing tokens must not decrease, so it has one partition in each generation and never goes to an older generation.
+ * That is the partition to which it was sent, or else the one that its id selects.
  */
-function openOf(partitions: readonly Partition[]): readonly Partition[] {
-  const sealing = partitions.filter(({ stage }) => stage === "sealing");
-  if (sealing.length === sealing[0]?.count) return [];
-  return partitions.filter(({ stage }) => stage === "open");
+function standardPartition(
+  partitions: readonly Partition[],
+  { envelope }: OutboxMessage,
+): Partition | undefined {
+  const origin = partitions.find(({ queueId }) => queueId === envelope.originQueue);
+  if (origin?.stage === "creating") return undefined;
+  if (origin !== undefined && mayStore(origin)) return origin;
+  return partitionsOnRoute(partitions, envelope.originSequence).find(
+    (each) => mayStore(each) && each.generation > (origin?.generation ?? -1),
+  );
+}
+
+/**
+ * Whether a partition may still take new messages. The next generation gets none before the seal is confirmed, because
+ * a description with an older list could not notice them.
+ */
+function mayStore({ stage }: Partition): boolean {
+  return stage === "open" || stage === "sealing";
 }
 
 function keyOf({ target, envelope }: OutboxMessage): string {
