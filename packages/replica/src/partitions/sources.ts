@@ -116,10 +116,12 @@ export class Sources {
     const current = wanted.slice(old.length);
     this.#isTurnOfOld = current.length === 0 || (old.length > 0 && !this.#isTurnOfOld);
     const pool = this.#isTurnOfOld ? old : current;
-    const onRoute = pool.find(
+    // The route leads to one partition of each draining generation, and these take turns too.
+    const onRoute = pool.filter(
       ({ partition }) => route !== undefined && route % partition.count === partition.index,
     );
-    const chosen = onRoute ?? pool.reduce((one, other) => (other.turn < one.turn ? other : one));
+    const candidates = onRoute.length > 0 ? onRoute : pool;
+    const chosen = candidates.reduce((one, other) => (other.turn < one.turn ? other : one));
     this.#turn += 1;
     chosen.turn = this.#turn;
     return chosen;
