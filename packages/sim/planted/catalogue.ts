@@ -6,6 +6,7 @@ import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
+import { PARTITION_BUGS } from "./catalogue/partitions.ts";
 import { QUEUE_BUGS } from "./catalogue/queue.ts";
 import { RARE_BUGS } from "./catalogue/rare.ts";
 import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
@@ -27,4 +28,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TIME_BUGS,
   ...REPEATED_FAILURE_BUGS,
   ...DATA_GROUP_BUGS,
+  ...PARTITION_BUGS,
 ];

@@ -36,6 +36,12 @@ export function faultFree(plan: Plan, nodes = 3): Plan {
   };
 }
 
+/** Returns a fault-free plan with data groups. */
+export function withDataGroups(plan: Plan, nodes = 3, startsAtLevel2 = false): Plan {
+  const groups = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 30_000, startsAtLevel2 };
+  return { ...faultFree(plan, nodes), groups };
+}
+
 /** A fault interval that leaves the cluster time to recover. */
 export const PACE = { everyMs: 900, faultyMs: 5_500 } as const;
 

@@ -72,10 +72,15 @@ class Run {
   constructor(plan: Plan, older: readonly NodeId[]) {
     this.#plan = plan;
     const { groups } = plan;
+    const { partitions } = plan.workload;
     const keepsTime = !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind));
     this.#audits = new GroupAudits(
-      { keepsTime, hasGroups: groups !== undefined },
-      { cluster: () => this.#cluster, hasLostData: (id) => this.#nemesis.hasLostData(id) },
+      { keepsTime, hasGroups: groups !== undefined, hasPartitions: partitions !== undefined },
+      {
+        cluster: () => this.#cluster,
+        hasLostData: (id) => this.#nemesis.hasLostData(id),
+        isFaultFree: () => this.#nemesis.isFaultFree,
+      },
     );
     this.#cluster = new SimCluster({
       seed: stream(plan.seed, "cluster").nextU32(),
@@ -84,6 +89,7 @@ class Run {
       network: plan.network,
       diskFaults: plan.disk,
       ...plan.sizes,
+      drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
       observers: this.#audits.observersOf(GROUP),
       ...(groups !== undefined && {
@@ -211,6 +217,7 @@ class Run {
     const cluster = this.#cluster;
     const replica = cluster.leadingReplica();
     if (replica === undefined || !this.#nemesis.isHealed || !this.#isDrained()) return false;
+    if (this.#workload.unretired(replica.machine).length > 0) return false;
     if (cluster.hasGroups) return this.#isLayoutStable() && whyUnsettled(cluster) === undefined;
     const { membership, membershipCommitted, lastIndex } = replica.raft.status();
     const voters = membership.members.filter((each) => each.role === "voter").length;

@@ -3,19 +3,13 @@ import type { Fault } from "../../src/nemesis/fault.ts";
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
-  faultFree,
   shortLeases,
+  withDataGroups,
   withDeadLetterQueue,
   withFaults,
   withLoad,
   withRates,
 } from "../tuning.ts";
-
-/** Returns a fault-free plan with data groups. */
-function withDataGroups(plan: Plan, nodes = 3): Plan {
-  const groups = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 30_000, startsAtLevel2: false };
-  return { ...faultFree(plan, nodes), groups };
-}
 
 /** Node 2 loses its disk. It rejoins group 0 at once, but is cut off from the group that it founded. */
 function withWipe(plan: Plan): Plan {

@@ -17,12 +17,12 @@ import {
 } from "./entry-reader.ts";
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
-import type { SyncQueue } from "./group-commands.ts";
-import { Fifo, Queue, type Task } from "./model.ts";
+import type { Definition, SyncQueue } from "./group-commands.ts";
+import { Fifo, type Grant, Queue, type Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
-import { RequestTable } from "./request-table.ts";
+import { callerKeyOf, RequestTable } from "./request-table.ts";
 import { type Moment, Rules } from "./rules.ts";
 import { Transfers } from "./transfers.ts";
 
@@ -67,6 +67,7 @@ const DEFAULTS: ReadonlyMap<string, number> = new Map([
   ["receiveWaitMs", 0],
 ]);
 const GROUPS_LEVEL = 3;
+const PARTITIONS_LEVEL = 4;
 const NO_CHANGES: AttributeChanges = {
   numbers: new Map(),
   deadLetter: "keep",
@@ -98,15 +99,15 @@ export class Auditor {
   readonly #fifoRules = new FifoRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
-  /** Every queue that ever existed, including deleted ones, keyed by the label that clients use. */
-  readonly queuesByName: Map<string, Queue> = new Map();
-  /** The occurrences of each request id in log order: the execution, then its replays. */
+  /** Every queue and partition that ever existed in this group, including deleted ones, by id. */
+  readonly allQueues: Map<number, Queue> = new Map();
+  /** The occurrences of each caller's request id in log order: the execution, then its replays. */
   readonly executions: Map<string, Execution[]> = new Map();
   /** Descriptions of entries that could not be decoded. Such an entry must never be in the log. */
   readonly decodeErrors: string[] = [];
   readonly #indexes: AuditedIndex[] = [];
   readonly #requests = new RequestTable();
-  readonly #deleted = new Set<number>();
+  readonly #byName = new Map<string, Queue[]>();
   /** How many queues have been created under each name so far. */
   readonly #generations = new Map<string, number>();
   /** The label of each queue by id. Group 0 assigns the labels, and the data groups share its map. */
@@ -137,6 +138,19 @@ export class Auditor {
     return this.#indexes[index - 1];
   }
 
+  /** Returns the queue with the label that clients use, or those of its partitions that were ever in this group. */
+  queuesNamed(name: string): readonly Queue[] {
+    return this.#byName.get(name) ?? [];
+  }
+
+  /** Finds a grant. The partitions of a queue have separate ranges of fencing tokens. */
+  grantOf(name: string, token: number): Grant | undefined {
+    const queue = this.queuesNamed(name).find(
+      ({ firstNumber, nextToken }) => firstNumber <= token && token < nextToken,
+    );
+    return queue?.grants[token - queue.firstNumber];
+  }
+
   /** Applies the next log entry to the model. */
   audit(entry: Entry): void {
     const { touched } = this.rules;
@@ -146,7 +160,14 @@ export class Auditor {
     const queues: QueueAfter[] = [];
     for (const queue of touched) {
       const counters = { ...queue.counters, ...fairnessOf(queue) };
-      queue.states.push({ index: entry.index, counters, attributes: queue.attributes });
+      const { attributes, isReceivable, grants } = queue;
+      queue.states.push({
+        index: entry.index,
+        counters,
+        attributes,
+        isReceivable,
+        grants: grants.length,
+      });
       if (!queue.isDeleted) queues.push({ id: queue.id, ...counters });
     }
     const tasks: TaskAfter[] = [];
@@ -175,10 +196,12 @@ export class Auditor {
       this.#dispatch(command, at);
       return;
     }
+    const parent = this.allQueues.get(queueId)?.publicId ?? queueId;
+    const callerKey = callerKeyOf(requestKey, queueId - parent);
     const previous = this.#requests.find(requestKey, counted);
     if (previous === "expired") {
       const outcome = rejected("session-expired");
-      this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
+      this.#recordExecution(callerKey, { index: at.index, outcome, replayed: true });
       return;
     }
     if (previous === undefined) {
@@ -186,12 +209,12 @@ export class Auditor {
       const isRetryable =
         outcome.kind === "rejected" || (outcome.kind === "granted" && outcome.grants.length === 0);
       if (!isRetryable) this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
-      this.#recordExecution(requestKey, { index: at.index, outcome, replayed: false });
+      this.#recordExecution(callerKey, { index: at.index, outcome, replayed: false });
       return;
     }
     const isSame = previous.kind === kind && previous.queueId === queueId;
     const outcome = isSame ? previous.outcome : rejected("request-id-reused");
-    this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
+    this.#recordExecution(callerKey, { index: at.index, outcome, replayed: true });
   }
 
   #recordExecution(key: string, execution: Execution): void {
@@ -204,17 +227,19 @@ export class Auditor {
     const ofRemote = this.#remote.execute(command, at);
     if (ofRemote !== undefined) return ofRemote;
     switch (command.kind) {
-      case "reserveQueue": {
-        const id = this.catalogue.reserve(command.name);
-        if (id !== undefined && command.isRemote) this.#remote.reserve(id);
-        return done(id !== undefined);
-      }
+      case "reserveQueue":
+        return this.#reserve(command);
+      case "partitionQueue":
+        return this.#remote.partition(command, this.rules.queues.get(command.queueId));
+      case "retirePartition":
+        return this.#delete(command.queueId, "retired", at);
       case "syncQueue":
         return this.#sync(command, at);
       case "transfer":
         this.#transfers.execute(command, at);
         return done(true);
       case "confirmSync":
+      case "removePartition":
       case "noQueueChange":
         return done(false);
       case "confirmQueue":
@@ -228,19 +253,15 @@ export class Auditor {
         this.#isInitialised = true;
         return done(changed);
       }
-      case "raiseLevel": {
-        const isRaised = command.level > this.#level;
-        if (isRaised) this.#level = command.level;
-        if (this.#level >= GROUPS_LEVEL) this.rules.hasDataGroups = true;
-        return done(isRaised);
-      }
+      case "raiseLevel":
+        return done(this.#raiseLevel(command.level));
       case "openSession":
         this.#requests.openSession();
         return done(true);
       case "createQueue":
         return this.#create(command);
       case "deleteQueue":
-        return this.#delete(command.queueId, at);
+        return this.#delete(command.queueId, "deleted", at);
       case "send":
       case "sendGrouped":
       case "sendFifo":
@@ -262,6 +283,22 @@ export class Auditor {
     }
   }
 
+  #reserve(command: Extract<AuditedCommand, { readonly kind: "reserveQueue" }>): AuditedOutcome {
+    if (command.partitions > 0 && command.isWide) return rejected("wrong-kind");
+    const id = this.catalogue.reserve(command.name);
+    if (id !== undefined && command.isRemote) this.#remote.reserve(id, command);
+    return done(id !== undefined);
+  }
+
+  /** Returns false if the group had the level already. */
+  #raiseLevel(level: number): boolean {
+    if (level <= this.#level) return false;
+    this.#level = level;
+    this.rules.hasDataGroups ||= level >= GROUPS_LEVEL;
+    this.rules.hasPartitions = level >= PARTITIONS_LEVEL;
+    return true;
+  }
+
   #onQueue(queue: Queue, command: QueueCommand, at: Moment): AuditedOutcome {
     const { rules } = this;
     const { fifo } = queue;
@@ -269,6 +306,7 @@ export class Auditor {
       case "send":
       case "sendGrouped":
         if (fifo !== undefined) return rejected("wrong-kind");
+        if (queue.isSealed) return rejected("moved");
         return { kind: "sent", messageIds: rules.send(queue, command.messages, at) };
       case "sendFifo":
         if (fifo === undefined) return rejected("wrong-kind");
@@ -324,30 +362,34 @@ export class Auditor {
     }
   }
 
-  /** Brings a data group's queue to a version from group 0. An older version changes nothing. */
+  /** Brings a queue or partition to a version from group 0. An older version changes nothing. */
   #sync(command: SyncQueue & { readonly queueId: number }, at: Moment): AuditedOutcome {
     const { queueId: id, version, wanted } = command;
-    if (this.#deleted.has(id))
+    const partition = wanted?.partition;
+    if (partition !== undefined) this.#raiseLevel(PARTITIONS_LEVEL);
+    if (this.rules.deleted.has(id) || this.allQueues.get(id)?.isDeleted === true)
       return wanted === undefined ? done(false) : rejected("queue-deleted");
     const known = this.rules.queues.get(id);
     if (version <= (known?.synced?.version ?? 0)) return done(false);
     if (wanted === undefined) {
-      this.#delete(id, at);
-      this.#deleted.add(id);
+      this.#delete(id, "deleted", at);
+      this.rules.deleted.add(id);
       return done(true);
     }
     const { attributes, purges } = wanted;
-    const queue = known ?? this.#addQueue(id, attributes);
+    const queue = known ?? this.#addQueue(id, attributes, partition);
     if (purges > (queue.synced?.purges ?? purges)) this.rules.purge(queue, "purged", at);
     this.#update(queue, attributes, at);
     queue.synced = { version, purges };
+    queue.isPaused = wanted.isPaused;
+    queue.isSealed ||= partition?.isSealed === true;
     return done(true);
   }
 
   #create(command: Extract<AuditedCommand, { readonly kind: "createQueue" }>): AuditedOutcome {
     const { queueId: id } = command;
     if (this.rules.queues.has(id)) return done(false);
-    if (this.#deleted.has(id)) return rejected("queue-deleted");
+    if (this.rules.deleted.has(id)) return rejected("queue-deleted");
     this.#assignLabel(id, command.name);
     this.#addQueue(id, command.attributes);
     return done(true);
@@ -359,29 +401,34 @@ export class Auditor {
     this.#labels.set(id, labelOf({ name, generation }));
   }
 
-  #addQueue(id: number, attributes: AttributeChanges): Queue {
+  #addQueue(id: number, attributes: AttributeChanges, partition?: Definition["partition"]): Queue {
     const initial = changed(
       { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined },
       NO_CHANGES,
     );
     const { deduplicationScope: scope } = attributes;
     const fifo = scope === undefined ? undefined : new Fifo(scope);
-    const name = must(this.#labels.get(id), "a queue that group 0 has created");
+    const { parent = id, firstNumber = 1 } = partition ?? {};
+    const name = must(this.#labels.get(parent), "a queue that group 0 has created");
     const queue = new Queue(id, name, changed(initial, attributes), fifo);
     this.rules.queues.set(id, queue);
-    this.queuesByName.set(name, queue);
+    queue.publicId = parent;
+    queue.firstNumber = firstNumber;
+    queue.nextSequence = firstNumber;
+    this.allQueues.set(id, queue);
+    this.#byName.set(name, [...this.queuesNamed(name), queue]);
     this.rules.touched.add(queue);
     return queue;
   }
 
-  #delete(id: number, at: Moment): AuditedOutcome {
+  #delete(id: number, fate: "deleted" | "retired", at: Moment): AuditedOutcome {
     const queue = this.rules.queues.get(id);
     if (queue === undefined) return done(false);
-    this.rules.purge(queue, "deleted", at);
+    this.rules.purge(queue, fate, at);
     queue.isDeleted = true;
     this.moves.forget(queue);
     this.rules.queues.delete(id);
-    this.#deleted.add(id);
+    if (fate === "deleted") this.rules.deleted.add(id);
     return done(true);
   }
 }

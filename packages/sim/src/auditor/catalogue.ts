@@ -34,6 +34,17 @@ export class AuditedCatalogue {
     return entry.id;
   }
 
+  /** Returns the ids for a new generation of partitions. */
+  takeIds(count: number): number[] {
+    const first = this.#nextId;
+    this.#nextId += count;
+    return Array.from({ length: count }, (_, index) => first + index);
+  }
+
+  isActive(id: number): boolean {
+    return this.#byId.get(id)?.state === "active";
+  }
+
   confirm(id: number, index: number): AuditedOutcome {
     const entry = this.#byId.get(id);
     if (entry === undefined) return rejected("queue-not-found");

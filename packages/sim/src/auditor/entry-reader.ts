@@ -76,9 +76,21 @@ export type MoveCommand = Common & { readonly taskId: string } & (
         readonly destination: number;
         /** 0 means that no rate was specified. */
         readonly perSecond: number;
+        /** The number of partitions that share the rate, or 1. */
+        readonly shares: number;
       }
     | { readonly kind: "cancelMove" }
   );
+
+interface Reservation {
+  readonly name: string;
+  /** True if the queue's messages will be in data groups. */
+  readonly isRemote: boolean;
+  /** The number of partitions, or 0 for a queue without any. */
+  readonly partitions: number;
+  /** True for a FIFO queue that deduplicates across its message groups. */
+  readonly isWide: boolean;
+}
 
 interface AuditedReceive {
   readonly kind: "receive";
@@ -107,8 +119,7 @@ export type AuditedCommand =
             readonly name: string;
             readonly attributes: AttributeChanges;
           }
-        /** `isRemote` is true if the queue's messages will be in a data group. */
-        | { readonly kind: "reserveQueue"; readonly name: string; readonly isRemote: boolean }
+        | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
         | {
             readonly kind: "setQueue";
@@ -134,7 +145,7 @@ export interface AuditedEntry {
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 4;
+const ENTRY_VERSION_MAX = 5;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
@@ -276,14 +287,17 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
   return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected, isPaused };
 }
 
-function readReservation(reader: ByteReader): { name: string; isRemote: boolean } {
+function readReservation(reader: ByteReader): Reservation {
   const group = reader.u16();
   const name = reader.text();
-  readAttributes(reader);
+  const isWide = readAttributes(reader).deduplicationScope === "queue";
   readTexts(reader);
   readTexts(reader);
-  // Any remaining bytes list the data groups among which group 0 chooses.
-  return { name, isRemote: group !== 0 || reader.remaining > 0 };
+  // Group 0 chooses among the candidate groups. No rule depends on its choice.
+  const candidates = reader.remaining > 0 ? reader.u16() : 0;
+  reader.skip(2 * candidates);
+  const partitions = reader.remaining > 0 ? reader.u8() : 0;
+  return { name, isRemote: group !== 0 || candidates > 0, partitions, isWide };
 }
 
 function readPlain(kind: number, common: Common, reader: ByteReader): AuditedCommand | string {
@@ -302,7 +316,17 @@ function readMove(kind: number, common: Common, reader: ByteReader): MoveCommand
   if (kind === 20) return { requestKey, counted, queueId, kind: "cancelMove", taskId };
   const destination = reader.u48();
   const perSecond = reader.u32();
-  return { requestKey, counted, queueId, kind: "startMove", taskId, destination, perSecond };
+  const shares = reader.remaining > 0 ? reader.u16() : 1;
+  return {
+    requestKey,
+    counted,
+    queueId,
+    kind: "startMove",
+    taskId,
+    destination,
+    perSecond,
+    shares,
+  };
 }
 
 const PLAIN: ReadonlyMap<number, PlainKind> = new Map([

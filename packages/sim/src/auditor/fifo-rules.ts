@@ -17,6 +17,8 @@ import { type Moment, type ReceiveParams, type Rules, roundedBytes } from "./rul
 
 /** How long deduplication ids and receive attempts are remembered. */
 const WINDOW_MS = 300_000;
+/** Takes the place of the id of a message that a sealed partition has turned away. */
+const MOVED: MessageId = "moved";
 
 /** Executes sends, receives and delay changes on FIFO queues. */
 export class FifoRules {
@@ -26,13 +28,19 @@ export class FifoRules {
     this.#rules = rules;
   }
 
-  /** Returns the id of each message, or for a duplicate the id of the original. */
+  /**
+   * Returns the id of each message, or for a duplicate the id of the original. From its seal on, a partition records
+   * deduplication ids per message group, whatever its scope was before.
+   */
   send(queue: Queue, fifo: Fifo, sends: readonly AuditedFifoSend[], at: Moment): MessageId[] {
     return sends.map((send) => {
       const { group, deduplicationId } = send;
-      const key = fifo.scope === "queue" ? deduplicationId : `${group} ${deduplicationId}`;
-      const known = fifo.sends.get(key);
-      if (known !== undefined && at.now < known.atMs + WINDOW_MS) return known.id;
+      const inGroup = `${group} ${deduplicationId}`;
+      for (const known of [fifo.sends.get(deduplicationId), fifo.sends.get(inGroup)]) {
+        if (known !== undefined && at.now < known.atMs + WINDOW_MS) return known.id;
+      }
+      if (queue.turnsAway(group)) return MOVED;
+      const key = fifo.scope === "queue" && !queue.isSealed ? deduplicationId : inGroup;
       const id = messageIdOf(queue.id, queue.nextSequence);
       this.#store(queue, { id, ...send }, at);
       fifo.sends.set(key, { id, atMs: at.now });

@@ -1,4 +1,4 @@
-/** Decodes the commands of feature level 3 for the auditor, independently of the state machine's decoders. */
+/** Decodes the commands of feature levels 3 and 4 for the auditor, independently of the state machine's decoders. */
 import { type ByteReader, toHex } from "@kqueuey/base";
 import type { AttributeChanges } from "./attribute-reader.ts";
 import { readAttributes, readTexts } from "./attribute-reader.ts";
@@ -7,8 +7,28 @@ import { readAttributes, readTexts } from "./attribute-reader.ts";
 export interface SyncQueue {
   readonly kind: "syncQueue";
   readonly version: number;
-  /** Undefined deletes the queue. `purges` counts all purges of the queue so far. */
-  readonly wanted: { readonly attributes: AttributeChanges; readonly purges: number } | undefined;
+  /** Undefined deletes the queue. */
+  readonly wanted: Definition | undefined;
+}
+
+/** The state to which a `syncQueue` brings a queue or a partition. */
+export interface Definition {
+  readonly attributes: AttributeChanges;
+  /** Counts all purges of the queue so far. */
+  readonly purges: number;
+  readonly isPaused: boolean;
+  readonly partition?: {
+    readonly parent: number;
+    readonly firstNumber: number;
+    readonly isSealed: boolean;
+  };
+}
+
+/** Begins a new generation of partitions. */
+export interface PartitionQueue {
+  readonly kind: "partitionQueue";
+  readonly count: number;
+  readonly narrowsDeduplication: boolean;
 }
 
 /** A message in an outbox, and the queue to which it is addressed. */
@@ -62,14 +82,21 @@ export type GroupCommand =
   | SyncQueue
   | (TransferCommand & { readonly kind: "transfer" })
   | { readonly kind: "confirmSync"; readonly version: number }
-  /** A new layout, or the start or end of a backup's hold. */
+  | PartitionQueue
+  /** Deletes a drained partition in its own group. */
+  | { readonly kind: "retirePartition" }
+  /** Removes a deleted partition from the list in group 0. */
+  | { readonly kind: "removePartition" }
+  /** A new layout, the start or end of a backup's hold, or the progress of a draining partition. */
   | { readonly kind: "noQueueChange" };
 
 const IS_FIFO = 2;
 const HAS_GROUP = 4;
 const KEY_BYTES = 16;
+const SYNC_FORM = { deletion: 0, partition: 2, retirement: 3 };
+const STEP_REMOVED = 2;
 
-/** Returns undefined if the kind does not belong to feature level 3. `readBody` reads a body record from `reader`. */
+/** Returns undefined if the kind does not belong to these levels. `readBody` reads a body record from `reader`. */
 export function readGroupCommand(
   kind: number,
   reader: ByteReader,
@@ -108,6 +135,14 @@ export function readGroupCommand(
       const isDiscarded = reader.u8() === 1;
       return { kind: "transfer", step: "recall", isDiscarded, items: readItems(reader) };
     }
+    case 35:
+      return {
+        kind: "partitionQueue",
+        count: reader.u8(),
+        narrowsDeduplication: reader.u8() === 1,
+      };
+    case 36:
+      return { kind: reader.u8() === STEP_REMOVED ? "removePartition" : "noQueueChange" };
     default:
       return undefined;
   }
@@ -143,11 +178,13 @@ function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelop
   return envelopes;
 }
 
-function readSync(reader: ByteReader): SyncQueue {
+function readSync(reader: ByteReader): GroupCommand {
   const version = reader.u48();
   // The model remembers every deleted queue, so it skips the bound on the ids that may still be created.
   reader.skip(6);
-  if (reader.u8() === 0) return { kind: "syncQueue", version, wanted: undefined };
+  const form = reader.u8();
+  if (form === SYNC_FORM.retirement) return { kind: "retirePartition" };
+  if (form === SYNC_FORM.deletion) return { kind: "syncQueue", version, wanted: undefined };
   reader.skip(4);
   reader.text();
   const attributes = readAttributes(reader);
@@ -155,6 +192,13 @@ function readSync(reader: ByteReader): SyncQueue {
   readTexts(reader);
   // Skip the times of creation, modification and pausing.
   reader.skip(12);
-  if (reader.u8() === 1) reader.skip(6);
-  return { kind: "syncQueue", version, wanted: { attributes, purges: reader.u48() } };
+  const isPaused = reader.u8() === 1;
+  if (isPaused) reader.skip(6);
+  const wanted = { attributes, isPaused, purges: reader.u48() };
+  if (form !== SYNC_FORM.partition) return { kind: "syncQueue", version, wanted };
+  const [parent, firstNumber] = [reader.u48(), reader.u48()];
+  // Skip the offset of the counters after a restore.
+  reader.skip(6);
+  const partition = { parent, firstNumber, isSealed: reader.u8() === 1 };
+  return { kind: "syncQueue", version, wanted: { partition, ...wanted } };
 }

@@ -10,8 +10,15 @@ import { MessageGroups } from "./message-groups.ts";
 /** The state of a message in its queue. In "outbox" it is on its way to another Raft group. "gone" is final. */
 export type MessageState = "ready" | "delayed" | "leased" | "outbox" | "gone";
 
-/** The reason why a message left its queue. */
-export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lettered" | "moved";
+/** The reason why a message left its queue. "retired" means that it was lost with a partition that had not drained. */
+export type Fate =
+  | "tombstoned"
+  | "expired"
+  | "purged"
+  | "deleted"
+  | "dead-lettered"
+  | "moved"
+  | "retired";
 
 /** The reason why a lease ended. */
 export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
@@ -118,6 +125,8 @@ export interface Task {
   /** 0 means that each message returns to its source queue. */
   readonly destination: number;
   readonly rate: number;
+  /** The number of partitions that share the rate equally, or 1. */
+  readonly shares: number;
   /** The task moves only messages with sequence numbers below this. */
   readonly horizon: number;
   readonly toMove: number;
@@ -150,6 +159,10 @@ export interface ReadableState {
   readonly index: number;
   readonly counters: QueueCounters & FairnessCounts;
   readonly attributes: Attributes;
+  /** Whether a receive would have been given a message. */
+  readonly isReceivable: boolean;
+  /** The number of grants so far. */
+  readonly grants: number;
 }
 
 const bySequence = (a: Message, b: Message): boolean => a.sequence < b.sequence;
@@ -182,10 +195,17 @@ export class Fifo {
   }
 }
 
-/** The model of one queue. */
+/** The model of one queue, or of one partition of a queue. */
 export class Queue {
   readonly id: number;
+  /** The id by which clients and other queues refer to it. For a partition, that is the id of its queue. */
+  publicId: number;
   readonly name: string;
+  /** The first sequence number and fencing token. */
+  firstNumber = 1;
+  /** True for a partition whose place a newer generation has taken. */
+  isSealed = false;
+  isPaused = false;
   attributes: Attributes;
   isDeleted = false;
   nextSequence = 1;
@@ -199,7 +219,7 @@ export class Queue {
   readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
   /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */
   readonly live: Map<number, Message> = new Map();
-  /** The grant with fencing token n is at position n - 1, because tokens have no gaps. */
+  /** In the order of their fencing tokens, which have no gaps. */
   readonly grants: Grant[] = [];
   /**
    * Ready messages that were never received. This heap and `redelivered` may hold stale items, which are dropped when
@@ -216,6 +236,7 @@ export class Queue {
 
   constructor(id: number, name: string, attributes: Attributes, fifo?: Fifo) {
     this.id = id;
+    this.publicId = id;
     this.name = name;
     this.attributes = attributes;
     this.fifo = fifo;
@@ -226,7 +247,20 @@ export class Queue {
   }
 
   get nextToken(): number {
-    return this.grants.length + 1;
+    return this.firstNumber + this.grants.length;
+  }
+
+  get isReceivable(): boolean {
+    if (this.isPaused) return false;
+    return this.fifo === undefined
+      ? this.counters.available > 0
+      : this.fifo.groups.next() !== undefined;
+  }
+
+  /** Whether a new message must go to a newer generation. A sealed partition keeps only the FIFO groups that it has. */
+  turnsAway(group: string): boolean {
+    if (!this.isSealed) return false;
+    return this.fifo === undefined || ![...this.live.values()].some((each) => each.group === group);
   }
 }
 

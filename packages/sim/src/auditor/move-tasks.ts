@@ -23,7 +23,13 @@ export const LATE_MS = 5_000;
 /** Cluster time of the task's next step. */
 export function nextStepOf(task: Task): number {
   if (task.credit >= 1_000) return task.steppedAt;
-  return task.steppedAt + Math.max(STEP_MS, Math.ceil((1_000 - task.credit) / task.rate));
+  const waitMs = Math.ceil(((1_000 - task.credit) * task.shares) / task.rate);
+  return task.steppedAt + Math.max(STEP_MS, waitMs);
+}
+
+/** Returns the credit that the task earns in `ms`. */
+function earnedIn({ rate, shares }: Task, ms: number): number {
+  return Math.floor((ms * rate) / shares);
 }
 
 /** Starts, cancels and advances move tasks. */
@@ -56,6 +62,7 @@ export class MoveTasks {
       source,
       destination: command.destination,
       rate: command.perSecond === 0 ? DEFAULT_RATE : command.perSecond,
+      shares: command.shares,
       horizon: source.nextSequence,
       toMove: source.counters.available,
       startedAt: at.now,
@@ -106,8 +113,8 @@ export class MoveTasks {
       if (left === 0) return;
       this.touched.add(task);
       if (at.now > dueAt + LATE_MS) task.late.push({ dueAt, takenAt: at.now });
-      const earned = (at.now - task.steppedAt) * task.rate;
-      task.credit = Math.min(task.credit + earned, Math.max(1_000, task.rate * SAVED_MS_MAX));
+      const earned = earnedIn(task, at.now - task.steppedAt);
+      task.credit = Math.min(task.credit + earned, Math.max(1_000, earnedIn(task, SAVED_MS_MAX)));
       task.steppedAt = at.now;
       if (at.now - task.startedAt > DURATION_MS_MAX) this.end(task, "failed too-long", at);
       else left = this.#step(task, left, at);
@@ -133,7 +140,8 @@ export class MoveTasks {
   #move(task: Task, message: Message, at: Moment): TaskStatus {
     const to = task.destination === 0 ? message.source : task.destination;
     if (to === 0) return "failed no-source";
-    const target = this.#rules.queues.get(to);
+    const here = this.#rules.queues.get(to);
+    const target = here?.isSealed === true ? undefined : here;
     if (target === undefined && this.#rules.hasDataGroups) {
       this.#rules.putInOutbox(message, { target: to, task }, at);
     } else if (target !== undefined && isSameKind(target, task.source)) {

@@ -1,9 +1,13 @@
 /**
  * The auditor's model of remote queues, whose messages are in a data group. Group 0 keeps their attributes under a
  * version number. A name becomes active, or free again, only when the data group has confirmed the latest version.
+ * A partitioned queue needs the confirmations of all its partitions.
  */
 import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
+import { Generations } from "./generations.ts";
+import type { PartitionQueue } from "./group-commands.ts";
+import type { Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import type { Moment } from "./rules.ts";
 
@@ -15,6 +19,10 @@ interface RemoteQueue {
   isPaused: boolean;
   purgedAt: number;
   readonly texts: Map<string, string | undefined>;
+  /** True for a FIFO queue that deduplicates across its message groups. */
+  isWide: boolean;
+  /** Undefined if the queue has never been partitioned. */
+  generations: Generations | undefined;
 }
 
 /** Applies the administrative commands for remote queues in group 0. */
@@ -22,28 +30,66 @@ export class RemoteQueues {
   readonly #catalogue: AuditedCatalogue;
   readonly #created: (id: number, name: string) => void;
   readonly #queues = new Map<number, RemoteQueue>();
+  /** The queue of each partition. */
+  readonly #parents = new Map<number, number>();
 
   constructor(catalogue: AuditedCatalogue, created: (id: number, name: string) => void) {
     this.#catalogue = catalogue;
     this.#created = created;
   }
 
-  /** Records that a name was reserved for a queue in a data group. */
-  reserve(id: number): void {
-    const purgedAt = Number.NEGATIVE_INFINITY;
-    const flags = { isDeleting: false, isPaused: false };
-    this.#queues.set(id, { version: 0, confirmed: 0, purgedAt, texts: new Map(), ...flags });
+  /** Records that a name was reserved for a queue in data groups. `partitions` is 0 if it has none. */
+  reserve(
+    id: number,
+    { partitions, isWide }: { readonly partitions: number; readonly isWide: boolean },
+  ): void {
+    const queue = newRemoteQueue(isWide);
+    this.#queues.set(id, queue);
+    if (partitions === 0) return;
+    queue.generations = new Generations();
+    queue.generations.add(this.#takeIds(id, partitions));
+  }
+
+  /** Applies `partitionQueue`. `local` is the queue if it has been in group 0 until now. */
+  partition(
+    command: PartitionQueue & { readonly queueId: number },
+    local: Queue | undefined,
+  ): AuditedOutcome {
+    const { queueId: id, count } = command;
+    const known = this.#queues.get(id);
+    const queue = known ?? (local && remoteOf(local));
+    if (queue === undefined || !this.#catalogue.isActive(id)) return rejected("queue-not-found");
+    const generations = queue.generations ?? new Generations({ id, confirmed: queue.confirmed });
+    // A queue leaves group 0 even if it keeps one partition.
+    if (known !== undefined && generations.count === count) return done(false);
+    if (queue.isWide && !command.narrowsDeduplication) return rejected("wrong-kind");
+    const { obstacle } = generations;
+    if (obstacle !== undefined) return rejected(obstacle);
+    if (known === undefined && local !== undefined) local.synced = { version: 1, purges: 0 };
+    generations.add(this.#takeIds(id, count));
+    this.#queues.set(id, { ...queue, generations, isWide: false, version: queue.version + 1 });
+    return done(true);
+  }
+
+  #takeIds(parent: number, count: number): number[] {
+    const ids = this.#catalogue.takeIds(count);
+    for (const id of ids) this.#parents.set(id, parent);
+    return ids;
   }
 
   /** Returns undefined if the command is not an administrative command for a remote queue. */
   execute(command: AuditedCommand, at: Moment): AuditedOutcome | undefined {
-    const { kind, queueId: id } = command;
+    const { kind, queueId } = command;
+    const namesPartition = kind === "confirmSync" || kind === "removePartition";
+    const id = (namesPartition ? this.#parents.get(queueId) : undefined) ?? queueId;
     const queue = this.#queues.get(id);
     if (queue === undefined) return undefined;
+    if (kind === "removePartition")
+      return done(!queue.isDeleting && queue.generations?.remove(queueId) === true);
     if (kind === "createQueue") return this.#create(queue, command);
     if (kind === "markDeleting" || kind === "deleteQueue") return this.#delete(id, queue, at);
-    if (kind === "confirmSync") return this.#confirm(id, queue, command.version, at);
-    if (kind === "confirmQueue" && queue.confirmed > 0 && !queue.isDeleting) return done(false);
+    if (kind === "confirmSync") return this.#confirm(id, queue, command, at);
+    if (kind === "confirmQueue" && this.#catalogue.isActive(id)) return done(false);
     if (kind === "confirmQueue" || kind === "forgetQueue") return rejected("wrong-state");
     if (kind !== "setQueue" && kind !== "purgeQueue") return undefined;
     if (queue.version === 0 || queue.isDeleting) return rejected("queue-not-found");
@@ -73,9 +119,25 @@ export class RemoteQueues {
     return done(true);
   }
 
-  #confirm(id: number, queue: RemoteQueue, version: number, at: Moment): AuditedOutcome {
-    if (version <= queue.confirmed) return done(false);
+  #confirm(
+    id: number,
+    queue: RemoteQueue,
+    { queueId, version }: { readonly queueId: number; readonly version: number },
+    at: Moment,
+  ): AuditedOutcome {
     if (version > queue.version) return rejected("wrong-state");
+    const { generations } = queue;
+    if (generations !== undefined) {
+      if (!generations.confirm(queueId, version)) return done(false);
+      if (queue.isDeleting) {
+        if (generations.allHave(queue.version)) this.#forget(id);
+      } else if (generations.isReadyToOpen(queue.version)) {
+        queue.version = generations.open(queue.version);
+        this.#catalogue.confirm(id, at.index);
+      }
+      return done(true);
+    }
+    if (version <= queue.confirmed) return done(false);
     queue.confirmed = version;
     if (!queue.isDeleting) this.#catalogue.confirm(id, at.index);
     else if (version === queue.version) this.#forget(id);
@@ -86,6 +148,17 @@ export class RemoteQueues {
     this.#catalogue.forget(id);
     this.#queues.delete(id);
   }
+}
+
+function newRemoteQueue(isWide: boolean): RemoteQueue {
+  const purgedAt = Number.NEGATIVE_INFINITY;
+  const flags = { isDeleting: false, isPaused: false, isWide };
+  return { version: 0, confirmed: 0, purgedAt, texts: new Map(), generations: undefined, ...flags };
+}
+
+/** Returns the record that a queue of group 0 gets when it is partitioned. */
+function remoteOf({ fifo, purgedAt, texts }: Queue): RemoteQueue {
+  return { ...newRemoteQueue(fifo?.scope === "queue"), version: 1, confirmed: 1, purgedAt, texts };
 }
 
 /** Checks the precondition of an update or a purge. If it holds, records what later preconditions depend on. */

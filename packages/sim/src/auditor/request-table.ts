@@ -62,3 +62,14 @@ export class RequestTable {
     if (session !== undefined) session.highest = Math.max(session.highest, counted.count);
   }
 }
+
+/**
+ * Returns the key of the request id that the caller gave. A partition stores that id with its first bytes xored with
+ * `distance`, the difference between its own id and that of its queue.
+ */
+export function callerKeyOf(storedKey: string, distance: number): string {
+  if (distance === 0) return storedKey;
+  const byte = Number.parseInt(storedKey.slice(0, 2), 16) ^ (distance % 256);
+  const rest = callerKeyOf(storedKey.slice(2), Math.floor(distance / 256));
+  return byte.toString(16).padStart(2, "0") + rest;
+}

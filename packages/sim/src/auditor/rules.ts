@@ -76,6 +76,10 @@ export class Rules {
   group = 0;
   /** Whether a queue that is missing here may exist in another Raft group. */
   hasDataGroups = false;
+  /** Whether a queue that has left this group may live on in partitions. */
+  hasPartitions = false;
+  /** The ids of the queues that were deleted. A retired partition is not among them. */
+  readonly deleted: Set<number> = new Set();
   /** Every time that a message entered an outbox, in order. */
   readonly departures: Departure[] = [];
   readonly queues: Map<number, Queue> = new Map();
@@ -299,11 +303,16 @@ export class Rules {
 
   #policyOf(queue: Queue): DeadLetterPolicy | undefined {
     const policy = queue.attributes.deadLetter;
-    if (policy === undefined || policy.queueId === queue.id) return undefined;
-    if (policy.group !== this.group)
-      return policy.queueId === queue.goneTarget ? undefined : policy;
+    if (policy === undefined || policy.queueId === queue.publicId) return undefined;
+    if (this.#isElsewhere(policy)) return policy.queueId === queue.goneTarget ? undefined : policy;
     const target = this.queues.get(policy.queueId);
     return target !== undefined && isSameKind(target, queue) ? policy : undefined;
+  }
+
+  /** Whether dead letters go through the outbox, because their queue is in another group or has been partitioned. */
+  #isElsewhere({ group, queueId }: DeadLetterPolicy): boolean {
+    if (group !== this.group) return true;
+    return this.queues.get(queueId)?.isSealed ?? (this.hasPartitions && !this.deleted.has(queueId));
   }
 
   /**
@@ -322,7 +331,7 @@ export class Rules {
   /** Dead-letters the message: within a Raft group, it leaves one queue and enters the other in the same entry. */
   deadLetter(message: Message, at: Moment): void {
     const policy = this.#policyOf(message.queue);
-    if (policy !== undefined && policy.group !== this.group) {
+    if (policy !== undefined && this.#isElsewhere(policy)) {
       this.putInOutbox(message, { target: policy.queueId, task: undefined }, at);
       return;
     }
@@ -330,7 +339,7 @@ export class Rules {
     assert(target !== undefined, "a dead letter must have a target queue");
     leave(message, "dead-lettered", at);
     this.touched.add(message.queue);
-    const deadLetter = { ...message, source: message.queue.id };
+    const deadLetter = { ...message, source: message.queue.publicId };
     // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
@@ -342,7 +351,8 @@ export class Rules {
     if (message.state === "leased") endLease(message, "dead-lettered", at.now);
     setState(message, "outbox");
     queue.fifo?.groups.leave(message);
-    const history = to.task === undefined ? { source: queue.id, count } : { source: 0, count: 0 };
+    const history =
+      to.task === undefined ? { source: queue.publicId, count } : { source: 0, count: 0 };
     const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
     const departure: Departure = { message, history, state: "waiting", ...to, ...times };
     message.departures.push(departure);
@@ -379,7 +389,7 @@ export class Rules {
     setState(this.append(target, moved, at), "ready");
   }
 
-  purge(queue: Queue, fate: "purged" | "deleted", at: Moment): boolean {
+  purge(queue: Queue, fate: "purged" | "deleted" | "retired", at: Moment): boolean {
     const had = queue.live.size > 0;
     queue.fifo?.clear();
     for (const message of [...queue.live.values()]) leave(message, fate, at);

@@ -72,6 +72,7 @@ export class Transfers {
   #store(envelope: Envelope, at: Moment): void {
     const queue = this.#rules.queues.get(envelope.target);
     if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
+    if (queue.turnsAway(envelope.group)) return;
     const arrival = {
       id: messageIdOf(envelope.originQueue, envelope.originSequence),
       entry: at.index,

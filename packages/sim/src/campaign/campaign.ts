@@ -2,7 +2,9 @@
  * A campaign runs many plans (descriptions of one simulation run each) in parallel on worker threads. It reports
  * failures as they occur, and at the end shrinks the first failure of each kind to a minimal plan.
  */
+
 import { withDataGroups } from "../groups/group-plan.ts";
+import { withPartitions } from "../groups/partition-plan.ts";
 import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
@@ -164,21 +166,22 @@ export function* trialsOfSeeds(
   return undefined;
 }
 
-type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups">;
+type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups" | "partitions">;
 
 function planOfSeed(seed: number, options: SeedOptions): Plan {
-  const { faultyMs, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
-  if (faultyMs === undefined) return sizedPlanOf(seed, groups);
+  const { faultyMs, partitions, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
+  if (faultyMs === undefined) return sizedPlanOf(seed, groups, partitions);
   const plan = planOf(seed, { faultyMs });
-  return groups ? withDataGroups(plan, faultyMs) : plan;
+  return groups ? withPartitions(withDataGroups(plan, faultyMs), partitions) : plan;
 }
 
 function trialOfSeed(seed: number, options: SeedOptions): Trial {
-  const { faultyMs, twice, groups } = options;
+  const { faultyMs, twice, groups, partitions } = options;
   const plan = planOfSeed(seed, options);
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
   if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");
+  if (partitions !== undefined) words.push(partitions ? "--partitions" : "--no-partitions");
   if (twice) words.push("--twice");
   return { name: `seed ${seed}`, plan, replay: words.join(" ") };
 }

@@ -10,6 +10,8 @@ export interface CampaignOptions {
   readonly faultyMs: number | undefined;
   /** Whether generated plans have data groups. If undefined, it depends on the seed. */
   readonly groups: boolean | undefined;
+  /** Whether generated plans with data groups have partitioned queues. If undefined, it depends on the seed. */
+  readonly partitions: boolean | undefined;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -65,6 +67,8 @@ with fault injection and checkers.
   --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
   --groups           simulate only clusters with data groups (default: every fourth seed has them)
   --no-groups        simulate only clusters without data groups (feature level 2)
+  --partitions       simulate only clusters with partitioned queues (default: half of those with data groups)
+  --no-partitions    simulate no partitioned queues
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -94,6 +98,7 @@ export function parseOptions(
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
     groups: groupsOf(flags),
+    partitions: partitionsOf(flags),
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -113,6 +118,8 @@ interface Flags {
   readonly virtual?: string | undefined;
   readonly groups: boolean;
   readonly "no-groups": boolean;
+  readonly partitions: boolean;
+  readonly "no-partitions": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -136,6 +143,8 @@ function parseFlags(args: readonly string[]): Flags {
         virtual: { type: "string" },
         groups: { type: "boolean", default: false },
         "no-groups": { type: "boolean", default: false },
+        partitions: { type: "boolean", default: false },
+        "no-partitions": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -150,9 +159,17 @@ function parseFlags(args: readonly string[]): Flags {
   }
 }
 
-function groupsOf({ groups, "no-groups": noGroups }: Flags): boolean | undefined {
+function groupsOf({ groups, "no-groups": noGroups, partitions }: Flags): boolean | undefined {
+  if (partitions && noGroups)
+    throw new UsageError("--partitions needs data groups: omit --no-groups");
   if (groups && noGroups) throw new UsageError("use only one of --groups and --no-groups");
-  return groups || noGroups ? groups : undefined;
+  return groups || partitions || noGroups ? !noGroups : undefined;
+}
+
+function partitionsOf({ partitions, "no-partitions": noPartitions }: Flags): boolean | undefined {
+  if (partitions && noPartitions)
+    throw new UsageError("use only one of --partitions and --no-partitions");
+  return partitions || noPartitions ? partitions : undefined;
 }
 
 function faultyMsOf(virtual: string | undefined): number | undefined {

@@ -4,6 +4,7 @@
  * or busy runs cover bugs that need time or volume.
  */
 import { withDataGroups } from "../groups/group-plan.ts";
+import { withPartitions } from "../groups/partition-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
@@ -18,11 +19,13 @@ const RATE_MAX = 40;
 const RESPONSE_MS = 15;
 
 /** Generates the plan of a seed, with a size that is also drawn from the seed. */
-export function sizedPlanOf(seed: number, hasGroups = false): Plan {
+export function sizedPlanOf(seed: number, hasGroups = false, hasPartitions?: boolean): Plan {
   const random = stream(seed, "size");
   const faultyMs = random.pick(FAULTY_MS);
   const ordinary = planOf(seed, { faultyMs });
-  const plan = hasGroups ? withDataGroups(ordinary, faultyMs) : ordinary;
+  const plan = hasGroups
+    ? withPartitions(withDataGroups(ordinary, faultyMs), hasPartitions)
+    : ordinary;
   const isBusy = random.chance(1, 6);
   return isBusy ? plan : { ...plan, workload: throttle(plan.workload) };
 }

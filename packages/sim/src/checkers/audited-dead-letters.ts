@@ -41,7 +41,7 @@ export class AuditedDeadLetters implements Checker {
     for (const id of redriven) moved.delete(id);
     for (const message of messagesOf(end.history).values()) {
       for (const { queue, token, messageId } of message.deliveries) {
-        const grant = this.#auditor.queuesByName.get(queue)?.grants[token - 1];
+        const grant = this.#auditor.grantOf(queue, token);
         const left = moved.get(messageId);
         if (grant === undefined || left === undefined) continue;
         if (left.queue.name === queue && grant.index > left.leftAt) {

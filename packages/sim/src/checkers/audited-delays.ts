@@ -25,7 +25,7 @@ export class AuditedDelays implements Checker {
   ended(end: RunEnd): void {
     for (const message of messagesOf(end.history).values()) {
       for (const { queue, token, grantedAt } of message.deliveries) {
-        const grant = this.#auditor.queuesByName.get(queue)?.grants[token - 1];
+        const grant = this.#auditor.grantOf(queue, token);
         if (grantedAt === undefined || grant === undefined) continue;
         const { notBefore } = grant;
         if (grantedAt >= notBefore) continue;

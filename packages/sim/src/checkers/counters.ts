@@ -35,6 +35,11 @@ export class Counters implements Checker {
       for (const queue of this.#auditor.rules.queues.values()) {
         this.#compare(id, replica.machine, { id: queue.id, ...queue.counters });
       }
+      for (const queue of this.#auditor.allQueues.values()) {
+        if (!queue.isDeleted || replica.machine.nextSequence(queueId(queue.id)) === undefined)
+          continue;
+        this.#violations.report(`node ${id} has queue ${queue.id}, which was deleted or retired`);
+      }
     }
   }
 

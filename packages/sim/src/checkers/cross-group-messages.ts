@@ -38,15 +38,16 @@ export class CrossGroupMessages implements Checker {
         (departure): Journey => ({ departure, atMs: log.timeOf(departure.index), arrivals: [] }),
       ),
     );
+    journeys.sort((a, b) => a.atMs - b.atMs);
     const byMessage = new Map<string, Journey[]>();
-    for (const journey of journeys.toSorted((a, b) => a.atMs - b.atMs)) {
+    for (const journey of journeys) {
       const key = `${journey.departure.message.id} ${journey.departure.target}`;
       byMessage.set(key, [...(byMessage.get(key) ?? []), journey]);
     }
     for (const { auditor, log } of audits) {
       for (const arrival of auditor.rules.messages.filter((each) => each.isFromOtherGroup)) {
         const journey = byMessage
-          .get(`${arrival.id} ${arrival.queue.id}`)
+          .get(`${arrival.id} ${arrival.queue.publicId}`)
           ?.findLast(({ atMs }) => atMs <= log.timeOf(arrival.arrivedAt));
         if (journey !== undefined) journey.arrivals.push(arrival);
         else this.#report(arrival, `arrived in ${arrival.queue.name} without leaving any queue`);
@@ -59,14 +60,14 @@ export class CrossGroupMessages implements Checker {
     this.#checkOrder(journeys);
   }
 
-  /** The journeys from each source group are in the order of their departures. */
+  /** The journeys are in the order of their departures, whichever partition of the source they began in. */
   #checkOrder(journeys: readonly Journey[]): void {
     const latest = new Map<string, Message>();
     for (const { departure, arrivals } of journeys) {
       const [arrival] = arrivals;
       const { queue, group } = departure.message;
       if (arrival === undefined || queue.fifo === undefined) continue;
-      const key = `${queue.id} ${departure.target} ${group}`;
+      const key = `${queue.publicId} ${departure.target} ${group}`;
       const earlier = latest.get(key);
       if (earlier !== undefined && earlier.sequence > arrival.sequence) {
         this.#report(arrival, `overtook ${earlier.body} on the way to ${arrival.queue.name}`);

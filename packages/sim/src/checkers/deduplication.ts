@@ -47,14 +47,23 @@ interface SendWithBody {
   readonly send: SendRecord;
 }
 
-/** Groups the sends by queue and deduplication id. */
+/** Groups the sends by queue and deduplication id. Partitioning a queue narrows its scope to the message group. */
 function sendsOf(history: History): Map<string, SendWithBody[]> {
+  const narrowed = new Set<string>();
+  for (const {
+    invoked: { operation },
+    completed,
+  } of history.calls()) {
+    if (operation.kind === "partition" && completed?.response.kind !== "rejected")
+      narrowed.add(operation.queue);
+  }
   const all = new Map<string, SendWithBody[]>();
   for (const { body, sends } of messagesOf(history).values()) {
     for (const send of sends) {
-      const { deduplicationId } = send.message;
+      const { deduplicationId, group } = send.message;
       if (deduplicationId === undefined) continue;
-      const name = `${send.queue} ${deduplicationId}`;
+      const scope = narrowed.has(send.queue) ? `${send.queue} ${group}` : send.queue;
+      const name = `${scope} ${deduplicationId}`;
       const known = all.get(name);
       if (known === undefined) all.set(name, [{ body, send }]);
       else known.push({ body, send });

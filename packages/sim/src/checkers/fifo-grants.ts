@@ -30,8 +30,7 @@ export function fifoResponsesOf(auditor: Auditor, history: History): FifoRespons
   for (const { invoked, completed } of history.calls()) {
     const { operation } = invoked;
     if (operation.kind !== "receive" || completed?.response.kind !== "granted") continue;
-    const queue = auditor.queuesByName.get(operation.queue);
-    if (queue?.fifo === undefined) continue;
+    if (auditor.queuesNamed(operation.queue)[0]?.fifo === undefined) continue;
     const grants: ObservedGrant[] = [];
     for (const observed of completed.response.messages) {
       const { grantedAt } = observed;
@@ -41,7 +40,7 @@ export function fifoResponsesOf(auditor: Auditor, history: History): FifoRespons
         .get(nameOf(operation.queue, observed))
         ?.findLast(({ arrivedAtMs }) => arrivedAtMs <= grantedAt);
       if (message === undefined) continue;
-      const grant = queue.grants[observed.token - 1];
+      const grant = auditor.grantOf(operation.queue, observed.token);
       const isSame = grant?.message === message;
       grants.push({ observed, grantedAt, message, grant: isSame ? grant : undefined });
     }

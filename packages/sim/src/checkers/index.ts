@@ -4,6 +4,7 @@ import { AuditedDeadLetters } from "./audited-dead-letters.ts";
 import { AuditedDelays } from "./audited-delays.ts";
 import { AuditedMoves } from "./audited-moves.ts";
 import { BackupInstant } from "./backup-instant.ts";
+import type { CalmPeriods } from "./calm-periods.ts";
 import { HISTORY_CHECKS } from "./check-history.ts";
 import type { Checker } from "./checker.ts";
 import { ClusterTime } from "./cluster-time.ts";
@@ -16,6 +17,7 @@ import { LeaseExpiry } from "./lease-expiry.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
 import { liveLease } from "./live-lease.ts";
 import { LogMatching } from "./log-matching.ts";
+import { LongPolls } from "./long-polls.ts";
 import { Membership } from "./membership.ts";
 import { MessageFate } from "./message-fate.ts";
 import { NeededReplicas } from "./needed-replicas.ts";
@@ -23,6 +25,10 @@ import { NoDisruption } from "./no-disruption.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { OneLeaderPerTerm } from "./one-leader-per-term.ts";
 import { OneLeaseAtATime } from "./one-lease-at-a-time.ts";
+import { PartitionOrder } from "./partition-order.ts";
+import { PartitionedAttempts } from "./partitioned-attempts.ts";
+import { PartitionedDepth } from "./partitioned-depth.ts";
+import { PartitionedSends } from "./partitioned-sends.ts";
 import { PausedQueues } from "./paused-queues.ts";
 import { Probation } from "./probation.ts";
 import { PurgeOnce } from "./purge-once.ts";
@@ -84,5 +90,16 @@ export function crossGroupCheckers(groups: ObservedGroups): Checker[] {
     new PausedQueues(),
     new BackupInstant(groups),
     new RestoredBackup(groups),
+  ];
+}
+
+/** Creates the checkers that only a run with partitioned queues needs. */
+export function partitionCheckers(groups: ObservedGroups, calm: CalmPeriods): Checker[] {
+  return [
+    new PartitionedSends(groups),
+    new PartitionOrder(groups),
+    new PartitionedDepth(groups),
+    new PartitionedAttempts(groups, calm),
+    new LongPolls(groups, calm),
   ];
 }

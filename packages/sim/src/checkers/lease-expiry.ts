@@ -28,7 +28,7 @@ export class LeaseExpiry implements Checker {
   }
 
   ended(end: RunEnd): void {
-    for (const queue of this.#auditor.queuesByName.values()) {
+    for (const queue of this.#auditor.allQueues.values()) {
       for (const grant of queue.grants) this.#check(grant, end.drained);
     }
   }

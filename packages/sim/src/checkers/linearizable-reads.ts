@@ -61,7 +61,8 @@ export class LinearizableReads implements Checker {
         if (isOmitted && !name.startsWith(SETTING_PREFIX)) this.#checkName(call, name, false);
       }
     } else if (operation.kind === "describe" && response.kind === "described") {
-      this.#checkState(call, operation.queue, response);
+      // `partitioned-depth` checks the descriptions of queues that may have partitions.
+      if (invoked.isRouted !== true) this.#checkState(call, operation.queue, response);
     }
   }
 
@@ -91,7 +92,7 @@ export class LinearizableReads implements Checker {
     name: string,
     observed: Extract<ClientResponse, { readonly kind: "described" }>,
   ): void {
-    const queue = this.#auditor.queuesByName.get(name);
+    const [queue] = this.#auditor.queuesNamed(name);
     const { floor, ceiling } = this.#windowOf(call);
     if (queue !== undefined && wasReadable(queue, { floor, ceiling, ...observed })) return;
     const { counters, fairness } = observed;

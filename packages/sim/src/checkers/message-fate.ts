@@ -49,6 +49,10 @@ export class MessageFate implements Checker {
         }
       }
     }
+    for (const { body, queue, fate } of this.#auditor.rules.messages) {
+      if (fate === "retired")
+        this.#violations.report(`${body}: lost with partition ${queue.id} of ${queue.name}`);
+    }
     this.#checkRecords(records);
     for (const node of end.nodes) this.#checkBodies(node);
   }

@@ -38,6 +38,8 @@ function checkPair(
   after: Delivery | undefined,
 ): string | undefined {
   if (before === undefined || after === undefined) return undefined;
+  // A message that was moved out of its queue and back may be in another partition, whose group has its own clock.
+  if (before.partition !== after.partition) return undefined;
   if (mayHaveEnded(message, before.queue, before.token)) return undefined;
   if (before.deadline !== undefined && after.grantedAt !== undefined) {
     if (after.grantedAt >= before.deadline) return undefined;

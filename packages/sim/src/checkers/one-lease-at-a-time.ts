@@ -35,7 +35,7 @@ export class OneLeaseAtATime implements Checker {
       const leases = new Map<string, Lease>();
       for (const { queue, token, grantedAt, deadline } of message.deliveries) {
         if (grantedAt === undefined || deadline === undefined) continue;
-        const grant = this.#auditor.queuesByName.get(queue)?.grants[token - 1];
+        const grant = this.#auditor.grantOf(queue, token);
         const until = Math.min(grant?.endedAt ?? Number.POSITIVE_INFINITY, latest(grant, deadline));
         leases.set(`${queue} ${token}`, { token, from: grantedAt, until });
       }

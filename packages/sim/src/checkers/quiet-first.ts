@@ -68,10 +68,9 @@ export class QuietFirst implements Checker {
     for (const { invoked, completed } of end.history.calls()) {
       const { operation, call } = invoked;
       if (operation.kind !== "receive" || completed?.response.kind !== "granted") continue;
-      const queue = this.#auditor.queuesByName.get(operation.queue);
       let last = -1;
       for (const observed of completed.response.messages) {
-        const grant = queue?.grants[observed.token - 1];
+        const grant = this.#auditor.grantOf(operation.queue, observed.token);
         const choice = grant === undefined ? undefined : choices.get(grant);
         if (choice === undefined) continue;
         const position = choice.ready.findIndex(({ id }) => id === observed.messageId);

@@ -4,7 +4,7 @@
  */
 
 import type { Auditor, Execution } from "../auditor/auditor.ts";
-import type { Grant } from "../auditor/model.ts";
+import type { Grant, Queue } from "../auditor/model.ts";
 import type { GrantedMessage } from "../history/event.ts";
 import type { Call, History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
@@ -50,27 +50,29 @@ export class ReceiveAttempts implements Checker {
     }
   }
 
-  /** Groups the calls by queue and attempt id. */
+  /** Groups the calls by queue, partition and attempt id. */
   #callsOf(history: History): Map<string, AttemptCall[]> {
     const attempts = new Map<string, AttemptCall[]>();
     for (const call of history.calls()) {
       const { operation } = call.invoked;
       if (operation.kind !== "receive" || operation.attempt === undefined) continue;
-      const made = this.#attemptCallOf(call);
-      if (made === undefined) continue;
-      const name = `${operation.queue} ${operation.attempt}`;
-      const known = attempts.get(name);
-      if (known === undefined) attempts.set(name, [made]);
-      else known.push(made);
+      for (const queue of this.#auditor.queuesNamed(operation.queue)) {
+        const made = this.#attemptCallOf(call, queue);
+        if (made === undefined) continue;
+        const name = `${operation.queue} ${operation.attempt}${queue.id === queue.publicId ? "" : ` in partition ${queue.id}`}`;
+        attempts.set(name, [...(attempts.get(name) ?? []), made]);
+      }
     }
     return attempts;
   }
 
-  #attemptCallOf({ invoked, completed }: Call): AttemptCall | undefined {
+  #attemptCallOf({ invoked, completed }: Call, queue: Queue): AttemptCall | undefined {
     const executions = this.#auditor.executions.get(invoked.requestKey ?? "") ?? [];
-    const execution = executions.find(isGrant);
+    const execution = executions.find((each) => isGrantOf(queue, each));
     if (execution?.outcome.kind !== "granted") return undefined;
-    const observed = completed?.response.kind === "granted" ? completed.response.messages : [];
+    const isOwn = (completed?.partition ?? queue.id) === queue.id;
+    const observed =
+      isOwn && completed?.response.kind === "granted" ? completed.response.messages : [];
     const { grants } = execution.outcome;
     return { call: invoked.call, index: execution.index, grants, observed };
   }
@@ -97,8 +99,8 @@ export class ReceiveAttempts implements Checker {
   }
 }
 
-function isGrant({ outcome }: Execution): boolean {
-  return outcome.kind === "granted" && outcome.grants.length > 0;
+function isGrantOf(queue: Queue, { outcome }: Execution): boolean {
+  return outcome.kind === "granted" && outcome.grants[0]?.message.queue === queue;
 }
 
 /** Returns the leases that any client extended or tried to extend. */

@@ -10,11 +10,12 @@ import type { Call } from "../history/history.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
-/** The rejections that depend on replicated state: in-flight messages, string attributes and the last purge. */
+/** The rejections that depend on replicated state: in-flight messages, string attributes, purges and generations. */
 const CHECKED_REJECTIONS: ReadonlySet<string> = new Set([
   "in-flight-limit",
   "not-as-expected",
   "purged-recently",
+  "limit-reached",
 ]);
 
 /** Compares the responses in the history with the model. */

@@ -4,7 +4,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
+import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
 import { FEATURES, FEATURES_WITHOUT_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
@@ -32,6 +32,8 @@ export interface ClusterOptions {
   readonly cacheBytesMax?: number;
   readonly reserveBytes?: number;
   readonly requestTimeoutMs?: number;
+  /** Short windows make the nodes retire sealed partitions in short runs. */
+  readonly drainWindows?: DrainWindows | undefined;
   /** Whether every node starts with the flag that allows it to bootstrap a cluster. */
   readonly bootstrap?: boolean;
   /** Whether data directories record the cluster's members, as they do when nodes have addresses. */
@@ -363,6 +365,7 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
+        ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },
       store: {
         retainedBytesMax: options.retainedBytesMax ?? 64 * 1024,

@@ -10,7 +10,7 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "../random-streams.ts";
 import type { World } from "../world.ts";
-import { groupOfFrame } from "./frame-group.ts";
+import { callerOfFrame, groupOfFrame } from "./frame-group.ts";
 
 /** The delay and error rates of all links. */
 export interface NetworkFaults {
@@ -76,6 +76,10 @@ export class SimNetwork {
   delivered = 0;
   /** The total size of those frames. */
   deliveredBytes = 0;
+  /** The latest time at which any frame that has been sent arrives. */
+  lastArrivalMs = 0;
+  /** The requests and replies that were dropped while their connection stayed up, so that the caller was not told. */
+  readonly lostCalls: { readonly caller: NodeId; readonly atMs: number }[] = [];
   readonly #world: World;
   readonly #seed: number;
   readonly #receivers = new Map<NodeId, Receiver>();
@@ -185,16 +189,27 @@ export class SimNetwork {
     if (!connection.up) return false;
     const target = this.#receivers.get(to);
     const link = this.#link(from, to);
-    if (target === undefined || link.cuts > 0) return true;
+    if (target === undefined) return true;
     const { lossPer10k, duplicatePer10k } = this.faults;
-    if (lossPer10k > 0 && link.random.chance(lossPer10k, 10_000)) return true;
+    if (link.cuts > 0 || (lossPer10k > 0 && link.random.chance(lossPer10k, 10_000))) {
+      this.#drop(link, frame[0]);
+      return true;
+    }
     const packet = { channel, bytes: joined(frame), target, epoch: connection.epoch };
-    if (link.cutGroups.some((group) => group === groupOfFrame(packet.bytes))) return true;
+    if (link.cutGroups.some((group) => group === groupOfFrame(packet.bytes))) {
+      this.#drop(link, packet.bytes);
+      return true;
+    }
     this.#deliver(link, connection, packet);
     if (duplicatePer10k > 0 && link.random.chance(duplicatePer10k, 10_000)) {
       this.#deliver(link, connection, packet);
     }
     return true;
+  }
+
+  #drop(link: Link, start: Uint8Array | undefined): void {
+    const end = callerOfFrame(start);
+    if (end !== undefined) this.lostCalls.push({ caller: link[end], atMs: this.#world.nowMs });
   }
 
   #deliver(
@@ -217,7 +232,9 @@ export class SimNetwork {
     }
     if (channel === "main") link.mainArrivalMs = arrivalMs;
     else link.bulkArrivalMs = arrivalMs;
+    if (arrivalMs > this.lastArrivalMs) this.lastArrivalMs = arrivalMs;
     this.#world.schedule(arrivalMs - nowMs, () => {
+      if (link.cuts > 0) this.#drop(link, packet.bytes);
       if (link.cuts > 0 || connection.epoch !== packet.epoch) return;
       if (this.#receivers.get(link.to) !== packet.target) return;
       this.delivered += 1;

@@ -4,12 +4,14 @@
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { Auditor } from "../auditor/auditor.ts";
+import { CalmPeriods } from "../checkers/calm-periods.ts";
 import type { Checker, Violation } from "../checkers/checker.ts";
 import {
   type CheckerOptions,
   checkersOfGroup,
   crossGroupCheckers,
   historyCheckers,
+  partitionCheckers,
 } from "../checkers/index.ts";
 import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
@@ -20,6 +22,8 @@ import { ViolationTracer } from "../report/violation-tracer.ts";
 export interface GroupAuditsDeps {
   cluster(): SimCluster;
   hasLostData(id: NodeId): boolean;
+  /** Whether the nemesis has no fault in progress. */
+  isFaultFree(): boolean;
 }
 
 /** Creates the checkers of each group, and collects their violations at the end of the run. */
@@ -30,10 +34,18 @@ export class GroupAudits implements ObservedGroups {
   readonly #byGroup = new Map<GroupId, readonly Checker[]>();
   readonly #global: readonly Checker[];
 
-  constructor(options: CheckerOptions & { readonly hasGroups: boolean }, deps: GroupAuditsDeps) {
+  constructor(
+    options: CheckerOptions & { readonly hasGroups: boolean; readonly hasPartitions: boolean },
+    deps: GroupAuditsDeps,
+  ) {
     this.#options = options;
     this.#deps = deps;
-    this.#global = [...historyCheckers(), ...(options.hasGroups ? crossGroupCheckers(this) : [])];
+    const calm = new CalmPeriods(this, () => deps.isFaultFree());
+    this.#global = [
+      ...historyCheckers(),
+      ...(options.hasGroups ? crossGroupCheckers(this) : []),
+      ...(options.hasPartitions ? [calm, ...partitionCheckers(this, calm)] : []),
+    ];
   }
 
   get cluster(): SimCluster {

@@ -80,6 +80,8 @@ export type Operation =
       readonly perSecond?: number;
     }
   | { readonly kind: "cancel-move"; readonly queue: string }
+  /** Changes the number of partitions. It may also narrow the deduplication scope to the message group. */
+  | { readonly kind: "partition"; readonly queue: string; readonly count: number }
   | { readonly kind: "list"; readonly prefix: string }
   /** Opens a session. The client's later requests are numbered, and are deduplicated however late they are retried. */
   | { readonly kind: "open-session" };
@@ -152,6 +154,8 @@ export interface Invoked {
   readonly requestKey?: string;
   /** The Raft group to which the call was sent, if it is a data group. */
   readonly raftGroup?: number;
+  /** Set instead of `raftGroup` if the queue may have partitions, so that the node chooses the groups. */
+  readonly isRouted?: true;
 }
 
 /** The end of a call. A call without this event is still in flight. */
@@ -166,6 +170,12 @@ export interface Completed {
   readonly clusterTimeMs?: number;
   /** Whether the responding node was the leader. */
   readonly isFromLeader?: boolean;
+  /** For a routed call, when the attempt began that got the response. */
+  readonly attemptAtMs?: number;
+  /** For a routed call, the Raft group that produced the response, unless several may have contributed to it. */
+  readonly raftGroup?: number;
+  /** For a routed receive, the id of the queue or partition that granted the messages. */
+  readonly partition?: number;
 }
 
 /** An invocation or a completion. */

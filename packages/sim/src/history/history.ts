@@ -2,21 +2,10 @@
 import type { ClientResponse, Completed, HistoryEvent, Invoked, Operation } from "./event.ts";
 
 /** The metadata of an invocation. */
-export interface CallFacts {
-  readonly client: number;
-  readonly atMs: number;
-  readonly repeats?: number;
-  readonly requestKey?: string;
-  readonly raftGroup?: number;
-}
+export type CallFacts = Omit<Invoked, "kind" | "call" | "operation">;
 
 /** The metadata of a completion. */
-export interface CompletionFacts {
-  readonly atMs: number;
-  readonly node?: number;
-  readonly clusterTimeMs?: number;
-  readonly isFromLeader?: boolean;
-}
+export type CompletionFacts = Omit<Completed, "kind" | "call" | "response">;
 
 /** A call with its completion, if it has one. */
 export interface Call {
@@ -51,14 +40,19 @@ export class History {
     this.#events.push({ kind: "completed", call, response, ...facts });
   }
 
-  /** Returns the history of the calls that were sent to one Raft group. */
+  /**
+   * Returns the history of the calls that were sent to one Raft group. A routed call belongs to the group that produced
+   * its response. Any other group may have executed a routed receive too, and sees it as a call without a response.
+   */
   ofGroup(group: number): History {
-    const calls = new Set<number>();
-    for (const event of this.#events) {
-      if (event.kind === "invoked" && (event.raftGroup ?? 0) === group) calls.add(event.call);
+    const kept = new Set<HistoryEvent | undefined>();
+    for (const { invoked, completed } of this.calls()) {
+      const owner = invoked.isRouted === true ? completed?.raftGroup : (invoked.raftGroup ?? 0);
+      if (owner === group) kept.add(invoked).add(completed);
+      else if (invoked.isRouted === true && invoked.operation.kind === "receive") kept.add(invoked);
     }
-    if (calls.size === this.#calls) return this;
-    return new History(this.#events.filter(({ call }) => calls.has(call)));
+    const events = this.#events.filter((event) => kept.has(event));
+    return events.length === this.#events.length ? this : new History(events);
   }
 
   /** Returns the calls in invocation order. */

@@ -30,6 +30,8 @@ export interface Delivery extends GrantedMessage {
   readonly clusterTimeMs: number | undefined;
   /** Whether the leader itself responded. */
   readonly isFromLeader: boolean;
+  /** The partition that made the grant, if it is known. */
+  readonly partition: number | undefined;
 }
 
 /** One use of a receipt to acknowledge a message or to change its lease. */
@@ -126,6 +128,7 @@ function addReceive(of: Of, { invoked, completed }: Call): void {
       node: completed.node,
       clusterTimeMs: completed.clusterTimeMs,
       isFromLeader: completed.isFromLeader === true,
+      partition: completed.partition,
       ...message,
     });
   }

@@ -64,6 +64,11 @@ export class NemesisContext {
     this.cluster.world.schedule(durationMs, once);
   }
 
+  /** True if every fault that heals at a given time has healed. */
+  get hasHealed(): boolean {
+    return this.#undos.size === 0;
+  }
+
   /** Counts the node as faulty for `durationMs`, then runs `undo`. */
   fail(id: NodeId, durationMs: number, undo: () => void): void {
     const release = this.budget.hold(id);

@@ -51,6 +51,8 @@ export class Nemesis {
   readonly #startupCrashes: StartupCrashInjector;
   /** Nodes whose wall clock was stepped recently. */
   readonly #steppedClocks = new Set<NodeId>();
+  /** Until this time a backup may hold the writes of the groups. */
+  #backupUntilMs = 0;
 
   /** `baseline` is the behaviour of the network without faults. */
   constructor(cluster: SimCluster, baseline: NetworkFaults) {
@@ -123,6 +125,11 @@ export class Nemesis {
     return this.#recoveries.count === 0 && budget.failed === 0 && this.#groupOperator.isIdle;
   }
 
+  /** True while no fault is in progress. Nodes may still be down, or be recovering from an earlier fault. */
+  get isFaultFree(): boolean {
+    return this.#context.hasHealed && this.#context.cluster.world.nowMs >= this.#backupUntilMs;
+  }
+
   /** Whether the node has lost data and has not been readmitted yet. */
   hasLostData(id: NodeId): boolean {
     return this.#recoveries.has(id);
@@ -140,7 +147,11 @@ export class Nemesis {
     if (fault.kind === "founder-crash") return crashFounder(this.#context, fault);
     if (fault.kind === "admission-crash") return crashAfterAdmission(this.#context, fault);
     if (fault.kind === "late-commands") return delayCommands(this.#context, fault);
-    if (fault.kind === "backup") return takeBackup(this.#context, fault);
+    if (fault.kind === "backup") {
+      const untilMs = this.#context.cluster.world.nowMs + fault.durationMs;
+      this.#backupUntilMs = Math.max(this.#backupUntilMs, untilMs);
+      return takeBackup(this.#context, fault);
+    }
     if (fault.kind === "join" || fault.kind === "leave" || fault.kind === "upgrade") {
       return this.#groupOperator.begin(fault);
     }

@@ -18,6 +18,7 @@ export const SIMPLIFICATIONS: readonly Simplification[] = [
   fewerQueues,
   simplerFifo,
   simplerFair,
+  simplerPartitions,
   fewerClients,
   lowerRates,
   smallerRequests,
@@ -132,6 +133,18 @@ function simplerFair(plan: Plan): Plan[] {
     each((fair) => ({ ...fair, loud: 0 })),
     each((fair) => ({ ...fair, ungrouped: 0 })),
     each(({ fairness: _, ...fair }) => fair),
+  ]);
+}
+
+/** Reduces partitioned queues to fewer partitions, plain sends, or no partitions at their creation. */
+function simplerPartitions(plan: Plan): Plan[] {
+  const { partitions, queues } = plan.workload;
+  if (partitions === undefined) return [];
+  return changes(plan, [
+    { partitions: { ...partitions, countMax: 2 } },
+    { partitions: { ...partitions, keyed: 0 } },
+    { partitions: { ...partitions, anonymous: 0 } },
+    { queues: queues.map(({ partitions: _, ...queue }) => queue) },
   ]);
 }
 

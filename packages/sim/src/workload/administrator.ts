@@ -117,10 +117,20 @@ export class Administrator {
     const label = labelOf(catalogued);
     const kind = this.#drawKind();
     const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind) };
-    const candidates = context.drawCandidates();
-    createQueue(context, this.#client, { name, label, attributes, candidates }, (created) => {
+    const countMax = context.plan.partitions?.countMax;
+    const placement = context.drawPlacement(
+      countMax && this.#client.random.between(1, countMax),
+      kind.fifo,
+    );
+    createQueue(context, this.#client, { name, label, attributes, ...placement }, (created) => {
       if (created !== undefined)
-        context.temporary.push({ name: label, ...created, catalogued, ...kind });
+        context.temporary.push({
+          name: label,
+          ...created,
+          catalogued,
+          ...kind,
+          ...context.routing,
+        });
       done();
     });
   }

@@ -4,14 +4,22 @@
  * left. If no client takes the messages, it undoes the grant (their delivery), so that they become available again.
  */
 import { ByteWriter, type GroupId, type NodeId, type Prng } from "@kqueuey/base";
-import type { GrantedOutcome } from "@kqueuey/queue";
-import { encodeUndelivered, fencingToken, NO_REQUEST_ID, sequence } from "@kqueuey/queue";
+import type { GrantedOutcome, QueueId } from "@kqueuey/queue";
+import {
+  encodeUndelivered,
+  fencingToken,
+  NO_REQUEST_ID,
+  PARTITIONED,
+  sequence,
+} from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { isFreshGrant } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
+import type { EngineEndpoint } from "../cluster/node-process.ts";
 import type { ClientResponse, Operation } from "../history/event.ts";
-import type { History } from "../history/history.ts";
+import type { CompletionFacts, History } from "../history/history.ts";
 import { responseOf } from "./response.ts";
+import { callRouted, routeOf } from "./routed-call.ts";
 
 /** A call that a client wants to make. */
 export interface CallSpec {
@@ -20,7 +28,13 @@ export interface CallSpec {
   readonly request: EngineRequest;
   /** The Raft group that executes the request. The default is group 0. */
   readonly group?: GroupId;
+  /** Set for a send, receive or description of a queue that may have partitions. It is the id of the queue. */
+  readonly routedTo?: QueueId;
   readonly requestKey?: string;
+  /** True for a routed call whose caller gives no request id. The node makes one up, so the call cannot be retried. */
+  readonly isAnonymous?: boolean;
+  /** True for a routed call whose caller states that its first attempt is not a retry. */
+  readonly marksFirstTry?: boolean;
   /** The earlier call that this one repeats. */
   readonly repeats?: number;
   /** If set, the client disconnects after this many ms. */
@@ -33,16 +47,20 @@ export interface CallResult {
   readonly response: ClientResponse;
   /** The engine's full reply, including what the history omits. */
   readonly reply: EngineReply | undefined;
+  /** The Raft group that produced the reply, or `PARTITIONED` if several may have contributed to it. */
+  readonly group: GroupId;
 }
 
 type Done = (result: CallResult) => void;
 
 interface PendingCall {
   readonly spec: CallSpec;
-  readonly group: GroupId;
+  /** For a routed call, it changes with each reply. */
+  group: GroupId;
   readonly call: number;
   readonly done: Done;
   attempts: number;
+  attemptAtMs: number;
   isDone: boolean;
   /** Cancels the attempt in flight. */
   withdraw: () => void;
@@ -75,7 +93,9 @@ export class ClientDriver {
     const call = this.#history.invoke(spec.operation, {
       client: spec.client,
       atMs: world.nowMs,
-      ...(group === GROUP ? {} : { raftGroup: group }),
+      ...(spec.routedTo === undefined
+        ? group !== GROUP && { raftGroup: group }
+        : { isRouted: true }),
       ...(spec.requestKey === undefined ? {} : { requestKey: spec.requestKey }),
       ...(spec.repeats === undefined ? {} : { repeats: spec.repeats }),
     });
@@ -86,6 +106,7 @@ export class ClientDriver {
       call,
       done,
       attempts: 0,
+      attemptAtMs: 0,
       isDone: false,
       withdraw: () => undefined,
     };
@@ -111,19 +132,21 @@ export class ClientDriver {
       return;
     }
     pending.attempts += 1;
+    pending.attemptAtMs = world.nowMs;
     const { request } = pending.spec;
     let isCurrent = true;
-    const handle = engine.call(pending.group, request, (reply) => {
+    const cancel = this.#call(engine, pending, (reply, group) => {
       if (!isCurrent || pending.isDone) {
-        this.#onLateReply(node, pending.group, reply);
+        this.#onLateReply(node, group, reply);
         return;
       }
       isCurrent = false;
+      pending.group = group;
       this.#onReply(pending, node, reply);
     });
     pending.withdraw = () => {
       isCurrent = false;
-      engine.cancel(handle);
+      cancel();
     };
     const waitMs = request.kind === "receive" ? request.waitMs : 0;
     const timeoutMs = waitMs + this.#random.between(TIMEOUT_MS.from, TIMEOUT_MS.to);
@@ -134,6 +157,27 @@ export class ClientDriver {
     });
   }
 
+  /** Starts one attempt, and returns the function that cancels it. */
+  #call(
+    engine: EngineEndpoint,
+    { spec, attempts }: PendingCall,
+    done: (reply: EngineReply, group: GroupId) => void,
+  ): () => void {
+    const { request, routedTo: queueId, group = GROUP } = spec;
+    if (queueId === undefined) {
+      const handle = engine.call(group, request, (reply) => done(reply, group));
+      return () => engine.cancel(handle);
+    }
+    const route = spec.isAnonymous === true ? undefined : routeOf(request, this.#random);
+    const isFirstTry = attempts === 1 && spec.marksFirstTry === true && route !== undefined;
+    const isOutdated = this.#random.chance(1, 8);
+    return callRouted(
+      engine,
+      { request, queueId, createdIn: group, isOutdated, route, isFirstTry },
+      done,
+    );
+  }
+
   /** Undoes a grant that arrives after the client has disconnected or retried elsewhere, for example after a pause. */
   #onLateReply(node: NodeId, group: GroupId, reply: EngineReply): void {
     if (reply.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
@@ -141,7 +185,8 @@ export class ClientDriver {
   }
 
   #onReply(pending: PendingCall, node: NodeId, reply: EngineReply): void {
-    if (reply.kind === "failed" && isTransient(reply.code)) {
+    // `known` means that a duplicated frame has brought a marked first attempt to the leader twice.
+    if (reply.kind === "known" || (reply.kind === "failed" && isTransient(reply.code))) {
       this.#retry(pending);
       return;
     }
@@ -157,12 +202,18 @@ export class ClientDriver {
     }
     // An earlier attempt may have taken effect even though this one was rejected before it reached the log.
     const response = responseOf(reply, pending.attempts > 1);
-    this.#end(pending, { response, reply, node });
+    // The partitions of a deleted queue cannot tell whether they had stored an earlier attempt, or a part of this one.
+    const isForgotten =
+      pending.group === PARTITIONED &&
+      pending.spec.operation.kind === "send" &&
+      response.kind === "rejected" &&
+      response.reason === "queue-not-found";
+    this.#end(pending, { response: isForgotten ? { kind: "unknown" } : response, reply, node });
   }
 
   #retry(pending: PendingCall): void {
     const { world } = this.#cluster;
-    if (pending.attempts >= ATTEMPTS_MAX) {
+    if (pending.attempts >= ATTEMPTS_MAX || pending.spec.isAnonymous === true) {
       this.#end(pending, { response: { kind: "unknown" }, reply: undefined });
       return;
     }
@@ -183,8 +234,12 @@ export class ClientDriver {
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
       ...(end.node === undefined ? {} : { isFromLeader: end.node === leader }),
+      ...(pending.spec.routedTo !== undefined &&
+        end.reply !== undefined &&
+        routingFacts(pending, end.reply)),
     });
-    pending.done({ call: pending.call, response: end.response, reply: end.reply });
+    const { call, group } = pending;
+    pending.done({ call, group, response: end.response, reply: end.reply });
   }
 
   #isFresh(node: NodeId, group: GroupId, grant: GrantedOutcome): boolean {
@@ -201,6 +256,17 @@ export class ClientDriver {
     const request = { kind: "command", command: writer.take() } as const;
     this.#cluster.engine(node)?.call(group, request, () => undefined);
   }
+}
+
+function routingFacts(
+  { attemptAtMs, group }: PendingCall,
+  reply: EngineReply,
+): Partial<CompletionFacts> {
+  return {
+    attemptAtMs,
+    ...(group !== PARTITIONED && { raftGroup: group }),
+    ...(reply.kind === "granted" && reply.grant.count > 0 && { partition: reply.grant.queueId }),
+  };
 }
 
 function isTransient(code: string): boolean {

@@ -1,6 +1,12 @@
 /** Builds the requests of simulated clients, each as an operation for the history and as an encoded engine request. */
 import { ByteWriter, encodeUtf8, type GroupId, wallTime } from "@kqueuey/base";
-import type { BodyRecord, QueueAttributeChanges, QueueAttributes, QueueId } from "@kqueuey/queue";
+import type {
+  BodyRecord,
+  QueueAttributeChanges,
+  QueueAttributes,
+  QueueId,
+  RequestId,
+} from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
   encodeCancelMove,
@@ -12,6 +18,7 @@ import {
   encodeForgetQueue,
   encodeMarkDeleting,
   encodeOpenSession,
+  encodePartitionQueue,
   encodePurgeQueue,
   encodeReceive,
   encodeRelease,
@@ -24,6 +31,7 @@ import {
   encodeTombstone,
   encodeUndelivered,
   fencingToken,
+  requestIdAtPartition,
   sequence,
 } from "@kqueuey/queue";
 import type { EngineRequest } from "@kqueuey/replica";
@@ -57,6 +65,27 @@ export interface KnownQueue {
   readonly fifo?: FifoPlan;
   /** Set for a standard queue with message groups. */
   readonly fair?: FairPlan;
+  /** Set if the queue may have partitions. `group` is then only where it was when it was created. */
+  readonly isRouted?: true;
+  /** Set if `id` and `group` are those of one partition. It is the id of the partition's queue. */
+  readonly parent?: QueueId;
+}
+
+/** Addresses one partition of a queue, for the calls that go to a partition directly. */
+export function partitionOf(
+  queue: KnownQueue,
+  { queueId, group }: { readonly queueId: QueueId; readonly group: GroupId },
+): KnownQueue {
+  return { ...queue, id: queueId, group, parent: queue.id };
+}
+
+function requestIdAt({ id, parent = id }: KnownQueue, named: NamedRequestId): RequestId {
+  return requestIdAtPartition(named.id, parent, id);
+}
+
+/** Returns where a send, a receive or a description goes. */
+function destinationOf({ id, group, isRouted }: KnownQueue): Pick<Request, "group" | "routedTo"> {
+  return isRouted === true ? { group, routedTo: id } : { group };
 }
 
 /** A receipt that a worker holds or once held. */
@@ -106,7 +135,7 @@ export function sendRequest(
   });
   const recorded = messages.map(({ bytes: _, ...message }) => message);
   const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
-  return { operation, request, group: queue.group, requestKey: id.key };
+  return { operation, request, requestKey: id.key, ...destinationOf(queue) };
 }
 
 function recordOf(message: { readonly body: string; readonly bytes: number }): BodyRecord {
@@ -153,7 +182,7 @@ export function sendFifoRequest(
     deduplicationId: inGroup ? `${group} ${deduplicationId}` : deduplicationId,
   }));
   const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
-  return { operation, request, group: queue.group, requestKey: id.key };
+  return { operation, request, requestKey: id.key, ...destinationOf(queue) };
 }
 
 /** Hashes a name into a 16-byte key. */
@@ -191,8 +220,8 @@ export function receiveRequest(
   return {
     operation: { kind: "receive", queue: queue.name, ...options },
     request: { kind: "receive", command: writer.take(), waitMs: options.waitMs },
-    group: queue.group,
     requestKey: id.key,
+    ...destinationOf(queue),
   };
 }
 
@@ -211,7 +240,7 @@ export function settleRequest(
     token: fencingToken(lease.token),
     ms: lease.ms ?? 0,
   }));
-  const command = { requestId: id.id, queueId: queue.id, leases: references };
+  const command = { requestId: requestIdAt(queue, id), queueId: queue.id, leases: references };
   const request = commandOf((writer) => {
     switch (action) {
       case "tombstone":
@@ -313,6 +342,24 @@ export function purgeRequest(
   };
 }
 
+/** Builds a change of the number of partitions. */
+export function partitionRequest(
+  queue: KnownQueue,
+  change: {
+    readonly count: number;
+    readonly narrowsDeduplication: boolean;
+    readonly candidates: readonly GroupId[];
+  },
+  id: NamedRequestId,
+): Request {
+  const command = { requestId: id.id, queueId: queue.id, ...change };
+  return {
+    operation: { kind: "partition", queue: queue.name, count: change.count },
+    request: commandOf((writer) => encodePartitionQueue(writer, command)),
+    requestKey: id.key,
+  };
+}
+
 /** Builds the start of a move task. */
 export function startMoveRequest(
   queue: KnownQueue,
@@ -320,11 +367,19 @@ export function startMoveRequest(
     readonly taskId: Uint8Array;
     readonly destination: KnownQueue | undefined;
     readonly perSecond: number | undefined;
+    /** The number of partitions that share the rate, if there are several. */
+    readonly shares?: number | undefined;
   },
   id: NamedRequestId,
 ): Request {
-  const { taskId, destination, perSecond } = options;
-  const fields = { requestId: id.id, queueId: queue.id, taskId, perSecond };
+  const { taskId, destination, perSecond, shares } = options;
+  const fields = {
+    requestId: requestIdAt(queue, id),
+    queueId: queue.id,
+    taskId,
+    perSecond,
+    shares,
+  };
   return {
     operation: {
       kind: "start-move",
@@ -349,7 +404,7 @@ export function cancelMoveRequest(
   return {
     operation: { kind: "cancel-move", queue: queue.name },
     request: commandOf((writer) => {
-      encodeCancelMove(writer, { requestId: id.id, queueId: queue.id, taskId });
+      encodeCancelMove(writer, { requestId: requestIdAt(queue, id), queueId: queue.id, taskId });
     }),
     group: queue.group,
     requestKey: id.key,
@@ -361,7 +416,7 @@ export function describeRequest(queue: KnownQueue): Request {
   return {
     operation: { kind: "describe", queue: queue.name },
     request: { kind: "describe", queueId: queue.id },
-    group: queue.group,
+    ...destinationOf(queue),
   };
 }
 
@@ -398,6 +453,8 @@ export interface NewQueue {
   readonly deadLetterQueue?: string | undefined;
   /** The data groups among which group 0 chooses. If there are none, the queue stays in group 0. */
   readonly candidates?: readonly GroupId[];
+  /** The number of partitions, if there are several. */
+  readonly partitions?: number | undefined;
   /** The queue's string attributes. */
   readonly extra?: ReadonlyMap<string, string>;
 }

@@ -4,9 +4,9 @@
  */
 import type { GroupId, Prng } from "@kqueuey/base";
 import type { SimCluster } from "../cluster/cluster.ts";
-import type { CallResult, ClientDriver } from "./client-driver.ts";
-import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
-import type { WorkloadPlan } from "./plan.ts";
+import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
+import type { CataloguedName, HeldReceipt, KnownQueue, NewQueue, Request } from "./commands.ts";
+import type { FifoPlan, WorkloadPlan } from "./plan.ts";
 import type { RequestIds } from "./request-ids.ts";
 
 /** Returns a label that distinguishes a queue from earlier queues with the same name. */
@@ -21,6 +21,15 @@ const USED_RECEIPTS_MAX = 64;
 export interface UsedId {
   readonly group: string;
   readonly deduplicationId: string;
+  readonly firstUsedAtMs: number;
+}
+
+/** What a sender decides about the repetition of a call. */
+export interface Repetition {
+  /** No attempt or repeat of the call is in progress after this time. */
+  readonly untilMs?: number;
+  /** If set, the call is certainly repeated, after this many ms. */
+  readonly afterMs?: number;
 }
 
 /** The shared state and call helpers of all simulated clients. */
@@ -75,26 +84,60 @@ export class WorkloadContext {
   }
 
   /** Makes a call as `client`. Occasionally it disconnects early or repeats the call later. */
-  submit(client: Client, request: Request, done: (result: CallResult) => void): void {
+  submit(
+    client: Client,
+    request: Request,
+    done: (result: CallResult) => void,
+    repetition: Repetition = {},
+  ): void {
     const { rates } = this.plan;
     const { random } = client;
     const mayMisbehave = !this.isWellBehaved;
     const hangsUp = mayMisbehave && random.chance(rates.hangUp, 10_000);
-    const spec = {
-      client: client.number,
-      ...request,
-      ...(hangsUp ? { hangUpAfterMs: random.between(0, 60) } : {}),
-    };
-    const call = this.driver.submit(spec, done);
+    const { untilMs = Number.POSITIVE_INFINITY, afterMs } = repetition;
+    const patienceMs = hangsUp ? random.between(0, 60) : Number.POSITIVE_INFINITY;
+    const spec = { client: client.number, ...request };
+    const kind =
+      request.routedTo === undefined || afterMs !== undefined
+        ? undefined
+        : this.#drawCaller(client);
+    const call = this.driver.submit(
+      { ...spec, ...kind, ...this.#hangUp(untilMs, patienceMs) },
+      done,
+    );
     // Receives are not repeated, because cancelling the repeat would undo the grants that the first call holds.
     const repeats =
       mayMisbehave && request.requestKey !== undefined && request.request.kind === "command";
-    if (!repeats || !random.chance(rates.repeat, 10_000)) return;
-    const delayMs = random.pick([1, 30, 400, 3_000]);
-    this.later(delayMs, () => {
-      if (this.isWellBehaved) return;
-      this.driver.submit({ client: client.number, ...request, repeats: call }, () => undefined);
-    });
+    if (!repeats || kind !== undefined) return;
+    if (afterMs === undefined && !random.chance(rates.repeat, 10_000)) return;
+    const repeat = (ended: () => void): void => {
+      if (this.cluster.world.nowMs >= untilMs) ended();
+      else this.driver.submit({ ...spec, repeats: call, ...this.#hangUp(untilMs) }, ended);
+    };
+    if (afterMs === undefined) {
+      this.later(random.pick([1, 30, 400, 3_000]), () => {
+        if (!this.isWellBehaved) repeat(() => undefined);
+      });
+      return;
+    }
+    // This repeat may come after the fault phase and store messages, so the drain waits for it.
+    this.busy += 1;
+    this.later(afterMs, () =>
+      repeat(() => {
+        this.busy -= 1;
+      }),
+    );
+  }
+
+  /** Some callers of a routed call give no request id, and some mark their first attempt. Neither repeats the call. */
+  #drawCaller({ random }: Client): Pick<CallSpec, "isAnonymous" | "marksFirstTry"> | undefined {
+    if (random.chance(this.plan.partitions?.anonymous ?? 0, 10_000)) return { isAnonymous: true };
+    return random.chance(1, 3) ? { marksFirstTry: true } : undefined;
+  }
+
+  #hangUp(untilMs: number, patienceMs = Number.POSITIVE_INFINITY): Pick<CallSpec, "hangUpAfterMs"> {
+    const hangUpAfterMs = Math.min(patienceMs, untilMs - this.cluster.world.nowMs);
+    return Number.isFinite(hangUpAfterMs) ? { hangUpAfterMs } : {};
   }
 
   /**
@@ -105,6 +148,28 @@ export class WorkloadContext {
     const groups = this.cluster.activeGroups.slice(1);
     if (groups.length === 0 || this.#random.chance(1, 4)) return groups;
     return [this.#random.pick(groups)];
+  }
+
+  /** Returns the placement of a new queue: its candidate groups, and its partitions if it can have that many. */
+  drawPlacement(
+    partitions: number | undefined,
+    fifo: FifoPlan | undefined,
+  ): Pick<NewQueue, "candidates" | "partitions"> {
+    const isPossible = this.cluster.activeGroups.length > 1 && fifo?.deduplicationScope !== "queue";
+    if (partitions === undefined || partitions < 2 || !isPossible)
+      return { candidates: this.drawCandidates() };
+    return { candidates: this.drawPartitionCandidates(), partitions };
+  }
+
+  /** Returns some of the data groups. If they are few, several partitions share a group. */
+  drawPartitionCandidates(): GroupId[] {
+    const groups = this.#random.shuffle(this.cluster.activeGroups.slice(1));
+    return this.#random.chance(1, 2) ? groups : groups.slice(0, this.#random.between(1, 3));
+  }
+
+  /** The flag that every known queue has in a run with partitions. */
+  get routing(): Pick<KnownQueue, "isRouted"> {
+    return this.plan.partitions === undefined ? {} : { isRouted: true };
   }
 
   /** Returns the deduplication ids sent to a FIFO queue. Senders add to the list and reuse its ids. */

@@ -2,9 +2,9 @@
  * A simulated client that starts and cancels move tasks, which redrive dead letters or move messages between any
  * queues.
  */
-import { TASK_ID_BYTES } from "@kqueuey/queue";
-import type { KnownQueue } from "./commands.ts";
-import { cancelMoveRequest, startMoveRequest } from "./commands.ts";
+import { TASK_ID_BYTES, usablePartitions } from "@kqueuey/queue";
+import type { KnownQueue, Request } from "./commands.ts";
+import { cancelMoveRequest, findRequest, partitionOf, startMoveRequest } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 
 /** Rates in messages per second. 0 means that no rate is specified. */
@@ -30,7 +30,8 @@ export class Mover {
     const { random, ids } = this.#client;
     if (this.#started !== undefined && random.chance(1, 4)) {
       const { queue, taskId } = this.#started;
-      context.submit(this.#client, cancelMoveRequest(queue, taskId, ids.next()), () => done());
+      const id = ids.next();
+      this.#callEach(queue, (holder) => cancelMoveRequest(holder, taskId, id), done);
       return;
     }
     const queue = this.#pickSource();
@@ -42,7 +43,43 @@ export class Mover {
     const destination = random.chance(1, 2) ? undefined : random.pick(sameKind);
     const rate = random.pick(RATES);
     const options = { taskId, destination, perSecond: rate === 0 ? undefined : rate };
-    context.submit(this.#client, startMoveRequest(queue, options, ids.next()), () => done());
+    const id = ids.next();
+    const start = (holder: KnownQueue, count: number): Request =>
+      startMoveRequest(holder, { shares: count > 1 ? count : undefined, ...options }, id);
+    this.#callEach(queue, start, done);
+  }
+
+  /** Makes a call to the queue, or to its `count` partitions one after the other, as the broker of a real node does. */
+  #callEach(
+    queue: KnownQueue,
+    requestFor: (holder: KnownQueue, count: number) => Request,
+    done: () => void,
+  ): void {
+    const context = this.#context;
+    const callFrom = (holders: readonly KnownQueue[], at: number): void => {
+      const holder = holders[at];
+      if (holder === undefined) done();
+      else
+        context.submit(this.#client, requestFor(holder, holders.length), () =>
+          callFrom(holders, at + 1),
+        );
+    };
+    if (queue.isRouted !== true) {
+      callFrom([queue], 0);
+      return;
+    }
+    context.submit(this.#client, findRequest(queue.catalogued?.name ?? queue.name), ({ reply }) => {
+      const entry = reply?.kind === "found" ? reply.entry : undefined;
+      if (entry?.queueId !== queue.id) {
+        done();
+        return;
+      }
+      const holders = entry.partitions === undefined ? [entry] : usablePartitions(entry.partitions);
+      callFrom(
+        holders.map((holder) => partitionOf(queue, holder)),
+        0,
+      );
+    });
   }
 
   /** Usually picks a dead-letter queue, if there is one. */

@@ -1,6 +1,6 @@
 /** The workload of a run as plain data: its queues, its clients and the frequency of each client behaviour. */
 import type { Prng } from "@kqueuey/base";
-import type { QueueAttributes } from "@kqueuey/queue";
+import type { DrainWindows, QueueAttributes } from "@kqueuey/queue";
 
 /** The usage of a FIFO queue. Probabilities are out of 10,000. */
 export interface FifoPlan {
@@ -42,6 +42,25 @@ export interface QueuePlan {
   readonly fifo?: FifoPlan;
   /** Set for a standard queue whose messages have groups. */
   readonly fair?: FairPlan;
+  /** The number of partitions with which the queue is created, if the cluster has data groups by then. */
+  readonly partitions?: number;
+}
+
+/** How the queues of a run are partitioned. Probabilities are out of 10,000. */
+export interface PartitionsPlan {
+  /** The highest number of partitions that a queue is given. */
+  readonly countMax: number;
+  /** The maximum pause between two changes of partitions, in ms. */
+  readonly changePauseMs: number;
+  /** The probability that a send to a standard queue has a deduplication key, and is repeated much later. */
+  readonly keyed: number;
+  /** The probability that the caller of a send or receive gives no request id, and so cannot retry it. */
+  readonly anonymous: number;
+  /**
+   * How long a sealed partition recognises repeated sends. Clients do not repeat a send for longer. If absent, the
+   * product's windows apply, and no partition that has stored a message is retired within a run.
+   */
+  readonly drainWindows?: DrainWindows;
 }
 
 /** The frequency of rarely used features. Probabilities are out of 10,000. */
@@ -110,6 +129,8 @@ export interface WorkloadPlan {
   readonly rare?: RarePlan;
   /** If set, a client pauses queues of data groups, each time for at most this many ms. */
   readonly queuePauseMs?: number;
+  /** If set, queues are partitioned and repartitioned. It requires data groups. */
+  readonly partitions?: PartitionsPlan;
 }
 
 const DAY_MS = 86_400_000;

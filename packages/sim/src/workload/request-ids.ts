@@ -3,7 +3,7 @@
  * from a log entry to match the entry with a call in the history.
  */
 import { toHex } from "@kqueuey/base";
-import type { RequestId, SessionId } from "@kqueuey/queue";
+import { asKeyHash, type RequestId, type SessionId } from "@kqueuey/queue";
 
 /** A request id and the key by which the history and the auditor refer to it. */
 export interface NamedRequestId {
@@ -19,6 +19,13 @@ export function requestKeyOf(hash: Uint8Array): string {
 /** Returns the key of a request in a session. */
 export function countedKeyOf(session: number, count: number): string {
   return `${session}/${count}`;
+}
+
+/** Turns a request id into that of a send with a deduplication key. */
+export function asKeyId(named: NamedRequestId): NamedRequestId {
+  if (named.id.kind !== "hash") return named;
+  const hash = asKeyHash(named.id.hash);
+  return { id: { kind: "hash", hash }, key: requestKeyOf(hash) };
 }
 
 /** Generates the request ids of one client. */

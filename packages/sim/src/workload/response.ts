@@ -18,12 +18,10 @@ export const PADDING = ".";
 export const CORRUPT_BODY = "(corrupt)";
 
 const SETTLED_NAMES: readonly Settled[] = ["ok", "gone", "stale", "not-in-flight", "too-long"];
-/** Greater than any sequence number of a simulated queue. */
-const SEQUENCES_MAX = 2 ** 32;
 
-/** Builds a message id from the message's original queue and its sequence number there. */
+/** Builds a message id from the message's original queue or partition and its sequence number there. */
 export function messageIdOf(queue: number, sequence: number): MessageId {
-  return queue * SEQUENCES_MAX + sequence;
+  return `${queue}/${sequence}`;
 }
 
 /** Converts a reply. If `triedBefore`, an earlier attempt may have succeeded, so a failure is indeterminate. */

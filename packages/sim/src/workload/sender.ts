@@ -1,5 +1,6 @@
 /** A simulated client that sends batches of messages, each with a unique body. */
 import type { NewMessage } from "../history/event.ts";
+import type { CallResult } from "./client-driver.ts";
 import {
   type GroupedMessage,
   type KnownQueue,
@@ -7,8 +8,9 @@ import {
   sendFifoRequest,
   sendRequest,
 } from "./commands.ts";
-import type { Client, WorkloadContext } from "./context.ts";
+import type { Client, Repetition, WorkloadContext } from "./context.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
+import { asKeyId } from "./request-ids.ts";
 
 const SMALLEST_BODY_BYTES = 16;
 /** The number of deduplication ids per queue that are kept for reuse. */
@@ -16,12 +18,18 @@ const USED_IDS_MAX = 64;
 /** The high-volume ("loud") message group alternates between active and inactive periods of this length. */
 const LOUD_MS = 1_500;
 const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
+/** A send is not repeated in this last part of a drain window, which allows for the drift of clocks. */
+const WINDOW_MARGIN_MS = 50;
+/** Stands in for the window of deduplication keys in a run that does not shorten it. */
+const LONG_WINDOW_MS = 4_000;
 
 /** Sends random batches until the workload stops sending. */
 export class Sender {
   readonly #context: WorkloadContext;
   readonly #client: Client;
   #sent = 0;
+  /** When the oldest deduplication id of the batch being built was first used. */
+  #firstUseMs = 0;
   acknowledged = 0;
   /** The number of messages rejected because the disk was full. */
   rejected = 0;
@@ -37,13 +45,40 @@ export class Sender {
     context.busy += 1;
     const queue = this.#pickQueue();
     const count = this.#client.random.between(1, context.plan.sendMax);
-    context.submit(this.#client, this.#requestFor(queue, count), ({ response }) => {
+    const { request, repetition } = this.#sendFor(queue, count);
+    const done = ({ response }: CallResult): void => {
       context.busy -= 1;
       if (response.kind === "sent") this.acknowledged += count;
       else if (response.kind === "rejected" && response.reason === "STORAGE_FULL")
         this.rejected += count;
       context.later(this.#client.random.between(0, context.plan.pauseMs), () => this.run());
-    });
+    };
+    context.submit(this.#client, request, done, repetition);
+  }
+
+  /** A sealed partition is retired when it need not recognise a send any longer, so the sender stops before that. */
+  #sendFor(queue: KnownQueue, count: number): { request: Request; repetition: Repetition } {
+    const { random, ids } = this.#client;
+    const { partitions } = this.#context.plan;
+    const { nowMs } = this.#context.cluster.world;
+    const { retryMs = Number.POSITIVE_INFINITY, keyMs = Number.POSITIVE_INFINITY } =
+      partitions?.drainWindows ?? {};
+    if (
+      partitions !== undefined &&
+      queue.fifo === undefined &&
+      random.chance(partitions.keyed, 10_000)
+    ) {
+      const messages = Array.from({ length: count }, () => this.#makeMessage());
+      const afterMs = random.between(
+        1,
+        Math.floor(0.95 * (Number.isFinite(keyMs) ? keyMs : LONG_WINDOW_MS)),
+      );
+      const repetition = { afterMs, untilMs: nowMs + keyMs - WINDOW_MARGIN_MS };
+      return { request: sendRequest(queue, messages, asKeyId(ids.next())), repetition };
+    }
+    this.#firstUseMs = nowMs;
+    const request = this.#requestFor(queue, count);
+    return { request, repetition: { untilMs: this.#firstUseMs + retryMs - WINDOW_MARGIN_MS } };
   }
 
   /** Picks any queue except a dead-letter queue, and occasionally a temporary queue. */
@@ -109,14 +144,21 @@ export class Sender {
     const message = this.#makeBody();
     const group = `g${random.between(1, fifo.groups)}`;
     const used = this.#context.deduplicationIdsOf(queue);
-    if (used.length > 0 && random.chance(fifo.repeatedIds, 10_000)) {
-      const before = random.pick(used);
+    const { nowMs } = this.#context.cluster.world;
+    const windowMs =
+      this.#context.plan.partitions?.drainWindows?.retryMs ?? Number.POSITIVE_INFINITY;
+    // The other half of the window is left for the retries of this send.
+    const usable = used.filter(({ firstUsedAtMs }) => nowMs - firstUsedAtMs < windowMs / 2);
+    if (usable.length > 0 && random.chance(fifo.repeatedIds, 10_000)) {
+      const { firstUsedAtMs, ...before } = random.pick(usable);
+      this.#firstUseMs = Math.min(this.#firstUseMs, firstUsedAtMs);
       return { ...message, ...before, ...(random.chance(1, 3) ? { group } : {}) };
     }
     const id = { group, deduplicationId: `d-${message.body}` };
     // Replace ids only occasionally, so that some are reused much later.
-    if (used.length < USED_IDS_MAX) used.push(id);
-    else if (random.chance(1, 4)) used[random.between(0, USED_IDS_MAX - 1)] = id;
+    const use = { firstUsedAtMs: nowMs, ...id };
+    if (used.length < USED_IDS_MAX) used.push(use);
+    else if (random.chance(1, 4)) used[random.between(0, USED_IDS_MAX - 1)] = use;
     return { ...message, ...id };
   }
 }

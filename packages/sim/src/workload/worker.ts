@@ -6,7 +6,7 @@ import { must } from "@kqueuey/base";
 import type { ClientResponse, SettleAction } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
 import type { HeldReceipt, KnownQueue, PresentedLease, ReceiveOptions } from "./commands.ts";
-import { receiveRequest, settleRequest } from "./commands.ts";
+import { partitionOf, receiveRequest, settleRequest } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 
 const DRAIN_LIMIT = 100;
@@ -69,8 +69,8 @@ export class Worker {
       }
       const receipts = receiptsOf(queue, result);
       const workMs = random.between(0, WORK_MS_MAX);
-      if (receipts.length === 0) context.later(workMs, () => this.#misbehave());
-      else this.#work(queue, receipts, workMs);
+      if (receipts[0] === undefined) context.later(workMs, () => this.#misbehave());
+      else this.#work(receipts[0].queue, receipts, workMs);
     });
   }
 
@@ -219,9 +219,11 @@ function successCount(response: ClientResponse): number {
   return response.kind === "settled" ? response.results.filter((each) => each === "ok").length : 0;
 }
 
-function receiptsOf(queue: KnownQueue, { response, reply }: CallResult): HeldReceipt[] {
+/** The receipts name the partition that made the grant. */
+function receiptsOf(source: KnownQueue, { response, reply, group }: CallResult): HeldReceipt[] {
   if (response.kind !== "granted" || reply?.kind !== "granted") return [];
   const { grant } = reply;
+  const queue = partitionOf(source, { queueId: grant.queueId, group });
   return response.messages.map((message, i) => ({
     queue,
     body: message.body,

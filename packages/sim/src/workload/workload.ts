@@ -2,7 +2,7 @@
  * Creates all clients of a run from its plan. The clients call the cluster and record what they observe in the history.
  */
 import { assert, type GroupId, must, type Prng } from "@kqueuey/base";
-import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
+import type { Partition, QueueAttributes, QueueId, QueueMachine, QueueView } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { History } from "../history/history.ts";
@@ -12,6 +12,7 @@ import { sessionRequest } from "./commands.ts";
 import { type Client, WorkloadContext } from "./context.ts";
 import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
 import { Mover } from "./mover.ts";
+import { Partitioner } from "./partitioner.ts";
 import { Pauser } from "./pauser.ts";
 import type { QueuePlan, WorkloadPlan } from "./plan.ts";
 import { Reader } from "./reader.ts";
@@ -56,8 +57,8 @@ export class Workload {
       let isDone = false;
       const deadLetterQueue =
         attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
-      const candidates = this.#context.drawCandidates();
-      const newQueue = { name: planned.name, attributes, deadLetterQueue, candidates };
+      const placement = this.#context.drawPlacement(planned.partitions, fifo);
+      const newQueue = { name: planned.name, attributes, deadLetterQueue, ...placement };
       createQueue(this.#context, client, newQueue, (result) => {
         created = result;
         isDone = true;
@@ -69,6 +70,7 @@ export class Workload {
         name: planned.name,
         ...created,
         ...kind,
+        ...this.#context.routing,
         ...(fair === undefined ? {} : { fair }),
       };
     }
@@ -93,7 +95,8 @@ export class Workload {
   /** Starts all clients. */
   start(): void {
     const context = this.#context;
-    const { senders, workers, readers, administrators, movers, queuePauseMs } = context.plan;
+    const { senders, workers, readers, administrators, movers, queuePauseMs, partitions } =
+      context.plan;
     context.isSending = true;
     context.isWellBehaved = false;
     for (let i = 0; i < senders; i++)
@@ -105,6 +108,7 @@ export class Workload {
     for (let i = 0; i < administrators; i++) new Administrator(context, this.#newClient()).run();
     for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
     if (queuePauseMs !== undefined) new Pauser(context, this.#newClient(), queuePauseMs).run();
+    if (partitions !== undefined) new Partitioner(context, this.#newClient(), partitions).run();
   }
 
   /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
@@ -148,23 +152,40 @@ export class Workload {
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
     const isEmpty = [...queues, ...temporary].every((queue) => {
-      if (queue.group !== group) return true;
-      const view = machine.describe(queue.id);
-      return (
-        view !== undefined && view.available + view.inFlight + view.delayed + view.outbox === 0
-      );
+      if (queue.isRouted === true) return viewsOf(queue.id, machine).every(hasNoMessages);
+      return queue.group !== group || hasNoMessages(machine.describe(queue.id));
     });
     this.#seen = { machine, index: machine.appliedIndex, isEmpty };
     return isEmpty;
   }
 
+  /** Returns the sealed partitions of the queues in use that the short drain windows must eventually retire. */
+  unretired({ remoteQueues }: QueueMachine): Partition[] {
+    const { queues, temporary, plan } = this.#context;
+    if (plan.partitions?.drainWindows === undefined) return [];
+    const inUse = new Set<QueueId | undefined>([...queues, ...temporary].map(({ id }) => id));
+    return [...remoteQueues.draining.values()].filter(({ queueId }) =>
+      inUse.has(remoteQueues.parentOf(queueId)),
+    );
+  }
+
   /** Describes the remaining work, for the report of a liveness violation. */
   describePending(): string {
     const { queues, temporary, cluster } = this.#context;
-    const rest = [...queues, ...temporary].map(({ id, name, group }) => {
-      const view = cluster.leadingReplica(group)?.machine.describe(id);
-      return `${name}: ${view?.available}/${view?.inFlight}/${view?.delayed}/${view?.outbox}`;
+    const machines = cluster.activeGroups.flatMap(
+      (group) => cluster.leadingReplica(group)?.machine ?? [],
+    );
+    const rest = [...queues, ...temporary].map(({ id, name }) => {
+      const views = machines.flatMap((machine) => viewsOf(id, machine));
+      const counts = views.map(
+        (view) => `${view.available}/${view.inFlight}/${view.delayed}/${view.outbox}`,
+      );
+      return `${name}: ${counts.join(" + ") || "no leader"}`;
     });
+    const metadata = cluster.leadingReplica()?.machine;
+    for (const { queueId, stage } of metadata === undefined ? [] : this.unretired(metadata)) {
+      rest.push(`partition ${queueId} is still ${stage}`);
+    }
     return `clients idle: ${this.quiet}, available/in flight/delayed/outbox ${rest.join(", ")}`;
   }
 
@@ -188,4 +209,14 @@ export class Workload {
     const random = this.#random.fork();
     return { number: this.#clients, ids: new RequestIds(random.nextU32()), random };
   }
+}
+
+/** Describes a queue, or its partitions, as far as they are in the machine's group. */
+function viewsOf(queue: QueueId, machine: QueueMachine): QueueView[] {
+  const ids = machine.queueIds().filter((id) => (machine.partitions.parentOf(id) ?? id) === queue);
+  return ids.flatMap((id) => machine.describe(id) ?? []);
+}
+
+function hasNoMessages(view: QueueView | undefined): boolean {
+  return view !== undefined && view.available + view.inFlight + view.delayed + view.outbox === 0;
 }

@@ -2,7 +2,13 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
-import { checkersOfGroup, crossGroupCheckers, historyCheckers } from "../../src/checkers/index.ts";
+import { CalmPeriods } from "../../src/checkers/calm-periods.ts";
+import {
+  checkersOfGroup,
+  crossGroupCheckers,
+  historyCheckers,
+  partitionCheckers,
+} from "../../src/checkers/index.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
@@ -14,10 +20,12 @@ function read(path: string): string {
 describe("checker documentation", () => {
   const page = read("docs/internals/checkers.md");
   const cluster = new SimCluster({ seed: 1, nodes: 3 });
+  const groups = { cluster, audits: new Map(), hasLostData: () => false };
   const names = [
     ...checkersOfGroup(new Auditor(), { keepsTime: true }),
     ...historyCheckers(),
-    ...crossGroupCheckers({ cluster, audits: new Map(), hasLostData: () => false }),
+    ...crossGroupCheckers(groups),
+    ...partitionCheckers(groups, new CalmPeriods(groups, () => true)),
   ].map((checker) => checker.name);
 
   test.each(names)("the checker %s is documented and has a file of the same name", (name) => {

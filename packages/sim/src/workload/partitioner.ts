@@ -1,0 +1,64 @@
+/**
+ * A simulated client that keeps changing the number of partitions of the queues. In a cluster that has been upgraded to
+ * data groups, it first raises the feature level once more, and its changes then move the queues out of group 0.
+ */
+import { ByteWriter } from "@kqueuey/base";
+import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL } from "@kqueuey/queue";
+import { GROUP } from "../cluster/cluster.ts";
+import { partitionRequest } from "./commands.ts";
+import type { Client, WorkloadContext } from "./context.ts";
+import type { PartitionsPlan } from "./plan.ts";
+
+/** How often the client checks whether the cluster can have partitions yet, in ms. */
+const POLL_INTERVAL_MS = 50;
+
+/** Repartitions one queue at a time until the workload stops sending. */
+export class Partitioner {
+  readonly #context: WorkloadContext;
+  readonly #client: Client;
+  readonly #plan: PartitionsPlan;
+
+  constructor(context: WorkloadContext, client: Client, plan: PartitionsPlan) {
+    this.#context = context;
+    this.#client = client;
+    this.#plan = plan;
+  }
+
+  run(): void {
+    this.#context.later(this.#client.random.between(0, this.#plan.changePauseMs), () =>
+      this.#act(),
+    );
+  }
+
+  #act(): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    if (!context.isSending) return;
+    const candidates = context.drawPartitionCandidates();
+    if (candidates.length === 0 || !this.#ensureLevel()) {
+      context.later(POLL_INTERVAL_MS, () => this.#act());
+      return;
+    }
+    const queue = random.pick([...context.queues, ...context.temporary]);
+    const count = random.between(1, this.#plan.countMax);
+    const change = { count, candidates, narrowsDeduplication: !random.chance(1, 10) };
+    context.busy += 1;
+    context.submit(this.#client, partitionRequest(queue, change, ids.next()), () => {
+      context.busy -= 1;
+      this.run();
+    });
+  }
+
+  /** Returns false, and asks the leader to raise the feature level, if the cluster is known to be below it. */
+  #ensureLevel(): boolean {
+    const { cluster } = this.#context;
+    const leader = cluster.leader();
+    const level = cluster.leadingReplica()?.machine.level;
+    if (leader === undefined || level === undefined || level >= PARTITIONS_LEVEL) return true;
+    const writer = new ByteWriter(32);
+    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: PARTITIONS_LEVEL });
+    const request = { kind: "command", command: writer.take() } as const;
+    cluster.engine(leader)?.call(GROUP, request, () => undefined);
+    return false;
+  }
+}
