@@ -42,6 +42,7 @@ export type {
   QueueAttributes,
   QueueDescription,
   QueuePage,
+  QueuePartition,
   StartMoveTaskOptions,
   WantedQueueAttributes,
 } from "./api/client-types.ts";

@@ -63,7 +63,9 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
-export { routeOfRequestId } from "./routes.ts";
+export { describeDraining, messagesToDrain, partitionName, withScopeAdvice } from "./partitions.ts";
+export type { PartitionKey } from "./routes.ts";
+export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";
 export {
   beginFrame,

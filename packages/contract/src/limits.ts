@@ -42,8 +42,10 @@ export interface Limits {
   readonly fairInFlightMin: Range;
   /** Fair queues: the share of the queue's in-flight messages above which a message group counts as noisy. */
   readonly fairPercent: Range;
-  /** Messages of one queue that may be leased at a time. */
+  /** Messages of one queue, or of one of its partitions, that may be leased at a time. */
   readonly inFlightPerQueue: Range;
+  /** The number of partitions of a queue. */
+  readonly partitions: Range;
 }
 
 /** The largest value of a 32-bit field: 49.7 days. */
@@ -72,6 +74,7 @@ export const RELAXED_LIMITS: Limits = {
   fairInFlightMin: { min: 1, max: 1_000_000 },
   fairPercent: { min: 1, max: 100 },
   inFlightPerQueue: { min: 0, max: 4_294_967_295 },
+  partitions: { min: 1, max: 64 },
 };
 
 /** Amazon SQS's limits for standard queues (developer guide, "Amazon SQS quotas"). */

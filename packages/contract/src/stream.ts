@@ -6,7 +6,8 @@
  *   bytes 0-3  request id: chosen by the client, unique among its calls in flight on this connection
  *   byte  4    kind (`FRAME_KIND`)
  *   byte  5    method (`METHOD`) of a request, response or error; otherwise 0
- *   bytes 6-7  flags
+ *   byte  6    flags
+ *   byte  7    the queue's number of partitions, on a response with a leader hint; otherwise 0
  *   then       the payload: a protobuf message
  *
  * The client sends a hello and the server replies with a welcome; both state protocol versions. After that, the client
@@ -103,7 +104,8 @@ export type Method = (typeof METHOD)[MethodName];
 
 /**
  * Response flag: the payload is preceded by a leader hint, which is a u16 length and the client URL of the leader of
- * the queue's group. The responding node sets it when it had to forward the call.
+ * the queue's group. The responding node sets it when it had to forward the call. For a partitioned queue, the hint
+ * names the leader of the partition that the call's `PartitionKey` selects.
  */
 export const FLAG_LEADER_HINT = 1;
 
@@ -115,6 +117,8 @@ export interface Frame {
   readonly method: number;
   /** Present on a response with a leader hint. */
   readonly leaderUrl: string | undefined;
+  /** The queue's number of partitions if the leader hint concerns one partition, and otherwise 0. */
+  readonly partitions: number;
   readonly bytes: Uint8Array;
   /** The payload is `bytes` from here to the end. */
   readonly payloadStart: number;
@@ -127,6 +131,8 @@ export interface FrameHeader {
   readonly method?: Method;
   /** Responses only. */
   readonly leaderUrl?: string;
+  /** Set if `leaderUrl` is the leader of one partition: the queue's number of partitions. */
+  readonly partitions?: number;
 }
 
 const KINDS: ReadonlySet<number> = new Set(Object.values(FRAME_KIND));
@@ -145,7 +151,8 @@ export function beginFrame(writer: WireWriter, header: FrameHeader): void {
   writer.u32(header.requestId);
   writer.u8(header.kind);
   writer.u8(header.method ?? 0);
-  writer.u16(hint === undefined ? 0 : FLAG_LEADER_HINT);
+  writer.u8(hint === undefined ? 0 : FLAG_LEADER_HINT);
+  writer.u8(header.partitions ?? 0);
   if (hint !== undefined) writer.text16(hint);
 }
 
@@ -163,10 +170,10 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   const requestId =
     (at(bytes, 0) | (at(bytes, 1) << 8) | (at(bytes, 2) << 16) | (at(bytes, 3) << 24)) >>> 0;
   const method = at(bytes, 5);
-  const flags = at(bytes, 6) | (at(bytes, 7) << 8);
+  const flags = at(bytes, 6);
   if (kind !== FRAME_KIND.response || (flags & FLAG_LEADER_HINT) === 0) {
     const payloadStart = FRAME_HEADER_BYTES;
-    return { requestId, kind, method, leaderUrl: undefined, bytes, payloadStart };
+    return { requestId, kind, method, leaderUrl: undefined, partitions: 0, bytes, payloadStart };
   }
   const length = at(bytes, FRAME_HEADER_BYTES) | (at(bytes, FRAME_HEADER_BYTES + 1) << 8);
   const urlStart = FRAME_HEADER_BYTES + 2;
@@ -175,7 +182,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
     throw malformedFrame("its leader hint extends past the end of the frame");
   let leaderUrl = "";
   for (let i = urlStart; i < payloadStart; i++) leaderUrl += String.fromCharCode(at(bytes, i));
-  return { requestId, kind, method, leaderUrl, bytes, payloadStart };
+  return { requestId, kind, method, leaderUrl, partitions: at(bytes, 7), bytes, payloadStart };
 }
 
 function at(bytes: Uint8Array, index: number): number {

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 14;
+export const PROTOCOL_VERSION = 15;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -89,5 +89,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     schemas: "3eb8314282498615",
     summary:
       "AdminService, duplicates and warnings in send responses, expired messages in queue statistics, Raft groups.",
+  },
+  {
+    version: 15,
+    schemas: "8cc00f72b5083102",
+    summary: "Partitioned queues.",
   },
 ];

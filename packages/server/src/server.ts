@@ -378,7 +378,7 @@ class ServerNode implements RunningServer {
         freeBytes: () => this.#freeBytes(),
       },
       clientUrl: () => this.clientUrl,
-      leaderUrl: (queue) => this.#leaderUrl(queue),
+      leaderUrl: (queue, key) => this.#leaderUrl(queue, key),
       onAcceptError: this.#acceptFailed,
     });
   }
@@ -459,8 +459,8 @@ class ServerNode implements RunningServer {
   readonly #peerReports = (): readonly NodeReport[] =>
     this.#engine.peerReports(nodeClock.monotonicMs());
 
-  #leaderUrl(queue: string | undefined): string | undefined {
-    const leader = leaderOfQueue(this.#engine, queue);
+  #leaderUrl(queue: string | undefined, key?: string | number): string | undefined {
+    const leader = leaderOfQueue(this.#engine, queue, key);
     if (leader === 0) return undefined;
     if (leader === this.#config.nodeId) return this.clientUrl;
     const url = this.#peerReports().find((report) => report.id === leader)?.clientUrl ?? "";

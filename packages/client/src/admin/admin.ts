@@ -26,6 +26,7 @@ import {
   METHOD,
   type MethodName,
   type MoveTask as MoveTaskMessage,
+  type QueuePartition as PartitionMessage,
   PauseQueueRequestSchema,
   PauseQueueResponseSchema,
   PurgeQueueRequestSchema,
@@ -38,6 +39,7 @@ import {
   StartMoveTaskResponseSchema,
   StatusRequestSchema,
   StatusResponseSchema,
+  withScopeAdvice,
 } from "@kqueuey/contract";
 import type {
   ClusterStatus,
@@ -48,6 +50,7 @@ import type {
   QueueAttributeChanges,
   QueueDescription,
   QueuePage,
+  QueuePartition,
   StartMoveTaskOptions,
 } from "../api/client-types.ts";
 import type { CallOptions } from "../api/types.ts";
@@ -63,6 +66,11 @@ export interface ProtobufCall<Q extends DescMessage, A extends DescMessage> {
   readonly request: readonly [Q, MessageShape<Q>];
   readonly response: A;
 }
+
+/** The feature level from which every node knows partitions. */
+const PARTITIONS_LEVEL = 4;
+const SCOPE_ADVICE =
+  'set the attribute fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication } in the same call';
 
 /** Implements the client's calls that manage queues, move tasks and the cluster. */
 export class Admin {
@@ -94,8 +102,9 @@ export class Admin {
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
-        : error;
+        : withScopeAdvice(error, queue, SCOPE_ADVICE);
     });
+    await this.#confirmPartitions(queue, options.attributes?.partitions, options);
     return { created };
   }
 
@@ -123,6 +132,7 @@ export class Admin {
       modifiedAtMs: Number(result.modifiedAtMs),
       pausedAtMs: result.pausedAtMs === undefined ? undefined : Number(result.pausedAtMs),
       ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
+      ...(result.partitions.length === 0 ? {} : { partitions: result.partitions.map(partitionOf) }),
     };
   }
 
@@ -164,7 +174,22 @@ export class Admin {
         response: SetQueueAttributesResponseSchema,
       },
       options,
-    );
+    ).catch((error: unknown) => {
+      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
+    });
+    await this.#confirmPartitions(queue, changes.partitions, options);
+  }
+
+  /** Throws UNSUPPORTED if the call went to a server of an earlier release, which ignores the attribute. */
+  async #confirmPartitions(
+    queue: string,
+    count: number | undefined,
+    options: CallOptions,
+  ): Promise<void> {
+    if ((count ?? 1) === 1 || this.#rpc.featureLevel >= PARTITIONS_LEVEL) return;
+    if ((await this.describeQueue(queue, options)).partitions !== undefined) return;
+    const text = `queue ${queue} has all given attributes except partitions, which the server does not support: upgrade all nodes, then run kqueuey cluster upgrade`;
+    throw new KQueueyError("UNSUPPORTED", text, { details: { attribute: "partitions" } });
   }
 
   async deleteQueue(queue: string, options: CallOptions): Promise<void> {
@@ -335,6 +360,11 @@ function queueExistsError(queue: string, cause: KQueueyError): KQueueyError {
   const what = details["attribute"] ?? "configuration";
   const text = `queue ${queue} already exists with a different ${what}: ensureQueue updates an existing queue`;
   return new KQueueyError("QUEUE_EXISTS", text, { details, cause });
+}
+
+function partitionOf(message: PartitionMessage): QueuePartition {
+  const { generation, index, raftGroup, isDraining, available, inFlight, delayed } = message;
+  return { generation, index, raftGroup, isDraining, available, inFlight, delayed };
 }
 
 const MOVE_TASK_STATUSES: readonly MoveTaskStatus[] = [

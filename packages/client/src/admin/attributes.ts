@@ -36,6 +36,7 @@ const NUMBERS: Rules = {
   retentionMs: integerInRange(RELAXED_LIMITS.retentionMs),
   maximumMessageBytes: integerInRange(RELAXED_LIMITS.maximumMessageBytes),
   receiveWaitMs: integerInRange(RELAXED_LIMITS.receiveWaitMs),
+  partitions: integerInRange(RELAXED_LIMITS.partitions),
 };
 const FIFO: Rules = {
   deduplicationScope: oneOf("queue", "messageGroup"),
@@ -114,12 +115,13 @@ function checkObject(name: string, given: Readonly<Record<string, unknown>>): ob
 
 /** Converts new or changed attributes to their protobuf message. */
 export function attributesMessage(attributes: NewQueueAttributes): AttributesMessage {
-  const { deadLetter, fifo, fairness, ...numbers } = attributes;
+  const { deadLetter, fifo, fairness, partitions, ...numbers } = attributes;
   return create(QueueAttributesSchema, {
     ...numbers,
     ...(deadLetter === undefined ? {} : { deadLetter }),
     ...(fifo === undefined ? {} : { fifo }),
     ...(fairness === undefined ? {} : { fairness }),
+    ...(partitions === undefined ? {} : { partitions }),
   });
 }
 
@@ -148,6 +150,7 @@ export function attributesOf(message: AttributesMessage | undefined): QueueAttri
         : { queue: deadLetter.queue, maximumReceives: deadLetter.maximumReceives },
     fifo: message?.fifo === undefined ? undefined : fifoOf(message.fifo),
     fairness: fairnessOf(message?.fairness),
+    ...(message?.partitions === undefined ? {} : { partitions: message.partitions }),
   };
 }
 

@@ -82,7 +82,9 @@ function differences(
   wanted: WantedQueueAttributes,
 ): QueueAttributeChanges {
   const scope = wanted.fifo?.deduplicationScope;
-  if (scope !== undefined && has.fifo !== undefined && scope !== has.fifo.deduplicationScope) {
+  const isRepartitioned = (wanted.partitions ?? 1) > 1 && wanted.partitions !== has.partitions;
+  const isAllowed = scope === undefined || (scope === "messageGroup" && isRepartitioned);
+  if (!isAllowed && has.fifo !== undefined && scope !== has.fifo.deduplicationScope) {
     throw new KQueueyError(
       "QUEUE_EXISTS",
       `the FIFO queue ${queue} has deduplicationScope "${has.fifo.deduplicationScope}", which ` +
@@ -102,6 +104,7 @@ function attributeOf(has: QueueAttributes, name: string): unknown {
   const values: Readonly<Record<string, unknown>> = {
     ...has,
     fairness: has.fairness ?? FAIRNESS_DEFAULTS,
+    partitions: has.partitions ?? 1,
   };
   return values[name];
 }

@@ -24,11 +24,14 @@ export interface BatchOptions {
    * batch waits 20 ms, except that it does not wait while sends arrive one at a time.
    */
   readonly lingerMs?: number;
-  /** The maximum number of batches in flight per queue, from 1 to 64. Default: 4. */
+  /**
+   * The maximum number of batches in flight per queue, from 1 to 64. Default: 4. Each further partition of a standard
+   * queue adds one, and a partitioned FIFO queue has one per partition.
+   */
   readonly maxInFlight?: number;
   /**
    * The maximum number of bytes per queue that may wait to be sent. Beyond it, `send` rejects with `THROTTLED`.
-   * Default: 64 MiB.
+   * For a partitioned FIFO queue, the limit applies to each partition. Default: 64 MiB.
    */
   readonly maxPendingBytes?: number;
 }
@@ -102,6 +105,12 @@ export interface QueueAttributes {
   readonly fifo: FifoAttributes | undefined;
   /** The fairness thresholds of a standard queue. `undefined` means the defaults: 30 messages and 10 %. */
   readonly fairness: Fairness | undefined;
+  /**
+   * The number of partitions, from 1 to 64. Partitions spread one busy queue over several nodes, and their number can
+   * be changed while the queue is in use. A FIFO queue needs the deduplication scope `messageGroup`. Default: 1. A
+   * description omits it if the queue has never been partitioned.
+   */
+  readonly partitions?: number | undefined;
 }
 
 /**
@@ -119,7 +128,10 @@ export interface Fairness {
 
 /** The deduplication settings of a FIFO queue. */
 export interface FifoAttributes {
-  /** Whether a deduplication id applies to the whole queue or to one message group. It cannot be changed. */
+  /**
+   * Whether a deduplication id applies to the whole queue or to one message group. It can be changed only to
+   * `messageGroup`, by a call that also changes `partitions`.
+   */
   readonly deduplicationScope: "queue" | "messageGroup";
   /** Whether a message without a deduplication id uses the SHA-256 hash of its body as one. */
   readonly contentBasedDeduplication: boolean;
@@ -194,8 +206,31 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
   readonly pausedAtMs?: number | undefined;
-  /** The id of the Raft group that holds the queue's messages, unless it is group 0. See {@link GroupStatus}. */
+  /**
+   * The id of the Raft group that holds the queue's messages, unless it is group 0 or the queue has partitions. See
+   * {@link GroupStatus}.
+   */
   readonly raftGroup?: number;
+  /** The partitions, oldest generation first. It is absent if the queue has never been partitioned. */
+  readonly partitions?: readonly QueuePartition[];
+}
+
+/** One partition of a queue, and its message counts. */
+export interface QueuePartition {
+  /** Increases with each change of the number of partitions. Generation 0 is the queue before its first change. */
+  readonly generation: number;
+  /** The position in the generation, from 0. */
+  readonly index: number;
+  /** The id of the Raft group that holds the partition's messages. See {@link GroupStatus}. */
+  readonly raftGroup: number;
+  /** Whether a newer generation takes the new messages. The cluster removes the partition after it has drained. */
+  readonly isDraining: boolean;
+  /** The number of messages that can be received now. */
+  readonly available: number;
+  /** The number of messages that are leased to consumers. */
+  readonly inFlight: number;
+  /** The number of messages whose delay has not elapsed. */
+  readonly delayed: number;
 }
 
 /** Options of {@link Client.listQueues}. */

@@ -121,7 +121,8 @@ export interface Message<Data = unknown> {
   readonly lastError?: string | undefined;
   /**
    * A number that increases with every lease that the queue grants. Pass it to the storage that you write to, so that
-   * the storage can reject writes from a consumer whose lease has expired.
+   * the storage can reject writes from a consumer whose lease has expired. In a partitioned queue, it increases within
+   * each partition and each FIFO message group.
    */
   readonly fencingToken: number;
   /** For a dead letter, the name of the queue that it came from. */

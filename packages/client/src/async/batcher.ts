@@ -41,6 +41,7 @@ export class Batcher<E> {
   readonly #timers: Timers;
   readonly #config: BatcherConfig;
   readonly #start: StartBatch<E>;
+  readonly #maxInFlight: () => number;
   #entries: E[] = [];
   #sizes: number[] = [];
   #bytes = 0;
@@ -56,10 +57,17 @@ export class Batcher<E> {
   #cancelLinger: (() => void) | undefined;
   #whenIdle: (() => void)[] = [];
 
-  constructor(timers: Timers, config: BatcherConfig, start: StartBatch<E>) {
+  /** `maxInFlight` replaces the configured limit with one that can change. */
+  constructor(
+    timers: Timers,
+    config: BatcherConfig,
+    start: StartBatch<E>,
+    maxInFlight: () => number = () => config.maxInFlight,
+  ) {
     this.#timers = timers;
     this.#config = config;
     this.#start = start;
+    this.#maxInFlight = maxInFlight;
   }
 
   /** The entries that have not been sent yet. */
@@ -133,7 +141,7 @@ export class Batcher<E> {
   }
 
   #sendFullBatches(): void {
-    while (this.#isFull() && this.#inFlight < this.#config.maxInFlight) this.#startOne();
+    while (this.#isFull() && this.#inFlight < this.#maxInFlight()) this.#startOne();
   }
 
   /**
@@ -141,7 +149,7 @@ export class Batcher<E> {
    */
   flush(): void {
     this.#isUrgent = this.#entries.length > 0;
-    while (this.#entries.length > 0 && this.#inFlight < this.#config.maxInFlight) this.#startOne();
+    while (this.#entries.length > 0 && this.#inFlight < this.#maxInFlight()) this.#startOne();
   }
 
   #startOne(): void {

@@ -2,12 +2,16 @@
  * Sends the operations on one queue's received messages: tombstones (acknowledgements), lease extensions and releases.
  * Single operations and short lists are combined into shared batches, without a promise per operation. Long lists get
  * their own batches.
+ *
+ * A batch has the receipts of only one Raft group. It can therefore go directly to that group's leader, and a partition
+ * that is unavailable does not hold back the receipts of the others.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   decodeReceiptResponse,
   ExtendRequestSchema,
   encodeTombstoneRequest,
+  groupOfReceipt,
   type HotIndexedReceiptResult,
   KQueueyError,
   METHOD,
@@ -83,20 +87,28 @@ const BATCHES: BatcherConfig = {
   maxInFlight: IN_FLIGHT_MAX,
   maxPendingBytes: PENDING_BYTES_MAX,
 };
+/** The maximum number of Raft groups with batchers of their own. Further groups share those of group 0. */
+const GROUPS_MAX = 256;
+
+/** The batchers for the receipts of one Raft group. */
+interface GroupBatchers {
+  /** The batchers for entries that no caller awaits. */
+  readonly unawaited: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
+  /**
+   * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
+   * batchers. During an outage such entries keep retrying, and in a shared batcher they would hold back other entries
+   * beyond their timeouts.
+   */
+  readonly awaited: Map<string, Batcher<AwaitedEntry>>;
+}
 
 /** Batches the receipt operations of one queue. */
 export class Receipts {
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
-  /** The batchers for entries that no caller awaits. */
-  readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
-  /**
-   * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
-   * batchers. During an outage such entries keep retrying, and in a shared batcher they would hold back other entries
-   * beyond their timeouts.
-   */
-  readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
+  readonly #deferMs: number;
+  readonly #groups = new Map<number, GroupBatchers>();
   /** The number of `limitDrain` calls whose entries are still pending. */
   #drainLimits = 0;
 
@@ -105,23 +117,13 @@ export class Receipts {
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
-    const batcher = (action: ReceiptAction) => {
-      const config: BatcherConfig = { ...BATCHES, deferMs: action === "tombstone" ? deferMs : 0 };
-      return new Batcher<ReceiptEntry>(rpc.timers, config, (entries, done) =>
-        this.#runBatch(action, entries, { options: {}, done }),
-      );
-    };
-    this.#batchers = {
-      tombstone: batcher("tombstone"),
-      extend: batcher("extend"),
-      release: batcher("release"),
-      releaseUnprocessed: batcher("releaseUnprocessed"),
-    };
+    this.#deferMs = deferMs;
   }
 
   /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
   add(action: ReceiptAction, entry: ReceiptEntry, isDeferrable = false): void {
-    if (!this.#batchers[action].add(entry, RECEIPT_BYTES, isDeferrable)) this.#rejectEntry(entry);
+    const batcher = this.#batchersOf(entry).unawaited[action];
+    if (!batcher.add(entry, RECEIPT_BYTES, isDeferrable)) this.#rejectEntry(entry);
   }
 
   /** Like `add`, for a caller that awaits the result for up to `timeoutMs`. */
@@ -131,20 +133,50 @@ export class Receipts {
     timeoutMs: number = this.#rpc.timeoutMs,
   ): void {
     entry.endsMs = this.#rpc.timers.nowMs() + timeoutMs;
-    const batcher = this.#awaitedBatcher(action, timeoutMs > this.#rpc.timeoutMs);
+    const isLonger = timeoutMs > this.#rpc.timeoutMs;
+    const batcher = this.#awaitedBatcher(this.#batchersOf(entry), action, isLonger);
     if (!batcher.add(entry, RECEIPT_BYTES)) this.#rejectEntry(entry);
   }
 
-  #awaitedBatcher(action: ReceiptAction, isLonger: boolean): Batcher<AwaitedEntry> {
+  #batchersOf(operation: ReceiptOperation): GroupBatchers {
+    const group = groupOf(operation);
+    return this.#groups.get(group) ?? this.#addGroup(this.#groups.size < GROUPS_MAX ? group : 0);
+  }
+
+  #addGroup(group: number): GroupBatchers {
+    const batcher = (action: ReceiptAction) => {
+      const deferMs = action === "tombstone" ? this.#deferMs : 0;
+      return new Batcher<ReceiptEntry>(this.#rpc.timers, { deferMs, ...BATCHES }, (entries, done) =>
+        this.#runBatch(action, entries, { options: {}, done }),
+      );
+    };
+    const batchers = this.#groups.get(group) ?? {
+      unawaited: {
+        tombstone: batcher("tombstone"),
+        extend: batcher("extend"),
+        release: batcher("release"),
+        releaseUnprocessed: batcher("releaseUnprocessed"),
+      },
+      awaited: new Map(),
+    };
+    this.#groups.set(group, batchers);
+    return batchers;
+  }
+
+  #awaitedBatcher(
+    { awaited }: GroupBatchers,
+    action: ReceiptAction,
+    isLonger: boolean,
+  ): Batcher<AwaitedEntry> {
     const name = isLonger ? `${action} longer` : action;
-    let batcher = this.#awaited.get(name);
+    let batcher = awaited.get(name);
     if (batcher === undefined) {
       const { timers } = this.#rpc;
       batcher = new Batcher<AwaitedEntry>(timers, BATCHES, (entries, done) => {
         const options = { timeoutMs: timeLeft(entries, timers.nowMs()) };
         this.#runBatch(action, entries, { options, done });
       });
-      this.#awaited.set(name, batcher);
+      awaited.set(name, batcher);
     }
     return batcher;
   }
@@ -157,7 +189,7 @@ export class Receipts {
 
   /** Sends deferred tombstones now. */
   flush(): void {
-    this.#batchers.tombstone.flush();
+    for (const { unawaited } of this.#groups.values()) unawaited.tombstone.flush();
   }
 
   /** Applies the action to all entries and returns their outcomes in order. Rejects if a whole batch fails. */
@@ -171,17 +203,14 @@ export class Receipts {
       return this.#allInSharedBatches(action, entries);
     }
     const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
-    const batches: Promise<void>[] = [];
-    for (let start = 0; start < entries.length; start += BATCH_MAX) {
-      const batch = entries.slice(start, start + BATCH_MAX);
-      const response = this.#rpc.call(this.#call(action, batch), options);
-      batches.push(
-        response.then(({ exceptions }) => {
-          for (const result of exceptions) outcomes[start + result.index] = toOutcome(result);
-        }),
-      );
-    }
-    await allSettledOrThrow(batches);
+    const calls = divide(entries).map(async ({ operations, positions }) => {
+      const { exceptions } = await this.#rpc.call(this.#call(action, operations), options);
+      for (const result of exceptions) {
+        const position = positions[result.index];
+        if (position !== undefined) outcomes[position] = toOutcome(result);
+      }
+    });
+    await allSettledOrThrow(calls);
     return outcomes;
   }
 
@@ -237,8 +266,10 @@ export class Receipts {
 
   /** Lease renewals are not awaited, because they are of no use to a client that is closing. */
   #whenIdle(): Promise<unknown> {
-    const { tombstone, release, releaseUnprocessed } = this.#batchers;
-    const batchers = [tombstone, release, releaseUnprocessed, ...this.#awaited.values()];
+    const batchers = [...this.#groups.values()].flatMap(({ unawaited, awaited }) => {
+      const { tombstone, release, releaseUnprocessed } = unawaited;
+      return [tombstone, release, releaseUnprocessed, ...awaited.values()];
+    });
     return Promise.all(batchers.map((batcher) => batcher.idle()));
   }
 
@@ -270,6 +301,7 @@ export class Receipts {
     return {
       method: METHOD[action === "releaseUnprocessed" ? "release" : action],
       queue: this.#queue,
+      partitionKey: entries[0] === undefined ? 0 : groupOf(entries[0]),
       mutates: true,
       isLongPoll: false,
       write: (writer) => writeRequest(writer, action, head, entries),
@@ -279,6 +311,34 @@ export class Receipts {
       }),
     };
   }
+}
+
+/** The operations of one call, and their positions in the caller's list. */
+interface Share {
+  readonly operations: ReceiptOperation[];
+  readonly positions: number[];
+}
+
+/** Divides a list into calls, each with the receipts of one Raft group. */
+function divide(operations: readonly ReceiptOperation[]): readonly Share[] {
+  const shares: Share[] = [];
+  const open = new Map<number, Share>();
+  operations.forEach((operation, position) => {
+    const group = groupOf(operation);
+    let share = open.get(group);
+    if (share === undefined || share.positions.length === BATCH_MAX) {
+      share = { operations: [], positions: [] };
+      open.set(group, share);
+      shares.push(share);
+    }
+    share.operations.push(operation);
+    share.positions.push(position);
+  });
+  return shares;
+}
+
+function groupOf({ receipt }: ReceiptOperation): number {
+  return groupOfReceipt(typeof receipt === "string" ? receipt : receipt.packed.receipts.head);
 }
 
 function writeRequest(

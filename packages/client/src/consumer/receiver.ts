@@ -11,7 +11,7 @@ import {
 } from "@kqueuey/contract";
 import type { ReceiveOptions } from "../api/types.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
-import type { RpcClient } from "../rpc/rpc-client.ts";
+import type { Call, RpcClient } from "../rpc/rpc-client.ts";
 import { DeliveredMessage, type MessageContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import { SharedPolls } from "./shared-polls.ts";
@@ -90,7 +90,7 @@ export class Receiver {
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
       waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
-    const newRequest = () => ({
+    const request = {
       queue,
       maxMessages: options.maxMessages ?? 1,
       visibilityTimeoutMs,
@@ -98,47 +98,49 @@ export class Receiver {
       attemptId,
       bodiesAsData: true,
       packed: true,
-      requestId: this.#ids.next(),
-      waitMs: waitLeft(),
-    });
-    let request: ReturnType<typeof newRequest> | undefined;
+      firstAttempt: true,
+      requestId: "",
+      waitMs,
+    };
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
-    return this.#rpc.call<DeliveredMessage[]>(
-      {
-        method: METHOD.receive,
-        queue,
-        mutates: true,
-        isLongPoll,
-        permitTimeoutMs: isLongPoll ? longestMs : undefined,
-        begin: () => {
-          request = undefined;
-        },
-        // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
-        // attempt id, because the second request would get the same messages that the cancelled request is releasing.
-        mayYieldPermit: () =>
-          waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
-        write: (writer) => {
-          if (request === undefined) request = newRequest();
-          else request.waitMs = waitLeft();
-          encodeReceiveRequest(writer, request);
-        },
-        read: (bytes, start, { roundTripMs }) => {
-          const { messages, packed } = decodeReceiveResponse(bytes, start);
-          const all = packed === undefined ? messages : unpackMessages(packed);
-          const respondedMs = this.#context.timers.nowMs() - roundTripMs;
-          return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
-        },
-        abandoned: () => {
-          this.#pendingCleanups += 1;
-        },
-        late: (messages = []) => {
-          this.#releaseUnprocessed(messages);
-          this.#onCleanupDone();
-        },
+    const call: Call<DeliveredMessage[]> = {
+      method: METHOD.receive,
+      queue,
+      partitionKey: "",
+      mutates: true,
+      isLongPoll,
+      permitTimeoutMs: isLongPoll ? longestMs : undefined,
+      begin: () => {
+        request.requestId = this.#ids.next();
+        request.firstAttempt = true;
+        call.partitionKey = request.requestId;
       },
-      { signal, timeoutMs: options.timeoutMs ?? (isLongPoll ? undefined : longestMs) },
-    );
+      // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
+      // attempt id, because the second request would get the same messages that the cancelled request is releasing.
+      mayYieldPermit: () =>
+        waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
+      write: (writer) => {
+        request.waitMs = waitLeft();
+        encodeReceiveRequest(writer, request);
+        request.firstAttempt = false;
+      },
+      read: (bytes, start, { roundTripMs }) => {
+        const { messages, packed } = decodeReceiveResponse(bytes, start);
+        const all = packed === undefined ? messages : unpackMessages(packed);
+        const respondedMs = this.#context.timers.nowMs() - roundTripMs;
+        return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
+      },
+      abandoned: () => {
+        this.#pendingCleanups += 1;
+      },
+      late: (messages = []) => {
+        this.#releaseUnprocessed(messages);
+        this.#onCleanupDone();
+      },
+    };
+    const timeoutMs = options.timeoutMs ?? (isLongPoll ? undefined : longestMs);
+    return this.#rpc.call(call, { signal, timeoutMs });
   }
 
   /**

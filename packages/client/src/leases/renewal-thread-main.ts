@@ -300,7 +300,8 @@ function renewOverdue(): void {
   for (const batch of batches.values()) {
     const { queue, leaseMs, blockedMaxMs } = batch.spec;
     if (now < batch.untilMs - leaseMs * LEFT_MIN) continue;
-    const key = `${leaseMs} ${queue}`;
+    // The first characters of a receipt name its Raft group. One call for two groups would fail if either is down.
+    const key = `${leaseMs} ${queue} ${handleOf({ at: 0, spec: batch.spec }).slice(0, 4)}`;
     const due = byQueue.get(key) ?? [];
     byQueue.set(key, due);
     for (const lease of leasesOf(batch).values()) {
@@ -351,7 +352,7 @@ function report(leases: readonly Lease[], renewal: FromThread["renewal"]): void 
   port.postMessage(message);
 }
 
-function handleOf({ at, spec }: Lease): string {
+function handleOf({ at, spec }: Pick<Lease, "at" | "spec">): string {
   const { receipts } = spec;
   if (!("parts" in receipts)) return receipts[at] ?? "";
   const { head, parts, tail } = receipts;

@@ -22,7 +22,7 @@ import type {
   SendFailure,
   Sent,
 } from "../api/types.ts";
-import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -31,6 +31,7 @@ import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validat
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
+import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
 
 /**
  * The default time for which a partial batch waits for the batch in flight. Waiting is faster than sending two
@@ -66,7 +67,7 @@ export class Sender {
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
-  readonly #batcher: Batcher<SendEntry>;
+  readonly #lanes: SendLanes<SendEntry>;
   readonly #traits: QueueTraits;
   #hasWarned = false;
 
@@ -76,9 +77,13 @@ export class Sender {
     this.#rpc = rpc;
     this.#ids = ids;
     this.#config = config;
-    this.#batcher = new Batcher(rpc.timers, config, (entries, done) =>
-      this.#runBatch(entries, done),
-    );
+    this.#lanes = new SendLanes({
+      timers: rpc.timers,
+      config,
+      isFifo: this.#traits.isFifo,
+      partitionCount: () => rpc.partitionCountOf(queue),
+      start: (entries, done, partition) => this.#runBatch(entries, done, partition),
+    });
   }
 
   send(input: NewMessage, options: CallOptions): Promise<Sent> {
@@ -92,7 +97,7 @@ export class Sender {
         const endsMs = timers.nowMs() + (options.timeoutMs ?? timeoutMs);
         const hasOwnTimeout = options.timeoutMs !== undefined;
         entry = { message, resolve, reject, endsMs, hasOwnTimeout, isAbandoned: false };
-        if (!this.#batcher.add(entry, message.bytes)) {
+        if (!this.#lanes.add(entry, message.bytes, message.groupId)) {
           const { maxPendingBytes } = this.#config;
           const text = `the send buffer for ${this.#queue} is full (${maxPendingBytes} bytes); await some sends`;
           reject(new KQueueyError("THROTTLED", text));
@@ -170,10 +175,10 @@ export class Sender {
 
   /** Flushes, and resolves when no send is waiting or in flight. */
   idle(): Promise<void> {
-    return this.#batcher.idle();
+    return this.#lanes.idle();
   }
 
-  #runBatch(entries: SendEntry[], done: () => void): void {
+  #runBatch(entries: SendEntry[], done: () => void, partition: PartitionChoice | undefined): void {
     const live = entries.filter((entry) => !entry.isAbandoned);
     if (live.length === 0) {
       done();
@@ -187,7 +192,7 @@ export class Sender {
       cancelBatchTimeout();
       cancelQueuedTimeout();
     };
-    this.#call(messages, false, { timeoutMs }).then(
+    this.#call(messages, false, { timeoutMs }, partition).then(
       ({ results }) => {
         cancelTimeouts();
         done();
@@ -216,6 +221,7 @@ export class Sender {
         this.#runBatch(
           live.filter((entry) => !rejected.has(entry)),
           done,
+          partition,
         );
       },
     );
@@ -243,7 +249,7 @@ export class Sender {
     let end = noop;
     const expireQueued = (): void => {
       const nowMs = timers.nowMs();
-      for (const entry of this.#batcher.waiting) {
+      for (const entry of this.#lanes.waiting) {
         if (entry.hasOwnTimeout || entry.isAbandoned || entry.endsMs > nowMs) continue;
         entry.isAbandoned = true;
         entry.reject(timeoutError(timeoutMs));
@@ -267,8 +273,19 @@ export class Sender {
     messages: readonly OutgoingMessage[],
     omitSuccesses: boolean,
     options: CallOptions,
+    partition?: PartitionChoice,
   ): Promise<HotSendResponse> {
-    const head = { queue: this.#queue, omitSuccesses, requestId: this.#ids.next() };
+    const count = this.#rpc.partitionCountOf(this.#queue);
+    if (partition === undefined && count > 1) {
+      return this.#lanes.onLeastBusy(count, (chosen) =>
+        this.#call(messages, omitSuccesses, options, chosen),
+      );
+    }
+    const requestId =
+      partition === undefined
+        ? this.#ids.next()
+        : this.#ids.nextFor(partition.index, partition.count);
+    const head = { queue: this.#queue, omitSuccesses, requestId };
     const write = messages.every(isPlain)
       ? packedWriter(head, messages)
       : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
@@ -276,6 +293,7 @@ export class Sender {
       {
         method: METHOD.send,
         queue: this.#queue,
+        partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
         write,

@@ -43,8 +43,8 @@ const UNSENT_BYTES_MAX = 16_777_216;
 
 /** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
 export interface ResponseSink {
-  /** The payload is `bytes` from `start` on. `leaderUrl` is set if the node forwarded the call to the leader. */
-  response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void;
+  /** The frame has a `leaderUrl` if the node forwarded the call to the leader. */
+  response(frame: Frame): void;
   /** `mayHaveHappened` is true if the call may have taken effect despite the error. */
   failed(error: KQueueyError, mayHaveHappened: boolean): void;
 }
@@ -272,7 +272,7 @@ export class Connection {
   #response(frame: Frame): void {
     const late = this.#abandoned.get(frame.requestId);
     if (late !== undefined) late(frame.bytes, frame.payloadStart);
-    this.#take(frame.requestId)?.response(frame.bytes, frame.payloadStart, frame.leaderUrl);
+    this.#take(frame.requestId)?.response(frame);
   }
 
   #take(id: number): ResponseSink | undefined {

@@ -8,11 +8,12 @@
  * to the other members only when it needs to fail over. It sends the access key to an advertised address only after
  * that address has reported the cluster's identity.
  */
-import { isDowngrade, KQueueyError } from "@kqueuey/contract";
+import { isDowngrade, KQueueyError, type PartitionKey } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { Connection } from "./connection.ts";
 import { streamUrl } from "./endpoint.ts";
 import { checkingIdentity } from "./identity-check.ts";
+import { PartitionLeaders } from "./partition-leaders.ts";
 import { TLS_FAILURE_PREFIX } from "./tls-failure.ts";
 
 /** The bounds of the backoff between connection attempts. */
@@ -61,6 +62,7 @@ export class Pool {
   readonly #transport: Transport;
   readonly #nodes = new Map<string, Node>();
   readonly #leaderOfQueue = new Map<string, string>();
+  readonly #partitionLeaders = new PartitionLeaders();
   readonly #waiting = new Set<() => void>();
   #leader: string | undefined;
   #clusterId: string | undefined;
@@ -82,11 +84,14 @@ export class Pool {
 
   /**
    * Returns a connection for a call about `queue`, or undefined while none is usable, in which case the caller waits
-   * with `whenUsable`. `avoid` is returned only if no other connection is usable.
+   * with `whenUsable`. `avoid` is returned only if no other connection is usable. `key` selects one partition if the
+   * queue has several.
    */
-  pick(queue: string, avoid: Connection | undefined): Connection | undefined {
+  pick(queue: string, avoid: Connection | undefined, key?: PartitionKey): Connection | undefined {
     this.#start();
-    const leader = this.#find(this.#leaderOfQueue.get(queue) ?? this.#leader);
+    const leader = this.#find(
+      this.#partitionLeaders.get(queue, key) ?? this.#leaderOfQueue.get(queue) ?? this.#leader,
+    );
     if (leader?.connection?.usable === true && leader.connection !== avoid) {
       return leader.connection;
     }
@@ -145,16 +150,32 @@ export class Pool {
 
   /** Records the leader that a node named for a queue, or for the whole cluster if `queue` is "". */
   learnLeader(queue: string, leaderUrl: string): void {
-    if (this.#closed) return;
-    const node = this.#discover(leaderUrl);
-    if (node === undefined) return;
-    const { url } = node;
-    if (isStandby(node)) this.#connect(node);
+    this.#partitionLeaders.delete(queue);
+    const url = this.#connectAdvertised(leaderUrl);
+    if (url === undefined) return;
     if (queue === "") this.#leader = url;
     else {
       if (this.#leaderOfQueue.size >= LEADERS_MAX) this.#leaderOfQueue.clear();
       this.#leaderOfQueue.set(queue, url);
     }
+  }
+
+  /** Records the leader that a node named for the partition that `key` selects among `count` partitions. */
+  learnPartitionLeader(queue: string, key: PartitionKey, count: number, leaderUrl: string): void {
+    // The count is recorded even if the address cannot be used, because senders batch by partition.
+    this.#partitionLeaders.set(queue, key, count, this.#connectAdvertised(leaderUrl) ?? "");
+  }
+
+  /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
+  partitionCountOf(queue: string): number {
+    return this.#partitionLeaders.countOf(queue);
+  }
+
+  /** Connects to an advertised address if necessary. Returns its WebSocket URL, unless the pool may not use it. */
+  #connectAdvertised(clientUrl: string): string | undefined {
+    const node = this.#closed ? undefined : this.#discover(clientUrl);
+    if (node !== undefined && isStandby(node)) this.#connect(node);
+    return node?.url;
   }
 
   /** Drops the cached leader after that node reported that it is not the leader and knows of no leader. */

@@ -8,9 +8,11 @@
  */
 
 import {
+  type Frame,
   KQueueyError,
   METHOD,
   type Method,
+  type PartitionKey,
   REQUEST_ID_WINDOW_MS,
   type WireWriter,
 } from "@kqueuey/contract";
@@ -45,6 +47,8 @@ export interface Call<A> {
   readonly method: Method;
   /** Selects the node to call. It is "" if the call does not concern a queue. */
   readonly queue: string;
+  /** Selects the node to call if the queue is partitioned. `begin` may change it. */
+  partitionKey?: PartitionKey;
   /** Whether executing the call twice would have an additional effect. Such a call carries a request id. */
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
@@ -106,6 +110,16 @@ export class RpcClient {
 
   get timers(): Timers {
     return this.#transport.timers;
+  }
+
+  /** The highest feature level that the cluster has reported. */
+  get featureLevel(): number {
+    return this.#pool.featureLevel;
+  }
+
+  /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
+  partitionCountOf(queue: string): number {
+    return this.#pool.partitionCountOf(queue);
   }
 
   /** Executes a call. Rejects with a `KQueueyError`. `options.timeoutMs` overrides the default timeout. */
@@ -263,10 +277,10 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#end().reject(error);
   }
 
-  response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void {
+  response({ bytes, payloadStart: start, leaderUrl, partitions }: Frame): void {
     const connection = this.#connection;
     this.#id = undefined;
-    if (leaderUrl !== undefined) this.#pool.learnLeader(this.#call.queue, leaderUrl);
+    if (leaderUrl !== undefined) this.#learnLeader(leaderUrl, partitions);
     let response: A;
     try {
       response = this.#call.read(bytes, start, this.#timing(connection));
@@ -277,6 +291,12 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#end().resolve(response);
+  }
+
+  #learnLeader(leaderUrl: string, partitions: number): void {
+    const { queue, partitionKey } = this.#call;
+    if (partitions === 0 || partitionKey === undefined) this.#pool.learnLeader(queue, leaderUrl);
+    else this.#pool.learnPartitionLeader(queue, partitionKey, partitions, leaderUrl);
   }
 
   failed(error: KQueueyError, mayHaveHappened: boolean): void {
@@ -319,8 +339,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method } = this.#call;
-    const connection = this.#pool.pick(queue, avoid);
+    const { queue, method, partitionKey } = this.#call;
+    const connection = this.#pool.pick(queue, avoid, partitionKey);
     if (connection === undefined) {
       const rejection = this.#pool.authenticationError() ?? this.#pool.tlsError();
       if (rejection !== undefined) {

@@ -229,6 +229,7 @@ describe("receive", () => {
       bodiesAsData: fc.boolean(),
       packed: fc.boolean(),
       attemptId: maybe(text),
+      firstAttempt: fc.boolean(),
       requestId: text,
     });
     fc.assert(

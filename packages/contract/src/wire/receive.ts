@@ -25,6 +25,8 @@ export interface HotReceiveRequest {
   readonly packed: boolean;
   /** FIFO queues only: identifies a receive across its retries. */
   readonly attemptId?: string | undefined;
+  /** True if no earlier request had this request id. */
+  readonly firstAttempt?: boolean | undefined;
   /** Empty if the request has no id. */
   readonly requestId: string;
 }
@@ -61,6 +63,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   writer.boolFieldUnlessFalse(6, request.bodiesAsData);
   writer.boolFieldUnlessFalse(7, request.packed);
   if (request.attemptId !== undefined) writer.textField(8, request.attemptId);
+  writer.boolFieldUnlessFalse(9, request.firstAttempt === true);
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
 
@@ -75,6 +78,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
   let bodiesAsData = false;
   let packed = false;
   let attemptId: string | undefined;
+  let firstAttempt = false;
   let requestId = "";
   while (reader.next()) {
     switch (reader.field) {
@@ -102,6 +106,9 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
       case 8:
         attemptId = reader.text();
         break;
+      case 9:
+        firstAttempt = reader.bool();
+        break;
       case 15:
         requestId = reader.text();
         break;
@@ -117,6 +124,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
     maxBytes,
     bodiesAsData,
     packed,
+    firstAttempt,
     requestId,
   };
   return attemptId === undefined ? request : { ...request, attemptId };

@@ -27,6 +27,7 @@ import { createMetricsHandler } from "../api/admin/metrics.ts";
 import type { PeerRelay } from "../api/admin/peer-relay.ts";
 import { wrongClusterRoute } from "../api/admin/wrong-cluster-route.ts";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
+import { openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
@@ -99,7 +100,7 @@ export interface ClientPortDeps {
   >;
   /** The client URL of this node. `leaderUrl` returns that of the leader of a queue's group or of group 0. */
   clientUrl(): string;
-  leaderUrl(queue?: string): string | undefined;
+  leaderUrl(queue?: string, key?: string | number): string | undefined;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
 }
@@ -201,8 +202,9 @@ export class ClientPort {
     const { clientUrl, engine, leaderUrl, logger } = this.#deps;
     const featureLevel = (): number => engine.replica(CATALOGUE)?.machine.level ?? 1;
     const directory = (): ClusterDirectory => this.#directory.current;
+    const partitionsOf = (queue: string): number => openPartitionsOf(engine, queue);
     return new StreamEndpoint(this.#broker, {
-      node: { clusterId, nodeId, clientUrl, leaderUrl, featureLevel, directory },
+      node: { clusterId, nodeId, clientUrl, leaderUrl, partitionsOf, featureLevel, directory },
       onFault: (error, method, requestId) =>
         logger.error("rpc.fault", { requestId, method, error }),
     });

@@ -1,7 +1,7 @@
 /** A test server that serves the native API for a broker on a free loopback port. */
 import { STREAM_PATH } from "@kqueuey/contract";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../../src/api/rpc/connect-handler.ts";
-import type { StreamLimits } from "../../src/api/rpc/stream-connection.ts";
+import type { StreamLimits, StreamNode } from "../../src/api/rpc/stream-connection.ts";
 import { StreamEndpoint } from "../../src/api/rpc/stream-endpoint.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { createListener } from "../../src/http/listener.ts";
@@ -25,7 +25,8 @@ export interface RpcServerOptions {
   readonly bodyBytesInFlightMax?: number;
   readonly monotonicMs?: () => number;
   /** Replaces the server's fixed `leaderUrl`. */
-  readonly leaderUrl?: (queue?: string) => string;
+  readonly leaderUrl?: StreamNode["leaderUrl"];
+  readonly partitionsOf?: StreamNode["partitionsOf"];
 }
 
 /** Starts a server for `broker`. Dispose of it with `await using`. */
@@ -42,6 +43,7 @@ export async function startRpcServer(
     nodeId: 1,
     clientUrl: () => server.url,
     leaderUrl: options.leaderUrl ?? (() => server.leaderUrl),
+    partitionsOf: options.partitionsOf ?? (() => 0),
     featureLevel: () => server.featureLevel,
   };
   const stream = new StreamEndpoint(broker, { ...options, node, onFault });

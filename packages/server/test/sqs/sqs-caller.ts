@@ -3,6 +3,7 @@ import { encodeUtf8, must } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { SqsSettings } from "../../src/api/sqs/call.ts";
 import { createSqsApi, type SqsDeps } from "../../src/api/sqs/sqs-api.ts";
+import type { Broker } from "../../src/broker/broker.ts";
 import { nodeDigests } from "../../src/host/digests.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../src/http/exchange.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
@@ -25,6 +26,8 @@ interface CallerOptions extends Pick<SqsDeps, "authenticate"> {
   readonly cluster?: MemoryCluster;
   /** The nodes to which calls go, in round-robin order. Defaults to all. */
   readonly through?: readonly MemoryNode[];
+  /** Replaces each node's broker. */
+  readonly wrap?: (broker: Broker) => Broker;
 }
 
 export class SqsCaller {
@@ -35,12 +38,12 @@ export class SqsCaller {
   #calls = 0;
 
   constructor(options: CallerOptions = {}, settings: Partial<SqsSettings> = {}) {
-    const { cluster = new MemoryCluster(), through = cluster.nodes, ...deps } = options;
+    const { cluster = new MemoryCluster(), through = cluster.nodes, wrap, ...deps } = options;
     this.clock = cluster;
     this.#apis = through.map(({ broker }) =>
       createSqsApi(
         {
-          broker,
+          broker: wrap?.(broker) ?? broker,
           digests: nodeDigests,
           newRequestId: () => "00000000-0000-4000-8000-0000000000aa",
           onFault: (error) => this.faults.push(error),

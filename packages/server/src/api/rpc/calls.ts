@@ -22,6 +22,7 @@ import {
   RECEIPT_PART_BYTES,
   RELAXED_LIMITS,
   REQUEST_ID_BYTES,
+  withScopeAdvice,
 } from "@kqueuey/contract";
 import type {
   Broker,
@@ -189,7 +190,8 @@ export function receive(
     ...(waitMs === undefined ? {} : { waitMs }),
     ...(attemptId === undefined ? {} : { attemptId }),
   };
-  return broker.receive(context, queue, options);
+  const isFirstReceive = request.firstAttempt === true;
+  return broker.receive({ isFirstReceive, ...context }, queue, options);
 }
 
 /** Deletes received messages and returns one result per receipt handle, in order. */
@@ -336,7 +338,9 @@ export function createQueue(
   const { attributes, tags } = request;
   checkAttributes(request.queue, attributes);
   checkTags(tags);
-  return broker.createQueue(context, request.queue, { attributes, extra: {}, tags });
+  return broker
+    .createQueue(context, request.queue, { attributes, extra: {}, tags })
+    .catch(adviseOnScope(request.queue));
 }
 
 /** Changes attributes of a queue. */
@@ -355,10 +359,16 @@ export async function setQueueAttributes(
     const text = "fifo applies only to queues whose names end in .fifo: omit it";
     throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "fifo" } });
   }
-  await broker.setQueueAttributes(context, request.queue, {
-    attributes: request.attributes,
-    extra: {},
-  });
+  await broker
+    .setQueueAttributes(context, request.queue, { attributes: request.attributes, extra: {} })
+    .catch(adviseOnScope(request.queue));
+}
+
+function adviseOnScope(queue: string): (error: unknown) => never {
+  return (error) => {
+    const advice = 'set attributes.fifo.deduplication_scope to "messageGroup" in the same call';
+    throw withScopeAdvice(error, queue, advice);
+  };
 }
 
 /** Starts a task that moves a queue's messages to another queue. */
@@ -407,6 +417,7 @@ const ATTRIBUTE_RANGES = [
   ["retention_ms", "retentionMs", LIMITS.retentionMs],
   ["maximum_message_bytes", "maximumMessageBytes", LIMITS.maximumMessageBytes],
   ["receive_wait_ms", "receiveWaitMs", LIMITS.receiveWaitMs],
+  ["partitions", "partitions", LIMITS.partitions],
 ] as const;
 
 function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges): void {

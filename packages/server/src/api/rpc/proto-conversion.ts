@@ -97,9 +97,10 @@ function fromAttribute(attribute: AttributeMessage): HotAttribute {
 /** Converts a ReceiveRequest to the plain type. */
 export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
   const { queue, maxMessages, visibilityTimeoutMs, waitMs, maxBytes } = request;
-  const { bodiesAsData, packed, attemptId, requestId } = request;
+  const { bodiesAsData, packed, attemptId, firstAttempt, requestId } = request;
   const times = { visibilityTimeoutMs, waitMs };
-  return { queue, maxMessages, ...times, maxBytes, bodiesAsData, packed, attemptId, requestId };
+  const attempt = { attemptId, firstAttempt, requestId };
+  return { queue, maxMessages, maxBytes, bodiesAsData, packed, ...times, ...attempt };
 }
 
 /** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */
@@ -196,7 +197,7 @@ export function toAttribute(
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
   const { visibilityTimeoutMs, delayMs, retentionMs, maximumMessageBytes } = attributes;
-  const { receiveWaitMs, deadLetter, fifo, fairness } = attributes;
+  const { receiveWaitMs, deadLetter, fifo, fairness, partitions } = attributes;
   return {
     ...(visibilityTimeoutMs === undefined ? {} : { visibilityTimeoutMs }),
     ...(delayMs === undefined ? {} : { delayMs }),
@@ -210,6 +211,7 @@ function fromAttributes(attributes: AttributesMessage | undefined): QueueAttribu
         }),
     ...(fifo === undefined ? {} : { fifo: fromFifo(fifo) }),
     ...(fairness === undefined ? {} : { fairness: fromFairness(fairness) }),
+    ...(partitions === undefined ? {} : { partitions }),
   };
 }
 
@@ -264,7 +266,7 @@ export function fromSetQueueAttributesRequest(request: SetQueueAttributesRequest
 }
 
 function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof QueueAttributesSchema> {
-  const { deadLetter, fifo, fairness, ...others } = attributes;
+  const { deadLetter, fifo, fairness, partitions, ...others } = attributes;
   return {
     ...others,
     // The SQS API can set durations that do not fit into these 32-bit fields.
@@ -273,6 +275,7 @@ function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof Queu
     ...(deadLetter === undefined ? {} : { deadLetter }),
     ...(fifo === undefined ? {} : { fifo }),
     ...(fairness === undefined ? {} : { fairness }),
+    ...(partitions === undefined ? {} : { partitions }),
   };
 }
 
@@ -292,6 +295,7 @@ export function toDescribeQueueResponse(
     noisyGroups,
     availableQuiet,
     raftGroup: description.raftGroup ?? 0,
+    partitions: [...(description.partitions ?? [])],
     createdAtMs: BigInt(description.createdAtMs),
     modifiedAtMs: BigInt(description.modifiedAtMs),
     ...(pausedAtMs === undefined ? {} : { pausedAtMs: BigInt(pausedAtMs) }),

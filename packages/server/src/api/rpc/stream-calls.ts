@@ -5,7 +5,7 @@
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { create, toBinary } from "@bufbuild/protobuf";
-import type { Frame, MethodName, WireWriter } from "@kqueuey/contract";
+import type { Frame, MethodName, PartitionKey, WireWriter } from "@kqueuey/contract";
 import {
   CancelMoveTaskRequestSchema,
   CancelMoveTaskResponseSchema,
@@ -27,6 +27,7 @@ import {
   encodeReceiptResponse,
   encodeReceiveResponse,
   encodeSendResponse,
+  groupOfReceipt,
   ListMoveTasksRequestSchema,
   ListMoveTasksResponseSchema,
   ListQueueStatsRequestSchema,
@@ -63,6 +64,8 @@ export interface StreamResponse {
   readonly delivery: Delivery | undefined;
   /** The queue that the call addressed. The leader hint names the leader of its group. */
   readonly queue?: string | undefined;
+  /** Selects the partition whose leader the hint names, if the queue is partitioned. */
+  readonly key?: PartitionKey | undefined;
 }
 
 /** Executes the request in `frame`. On failure it throws or rejects with a `KQueueyError`. */
@@ -70,9 +73,10 @@ export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamRespons
 
 function respondWith(
   queue: string | undefined,
+  key: PartitionKey | undefined,
   encode: (writer: WireWriter) => void,
 ): StreamResponse {
-  return { encode, delivery: undefined, queue };
+  return { encode, delivery: undefined, queue, key };
 }
 
 /** Creates one `StreamCall` per method. */
@@ -92,44 +96,49 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
           ? await send(broker, caller, request)
           : await sendPacked(broker, caller, { queue, packed, requestId });
       if ("count" in results) {
-        if (omitSuccesses) return respondWith(queue, encodeEmpty);
+        if (omitSuccesses) return respondWith(queue, requestId, encodeEmpty);
         const { firstSequence } = results;
         const messageIds = results.messageIds();
-        return respondWith(queue, (writer) =>
+        return respondWith(queue, requestId, (writer) =>
           encodePackedSendResponse(writer, { firstSequence, messageIds }),
         );
       }
-      return respondWith(queue, (writer) => encodeSendResponse(writer, results, omitSuccesses));
+      return respondWith(queue, requestId, (writer) =>
+        encodeSendResponse(writer, results, omitSuccesses),
+      );
     },
     async receive(caller, frame) {
       const request = decodeReceiveRequest(frame.bytes, frame.payloadStart);
-      const { queue } = request;
+      const { queue, requestId: key } = request;
       const delivery = await receive(broker, caller, request);
       const packed = request.packed ? delivery.packed() : undefined;
       if (packed !== undefined) {
-        return { encode: (writer) => encodePacked(writer, packed), delivery, queue };
+        return { encode: (writer) => encodePacked(writer, packed), delivery, queue, key };
       }
       const { messages } = delivery;
-      return { encode: (writer) => encodeReceiveResponse(writer, messages), delivery, queue };
+      return { encode: (writer) => encodeReceiveResponse(writer, messages), delivery, queue, key };
     },
     async tombstone(caller, frame) {
       const request = decodeTombstoneRequest(frame.bytes, frame.payloadStart);
       const results = await tombstone(broker, caller, request);
-      return respondWith(request.queue, (writer) =>
+      const key = groupOfReceipt(request.runs[0]?.head ?? request.receiptHandles[0] ?? "");
+      return respondWith(request.queue, key, (writer) =>
         encodeReceiptResponse(writer, results, request.omitSuccesses),
       );
     },
     async extend(caller, frame) {
       const request = decodeMessage(ExtendRequestSchema, frame.bytes, frame.payloadStart);
       const results = await extend(broker, caller, request);
-      return respondWith(request.queue, (writer) =>
+      const key = groupOfReceipt(request.entries[0]?.receiptHandle ?? "");
+      return respondWith(request.queue, key, (writer) =>
         encodeReceiptResponse(writer, results, request.omitSuccesses),
       );
     },
     async release(caller, frame) {
       const request = decodeMessage(ReleaseRequestSchema, frame.bytes, frame.payloadStart);
       const results = await release(broker, caller, request);
-      return respondWith(request.queue, (writer) =>
+      const key = groupOfReceipt(request.entries[0]?.receiptHandle ?? "");
+      return respondWith(request.queue, key, (writer) =>
         encodeReceiptResponse(writer, results, request.omitSuccesses),
       );
     },
@@ -250,7 +259,7 @@ function schemaCall<I extends DescMessage, O extends DescMessage>(
   return async (caller, frame) => {
     const request = decodeMessage(input, frame.bytes, frame.payloadStart);
     const bytes = toBinary(output, create(output, await call(caller, request)));
-    return respondWith(queueOf(request), (writer) => writer.raw(bytes));
+    return respondWith(queueOf(request), undefined, (writer) => writer.raw(bytes));
   };
 }
 

@@ -14,7 +14,7 @@
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { TransientMap } from "@kqueuey/base";
-import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract";
+import type { Frame, FrameHeader, Method, PartitionKey, StreamHello } from "@kqueuey/contract";
 import {
   beginFrame,
   decodeFrame,
@@ -83,9 +83,11 @@ export interface StreamNode {
   readonly clientUrl: () => string;
   /**
    * The client URL of the leader of the queue's Raft group, or of group 0 if there is no such queue. It may be this
-   * node's. Undefined while the leader is unknown.
+   * node's. Undefined while the leader is unknown. `key` selects one partition of a partitioned queue.
    */
-  readonly leaderUrl: (queue?: string) => string | undefined;
+  readonly leaderUrl: (queue?: string, key?: PartitionKey) => string | undefined;
+  /** The number of partitions that take the queue's new messages, or 0 if the queue is not partitioned. */
+  readonly partitionsOf?: (queue: string) => number;
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
   /** The cluster's identity and members. It returns the same object for as long as they do not change. */
@@ -414,7 +416,7 @@ export class StreamConnection {
         delivery.undelivered();
         this.#respond(
           { requestId, kind: FRAME_KIND.response, method },
-          { ...EMPTY_RESPONSE, queue: response.queue },
+          { ...EMPTY_RESPONSE, queue: response.queue, key: response.key },
         );
         return;
       }
@@ -433,10 +435,15 @@ export class StreamConnection {
 
   #respond(header: FrameHeader, response: StreamResponse, done?: SendDone): void {
     const { node } = this.#context;
-    const leaderUrl = node.leaderUrl(response.queue);
+    const { queue, key, encode } = response;
+    const leaderUrl = node.leaderUrl(queue, key);
     // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
-    const isHintUnneeded = leaderUrl === undefined || leaderUrl === node.clientUrl();
-    this.#send(isHintUnneeded ? header : { leaderUrl, ...header }, response.encode, done);
+    if (leaderUrl === undefined || leaderUrl === node.clientUrl()) {
+      this.#send(header, encode, done);
+      return;
+    }
+    const partitions = queue === undefined ? 0 : (node.partitionsOf?.(queue) ?? 0);
+    this.#send({ leaderUrl, partitions, ...header }, encode, done);
   }
 
   #endCall(requestId: number): void {

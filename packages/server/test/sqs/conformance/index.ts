@@ -5,6 +5,7 @@
 import type { Behaviour } from "./behaviour.ts";
 import { FIFO } from "./fifo.ts";
 import { MESSAGES } from "./messages.ts";
+import { PARTITIONS } from "./partitions.ts";
 import { PROTOCOLS } from "./protocols.ts";
 import { QUEUES } from "./queues.ts";
 import { REJECTIONS } from "./rejections.ts";
@@ -15,4 +16,5 @@ export const BEHAVIOURS: readonly Behaviour[] = [
   ...MESSAGES,
   ...FIFO,
   ...REJECTIONS,
+  ...PARTITIONS,
 ];

@@ -100,7 +100,7 @@ const SENDING: readonly Behaviour[] = [
     behaviour:
       "a group of a standard queue has at least 30 messages in flight and more than 10 % of all those in flight (fair queues)",
     service: "quiet groups are served first; recent processing time also counts",
-    ours: "quiet groups are served first, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them, and a custom one would appear in `All`",
+    ours: "quiet groups are served first, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const send = async (group: string): Promise<void> => {
@@ -197,7 +197,7 @@ const RECEIVING: readonly Behaviour[] = [
     action: "ReceiveMessage",
     behaviour: "how many messages a receive returns",
     service: "may omit available messages (short polling)",
-    ours: "all available messages, up to the requested number",
+    ours: "all available messages, up to the requested number; of a partitioned queue, those of one partition",
     test: async (sqs) => {
       await sqs.createQueue("q");
       for (let at = 0; at < 10; at++) await sqs.sendMessage("q", "a");

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/queue.proto.
  */
 export const file_kqueuey_v1_queue: GenFile = /*@__PURE__*/
-  fileDesc("ChZrcXVldWV5L3YxL3F1ZXVlLnByb3RvEgprcXVldWV5LnYxIjUKCkRlYWRMZXR0ZXISDQoFcXVldWUYASABKAkSGAoQbWF4aW11bV9yZWNlaXZlcxgCIAEoDSLDAwoPUXVldWVBdHRyaWJ1dGVzEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgBIAEoDUgAiAEBEhUKCGRlbGF5X21zGAIgASgNSAGIAQESGQoMcmV0ZW50aW9uX21zGAMgASgNSAKIAQESIgoVbWF4aW11bV9tZXNzYWdlX2J5dGVzGAQgASgNSAOIAQESHAoPcmVjZWl2ZV93YWl0X21zGAUgASgNSASIAQESMAoLZGVhZF9sZXR0ZXIYBiABKAsyFi5rcXVldWV5LnYxLkRlYWRMZXR0ZXJIBYgBARItCgRmaWZvGAcgASgLMhoua3F1ZXVleS52MS5GaWZvQXR0cmlidXRlc0gGiAEBEisKCGZhaXJuZXNzGAggASgLMhQua3F1ZXVleS52MS5GYWlybmVzc0gHiAEBQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXNCCwoJX2RlbGF5X21zQg8KDV9yZXRlbnRpb25fbXNCGAoWX21heGltdW1fbWVzc2FnZV9ieXRlc0ISChBfcmVjZWl2ZV93YWl0X21zQg4KDF9kZWFkX2xldHRlckIHCgVfZmlmb0ILCglfZmFpcm5lc3MiPAoIRmFpcm5lc3MSFQoNaW5fZmxpZ2h0X21pbhgBIAEoDRIZChFpbl9mbGlnaHRfcGVyY2VudBgCIAEoDSJSCg5GaWZvQXR0cmlidXRlcxIbChNkZWR1cGxpY2F0aW9uX3Njb3BlGAEgASgJEiMKG2NvbnRlbnRfYmFzZWRfZGVkdXBsaWNhdGlvbhgCIAEoCCLNAQoSQ3JlYXRlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi8KCmF0dHJpYnV0ZXMYAiABKAsyGy5rcXVldWV5LnYxLlF1ZXVlQXR0cmlidXRlcxI2CgR0YWdzGAMgAygLMigua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QuVGFnc0VudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiJgoTQ3JlYXRlUXVldWVSZXNwb25zZRIPCgdjcmVhdGVkGAEgASgIIiUKFERlc2NyaWJlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIpQDChVEZXNjcmliZVF1ZXVlUmVzcG9uc2USDQoFcXVldWUYASABKAkSLwoKYXR0cmlidXRlcxgCIAEoCzIbLmtxdWV1ZXkudjEuUXVldWVBdHRyaWJ1dGVzEjkKBHRhZ3MYAyADKAsyKy5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZS5UYWdzRW50cnkSEQoJYXZhaWxhYmxlGAQgASgNEhEKCWluX2ZsaWdodBgFIAEoDRIPCgdkZWxheWVkGAYgASgNEhUKDWNyZWF0ZWRfYXRfbXMYByABKAQSFgoObW9kaWZpZWRfYXRfbXMYCCABKAQSFAoMbm9pc3lfZ3JvdXBzGAkgASgNEhcKD2F2YWlsYWJsZV9xdWlldBgKIAEoDRIZCgxwYXVzZWRfYXRfbXMYCyABKARIAIgBARISCgpyYWZ0X2dyb3VwGAwgASgNGisKCVRhZ3NFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBQg8KDV9wYXVzZWRfYXRfbXMiQQoRTGlzdFF1ZXVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIkwKEkxpc3RRdWV1ZXNSZXNwb25zZRIOCgZxdWV1ZXMYASADKAkSFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBQg0KC19uZXh0X2FmdGVyIosBChlTZXRRdWV1ZUF0dHJpYnV0ZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi8KCmF0dHJpYnV0ZXMYAiABKAsyGy5rcXVldWV5LnYxLlF1ZXVlQXR0cmlidXRlcxIaChJyZW1vdmVfZGVhZF9sZXR0ZXIYAyABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSIcChpTZXRRdWV1ZUF0dHJpYnV0ZXNSZXNwb25zZSI3ChJEZWxldGVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSIVChNEZWxldGVRdWV1ZVJlc3BvbnNlIjYKEVB1cmdlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiFAoSUHVyZ2VRdWV1ZVJlc3BvbnNlIiIKEVBhdXNlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIiUKElBhdXNlUXVldWVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIiMKElJlc3VtZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSImChNSZXN1bWVRdWV1ZVJlc3BvbnNlEg8KB2NoYW5nZWQYASABKAginQEKFFN0YXJ0TW92ZVRhc2tSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhgKC2Rlc3RpbmF0aW9uGAIgASgJSACIAQESIAoTbWVzc2FnZXNfcGVyX3NlY29uZBgDIAEoDUgBiAEBEhIKCnJlcXVlc3RfaWQYDyABKAlCDgoMX2Rlc3RpbmF0aW9uQhYKFF9tZXNzYWdlc19wZXJfc2Vjb25kIigKFVN0YXJ0TW92ZVRhc2tSZXNwb25zZRIPCgd0YXNrX2lkGAEgASgJIiUKFExpc3RNb3ZlVGFza3NSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIjwKFUxpc3RNb3ZlVGFza3NSZXNwb25zZRIjCgV0YXNrcxgBIAMoCzIULmtxdWV1ZXkudjEuTW92ZVRhc2si1wEKCE1vdmVUYXNrEg8KB3Rhc2tfaWQYASABKAkSDgoGc3RhdHVzGAIgASgJEg8KB2ZhaWx1cmUYAyABKAkSGAoLZGVzdGluYXRpb24YBCABKAlIAIgBARIgChNtZXNzYWdlc19wZXJfc2Vjb25kGAUgASgNSAGIAQESDQoFbW92ZWQYBiABKAQSDwoHdG9fbW92ZRgHIAEoBBIVCg1zdGFydGVkX2F0X21zGAggASgEQg4KDF9kZXN0aW5hdGlvbkIWChRfbWVzc2FnZXNfcGVyX3NlY29uZCJLChVDYW5jZWxNb3ZlVGFza1JlcXVlc3QSDQoFcXVldWUYASABKAkSDwoHdGFza19pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIicKFkNhbmNlbE1vdmVUYXNrUmVzcG9uc2USDQoFbW92ZWQYASABKAQiVwoQTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIAEIHCgV2YWx1ZSKOAgoKTmV3TWVzc2FnZRIOCgR0ZXh0GAEgASgJSAASDgoEZGF0YRgCIAEoDEgAEhUKCGRlbGF5X21zGAMgASgNSAGIAQESMAoKYXR0cmlidXRlcxgEIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYBSABKAlIAogBARIVCghncm91cF9pZBgGIAEoCUgDiAEBEh0KEGRlZHVwbGljYXRpb25faWQYByABKAlIBIgBAUIGCgRib2R5QgsKCV9kZWxheV9tc0IPCg1fdHJhY2VfaGVhZGVyQgsKCV9ncm91cF9pZEITChFfZGVkdXBsaWNhdGlvbl9pZCKYAQoLU2VuZFJlcXVlc3QSDQoFcXVldWUYASABKAkSKAoIbWVzc2FnZXMYAiADKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USFgoOb21pdF9zdWNjZXNzZXMYAyABKAgSDgoGYm9kaWVzGAQgASgMEhQKDGJvZHlfbGVuZ3RocxgFIAMoDRISCgpyZXF1ZXN0X2lkGA8gASgJItsBCgxTZW5kUmVzcG9uc2USJwoHcmVzdWx0cxgBIAMoCzIWLmtxdWV1ZXkudjEuU2VuZFJlc3VsdBIbCg5maXJzdF9zZXF1ZW5jZRgCIAEoBEgAiAEBEhgKC21lc3NhZ2VfaWRzGAMgASgMSAGIAQESFwoKZHVwbGljYXRlcxgEIAEoDUgCiAEBEhQKB3dhcm5pbmcYBSABKAlIA4gBAUIRCg9fZmlyc3Rfc2VxdWVuY2VCDgoMX21lc3NhZ2VfaWRzQg0KC19kdXBsaWNhdGVzQgoKCF93YXJuaW5nIsQBCgpTZW5kUmVzdWx0Eg0KBWluZGV4GAEgASgNEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBARIVCghzZXF1ZW5jZRgDIAEoBEgBiAEBEisKBWVycm9yGAQgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgCiAEBEhYKCWR1cGxpY2F0ZRgFIAEoCEgDiAEBQg0KC19tZXNzYWdlX2lkQgsKCV9zZXF1ZW5jZUIICgZfZXJyb3JCDAoKX2R1cGxpY2F0ZSKfAgoOUmVjZWl2ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFAoMbWF4X21lc3NhZ2VzGAIgASgNEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgDIAEoDUgAiAEBEhQKB3dhaXRfbXMYBCABKA1IAYgBARIWCgltYXhfYnl0ZXMYBSABKA1IAogBARIWCg5ib2RpZXNfYXNfZGF0YRgGIAEoCBIOCgZwYWNrZWQYByABKAgSFwoKYXR0ZW1wdF9pZBgIIAEoCUgDiAEBEhIKCnJlcXVlc3RfaWQYDyABKAlCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0IKCghfd2FpdF9tc0IMCgpfbWF4X2J5dGVzQg0KC19hdHRlbXB0X2lkInwKD1JlY2VpdmVSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuUmVjZWl2ZWRNZXNzYWdlEi8KBnBhY2tlZBgCIAEoCzIaLmtxdWV1ZXkudjEuUGFja2VkTWVzc2FnZXNIAIgBAUIJCgdfcGFja2VkItMCCg5QYWNrZWRNZXNzYWdlcxIOCgZib2RpZXMYASABKAwSFAoMYm9keV9sZW5ndGhzGAIgAygNEhMKC21lc3NhZ2VfaWRzGAMgASgMEhQKDHJlY2VpcHRfaGVhZBgEIAEoDBIVCg1yZWNlaXB0X3BhcnRzGAUgASgMEhQKDHJlY2VpcHRfdGFpbBgGIAEoDBIVCg1mZW5jaW5nX3Rva2VuGAcgASgEEg4KBnNlbmRlchgIIAEoCRISCgpzZW50X2F0X21zGAkgASgEEhUKDXNlbnRfYWZ0ZXJfbXMYCiADKA0SHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCyABKAQSHwoXZmlyc3RfcmVjZWl2ZWRfYWZ0ZXJfbXMYDCADKA0SFgoOcmVjZWl2ZV9jb3VudHMYDSADKA0SGgoSbGVhc2VfcmVtYWluaW5nX21zGA4gASgNIr0ECg9SZWNlaXZlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEjAKCmF0dHJpYnV0ZXMYBSADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAYgASgJSAGIAQESDgoGc2VuZGVyGAcgASgJEhIKCnNlbnRfYXRfbXMYCCABKAQSHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCSABKAQSFQoNcmVjZWl2ZV9jb3VudBgKIAEoDRIVCg1mZW5jaW5nX3Rva2VuGAsgASgEEhoKEmxlYXNlX3JlbWFpbmluZ19tcxgMIAEoDRIfChJkZWFkX2xldHRlcl9zb3VyY2UYDSABKAlIAogBARIVCghncm91cF9pZBgOIAEoCUgDiAEBEhwKD3NlcXVlbmNlX251bWJlchgPIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYECABKAlIBYgBARIZCgxsYXN0X2ZhaWx1cmUYESABKAlIBogBAUIGCgRib2R5Qg8KDV90cmFjZV9oZWFkZXJCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUILCglfZ3JvdXBfaWRCEgoQX3NlcXVlbmNlX251bWJlckITChFfZGVkdXBsaWNhdGlvbl9pZEIPCg1fbGFzdF9mYWlsdXJlIowBChBUb21ic3RvbmVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhcKD3JlY2VpcHRfaGFuZGxlcxgCIAMoCRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIkCgRydW5zGAQgAygLMhYua3F1ZXVleS52MS5SZWNlaXB0UnVuEhIKCnJlcXVlc3RfaWQYDyABKAkiNwoKUmVjZWlwdFJ1bhIMCgRoZWFkGAEgASgMEg0KBXBhcnRzGAIgASgMEgwKBHRhaWwYAyABKAwiPwoRVG9tYnN0b25lUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdCJmCg1SZWNlaXB0UmVzdWx0Eg0KBWluZGV4GAEgASgNEg8KB291dGNvbWUYAiABKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImMKC0V4dGVuZEVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgCIAEoDUgAiAEBQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXMidAoNRXh0ZW5kUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIoCgdlbnRyaWVzGAIgAygLMhcua3F1ZXVleS52MS5FeHRlbmRFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJIjwKDkV4dGVuZFJlc3BvbnNlEioKB3Jlc3VsdHMYASADKAsyGS5rcXVldWV5LnYxLlJlY2VpcHRSZXN1bHQiWAoMUmVsZWFzZUVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEhAKCGRlbGF5X21zGAIgASgNEg8KB2ZhaWx1cmUYAyABKAkSDQoFZmluYWwYBCABKAgiiQEKDlJlbGVhc2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEikKB2VudHJpZXMYAiADKAsyGC5rcXVldWV5LnYxLlJlbGVhc2VFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIRCglub3RfYmVndW4YBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSI9Cg9SZWxlYXNlUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdDLzCQoMUXVldWVTZXJ2aWNlEk4KC0NyZWF0ZVF1ZXVlEh4ua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QaHy5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVzcG9uc2USVAoNRGVzY3JpYmVRdWV1ZRIgLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlcXVlc3QaIS5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZRJLCgpMaXN0UXVldWVzEh0ua3F1ZXVleS52MS5MaXN0UXVldWVzUmVxdWVzdBoeLmtxdWV1ZXkudjEuTGlzdFF1ZXVlc1Jlc3BvbnNlEmMKElNldFF1ZXVlQXR0cmlidXRlcxIlLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBomLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2USTgoLRGVsZXRlUXVldWUSHi5rcXVldWV5LnYxLkRlbGV0ZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuRGVsZXRlUXVldWVSZXNwb25zZRJLCgpQdXJnZVF1ZXVlEh0ua3F1ZXVleS52MS5QdXJnZVF1ZXVlUmVxdWVzdBoeLmtxdWV1ZXkudjEuUHVyZ2VRdWV1ZVJlc3BvbnNlEksKClBhdXNlUXVldWUSHS5rcXVldWV5LnYxLlBhdXNlUXVldWVSZXF1ZXN0Gh4ua3F1ZXVleS52MS5QYXVzZVF1ZXVlUmVzcG9uc2USTgoLUmVzdW1lUXVldWUSHi5rcXVldWV5LnYxLlJlc3VtZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuUmVzdW1lUXVldWVSZXNwb25zZRJUCg1TdGFydE1vdmVUYXNrEiAua3F1ZXVleS52MS5TdGFydE1vdmVUYXNrUmVxdWVzdBohLmtxdWV1ZXkudjEuU3RhcnRNb3ZlVGFza1Jlc3BvbnNlElQKDUxpc3RNb3ZlVGFza3MSIC5rcXVldWV5LnYxLkxpc3RNb3ZlVGFza3NSZXF1ZXN0GiEua3F1ZXVleS52MS5MaXN0TW92ZVRhc2tzUmVzcG9uc2USVwoOQ2FuY2VsTW92ZVRhc2sSIS5rcXVldWV5LnYxLkNhbmNlbE1vdmVUYXNrUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2FuY2VsTW92ZVRhc2tSZXNwb25zZRI5CgRTZW5kEhcua3F1ZXVleS52MS5TZW5kUmVxdWVzdBoYLmtxdWV1ZXkudjEuU2VuZFJlc3BvbnNlEkIKB1JlY2VpdmUSGi5rcXVldWV5LnYxLlJlY2VpdmVSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWNlaXZlUmVzcG9uc2USSAoJVG9tYnN0b25lEhwua3F1ZXVleS52MS5Ub21ic3RvbmVSZXF1ZXN0Gh0ua3F1ZXVleS52MS5Ub21ic3RvbmVSZXNwb25zZRI/CgZFeHRlbmQSGS5rcXVldWV5LnYxLkV4dGVuZFJlcXVlc3QaGi5rcXVldWV5LnYxLkV4dGVuZFJlc3BvbnNlEkIKB1JlbGVhc2USGi5rcXVldWV5LnYxLlJlbGVhc2VSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWxlYXNlUmVzcG9uc2ViBnByb3RvMw", [file_kqueuey_v1_error]);
+  fileDesc("ChZrcXVldWV5L3YxL3F1ZXVlLnByb3RvEgprcXVldWV5LnYxIjUKCkRlYWRMZXR0ZXISDQoFcXVldWUYASABKAkSGAoQbWF4aW11bV9yZWNlaXZlcxgCIAEoDSLrAwoPUXVldWVBdHRyaWJ1dGVzEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgBIAEoDUgAiAEBEhUKCGRlbGF5X21zGAIgASgNSAGIAQESGQoMcmV0ZW50aW9uX21zGAMgASgNSAKIAQESIgoVbWF4aW11bV9tZXNzYWdlX2J5dGVzGAQgASgNSAOIAQESHAoPcmVjZWl2ZV93YWl0X21zGAUgASgNSASIAQESMAoLZGVhZF9sZXR0ZXIYBiABKAsyFi5rcXVldWV5LnYxLkRlYWRMZXR0ZXJIBYgBARItCgRmaWZvGAcgASgLMhoua3F1ZXVleS52MS5GaWZvQXR0cmlidXRlc0gGiAEBEisKCGZhaXJuZXNzGAggASgLMhQua3F1ZXVleS52MS5GYWlybmVzc0gHiAEBEhcKCnBhcnRpdGlvbnMYCSABKA1ICIgBAUIYChZfdmlzaWJpbGl0eV90aW1lb3V0X21zQgsKCV9kZWxheV9tc0IPCg1fcmV0ZW50aW9uX21zQhgKFl9tYXhpbXVtX21lc3NhZ2VfYnl0ZXNCEgoQX3JlY2VpdmVfd2FpdF9tc0IOCgxfZGVhZF9sZXR0ZXJCBwoFX2ZpZm9CCwoJX2ZhaXJuZXNzQg0KC19wYXJ0aXRpb25zIjwKCEZhaXJuZXNzEhUKDWluX2ZsaWdodF9taW4YASABKA0SGQoRaW5fZmxpZ2h0X3BlcmNlbnQYAiABKA0iUgoORmlmb0F0dHJpYnV0ZXMSGwoTZGVkdXBsaWNhdGlvbl9zY29wZRgBIAEoCRIjChtjb250ZW50X2Jhc2VkX2RlZHVwbGljYXRpb24YAiABKAgizQEKEkNyZWF0ZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSNgoEdGFncxgDIAMoCzIoLmtxdWV1ZXkudjEuQ3JlYXRlUXVldWVSZXF1ZXN0LlRhZ3NFbnRyeRISCgpyZXF1ZXN0X2lkGA8gASgJGisKCVRhZ3NFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIiYKE0NyZWF0ZVF1ZXVlUmVzcG9uc2USDwoHY3JlYXRlZBgBIAEoCCIlChREZXNjcmliZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSLEAwoVRGVzY3JpYmVRdWV1ZVJlc3BvbnNlEg0KBXF1ZXVlGAEgASgJEi8KCmF0dHJpYnV0ZXMYAiABKAsyGy5rcXVldWV5LnYxLlF1ZXVlQXR0cmlidXRlcxI5CgR0YWdzGAMgAygLMisua3F1ZXVleS52MS5EZXNjcmliZVF1ZXVlUmVzcG9uc2UuVGFnc0VudHJ5EhEKCWF2YWlsYWJsZRgEIAEoDRIRCglpbl9mbGlnaHQYBSABKA0SDwoHZGVsYXllZBgGIAEoDRIVCg1jcmVhdGVkX2F0X21zGAcgASgEEhYKDm1vZGlmaWVkX2F0X21zGAggASgEEhQKDG5vaXN5X2dyb3VwcxgJIAEoDRIXCg9hdmFpbGFibGVfcXVpZXQYCiABKA0SGQoMcGF1c2VkX2F0X21zGAsgASgESACIAQESEgoKcmFmdF9ncm91cBgMIAEoDRIuCgpwYXJ0aXRpb25zGA0gAygLMhoua3F1ZXVleS52MS5RdWV1ZVBhcnRpdGlvbhorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIPCg1fcGF1c2VkX2F0X21zIpMBCg5RdWV1ZVBhcnRpdGlvbhISCgpnZW5lcmF0aW9uGAEgASgNEg0KBWluZGV4GAIgASgNEhIKCnJhZnRfZ3JvdXAYAyABKA0SEwoLaXNfZHJhaW5pbmcYBCABKAgSEQoJYXZhaWxhYmxlGAUgASgNEhEKCWluX2ZsaWdodBgGIAEoDRIPCgdkZWxheWVkGAcgASgNIkEKEUxpc3RRdWV1ZXNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSJMChJMaXN0UXVldWVzUmVzcG9uc2USDgoGcXVldWVzGAEgAygJEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciKLAQoZU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSGgoScmVtb3ZlX2RlYWRfbGV0dGVyGAMgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiHAoaU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2UiNwoSRGVsZXRlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiFQoTRGVsZXRlUXVldWVSZXNwb25zZSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIhQKElB1cmdlUXVldWVSZXNwb25zZSIiChFQYXVzZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSIlChJQYXVzZVF1ZXVlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIjChJSZXN1bWVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkiJgoTUmVzdW1lUXVldWVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIp0BChRTdGFydE1vdmVUYXNrUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIYCgtkZXN0aW5hdGlvbhgCIAEoCUgAiAEBEiAKE21lc3NhZ2VzX3Blcl9zZWNvbmQYAyABKA1IAYgBARISCgpyZXF1ZXN0X2lkGA8gASgJQg4KDF9kZXN0aW5hdGlvbkIWChRfbWVzc2FnZXNfcGVyX3NlY29uZCIoChVTdGFydE1vdmVUYXNrUmVzcG9uc2USDwoHdGFza19pZBgBIAEoCSIlChRMaXN0TW92ZVRhc2tzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSI8ChVMaXN0TW92ZVRhc2tzUmVzcG9uc2USIwoFdGFza3MYASADKAsyFC5rcXVldWV5LnYxLk1vdmVUYXNrItcBCghNb3ZlVGFzaxIPCgd0YXNrX2lkGAEgASgJEg4KBnN0YXR1cxgCIAEoCRIPCgdmYWlsdXJlGAMgASgJEhgKC2Rlc3RpbmF0aW9uGAQgASgJSACIAQESIAoTbWVzc2FnZXNfcGVyX3NlY29uZBgFIAEoDUgBiAEBEg0KBW1vdmVkGAYgASgEEg8KB3RvX21vdmUYByABKAQSFQoNc3RhcnRlZF9hdF9tcxgIIAEoBEIOCgxfZGVzdGluYXRpb25CFgoUX21lc3NhZ2VzX3Blcl9zZWNvbmQiSwoVQ2FuY2VsTW92ZVRhc2tSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB3Rhc2tfaWQYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSInChZDYW5jZWxNb3ZlVGFza1Jlc3BvbnNlEg0KBW1vdmVkGAEgASgEIlcKEE1lc3NhZ2VBdHRyaWJ1dGUSDAoEbmFtZRgBIAEoCRIMCgR0eXBlGAIgASgJEg4KBHRleHQYAyABKAlIABIOCgRkYXRhGAQgASgMSABCBwoFdmFsdWUijgIKCk5ld01lc3NhZ2USDgoEdGV4dBgBIAEoCUgAEg4KBGRhdGEYAiABKAxIABIVCghkZWxheV9tcxgDIAEoDUgBiAEBEjAKCmF0dHJpYnV0ZXMYBCADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAUgASgJSAKIAQESFQoIZ3JvdXBfaWQYBiABKAlIA4gBARIdChBkZWR1cGxpY2F0aW9uX2lkGAcgASgJSASIAQFCBgoEYm9keUILCglfZGVsYXlfbXNCDwoNX3RyYWNlX2hlYWRlckILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWQimAEKC1NlbmRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEigKCG1lc3NhZ2VzGAIgAygLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEhYKDm9taXRfc3VjY2Vzc2VzGAMgASgIEg4KBmJvZGllcxgEIAEoDBIUCgxib2R5X2xlbmd0aHMYBSADKA0SEgoKcmVxdWVzdF9pZBgPIAEoCSLbAQoMU2VuZFJlc3BvbnNlEicKB3Jlc3VsdHMYASADKAsyFi5rcXVldWV5LnYxLlNlbmRSZXN1bHQSGwoOZmlyc3Rfc2VxdWVuY2UYAiABKARIAIgBARIYCgttZXNzYWdlX2lkcxgDIAEoDEgBiAEBEhcKCmR1cGxpY2F0ZXMYBCABKA1IAogBARIUCgd3YXJuaW5nGAUgASgJSAOIAQFCEQoPX2ZpcnN0X3NlcXVlbmNlQg4KDF9tZXNzYWdlX2lkc0INCgtfZHVwbGljYXRlc0IKCghfd2FybmluZyLEAQoKU2VuZFJlc3VsdBINCgVpbmRleBgBIAEoDRIXCgptZXNzYWdlX2lkGAIgASgJSACIAQESFQoIc2VxdWVuY2UYAyABKARIAYgBARIrCgVlcnJvchgEIAEoCzIXLmtxdWV1ZXkudjEuRXJyb3JEZXRhaWxIAogBARIWCglkdXBsaWNhdGUYBSABKAhIA4gBAUINCgtfbWVzc2FnZV9pZEILCglfc2VxdWVuY2VCCAoGX2Vycm9yQgwKCl9kdXBsaWNhdGUitgIKDlJlY2VpdmVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKDG1heF9tZXNzYWdlcxgCIAEoDRIiChV2aXNpYmlsaXR5X3RpbWVvdXRfbXMYAyABKA1IAIgBARIUCgd3YWl0X21zGAQgASgNSAGIAQESFgoJbWF4X2J5dGVzGAUgASgNSAKIAQESFgoOYm9kaWVzX2FzX2RhdGEYBiABKAgSDgoGcGFja2VkGAcgASgIEhcKCmF0dGVtcHRfaWQYCCABKAlIA4gBARIVCg1maXJzdF9hdHRlbXB0GAkgASgIEhIKCnJlcXVlc3RfaWQYDyABKAlCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0IKCghfd2FpdF9tc0IMCgpfbWF4X2J5dGVzQg0KC19hdHRlbXB0X2lkInwKD1JlY2VpdmVSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuUmVjZWl2ZWRNZXNzYWdlEi8KBnBhY2tlZBgCIAEoCzIaLmtxdWV1ZXkudjEuUGFja2VkTWVzc2FnZXNIAIgBAUIJCgdfcGFja2VkItMCCg5QYWNrZWRNZXNzYWdlcxIOCgZib2RpZXMYASABKAwSFAoMYm9keV9sZW5ndGhzGAIgAygNEhMKC21lc3NhZ2VfaWRzGAMgASgMEhQKDHJlY2VpcHRfaGVhZBgEIAEoDBIVCg1yZWNlaXB0X3BhcnRzGAUgASgMEhQKDHJlY2VpcHRfdGFpbBgGIAEoDBIVCg1mZW5jaW5nX3Rva2VuGAcgASgEEg4KBnNlbmRlchgIIAEoCRISCgpzZW50X2F0X21zGAkgASgEEhUKDXNlbnRfYWZ0ZXJfbXMYCiADKA0SHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCyABKAQSHwoXZmlyc3RfcmVjZWl2ZWRfYWZ0ZXJfbXMYDCADKA0SFgoOcmVjZWl2ZV9jb3VudHMYDSADKA0SGgoSbGVhc2VfcmVtYWluaW5nX21zGA4gASgNIr0ECg9SZWNlaXZlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEjAKCmF0dHJpYnV0ZXMYBSADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAYgASgJSAGIAQESDgoGc2VuZGVyGAcgASgJEhIKCnNlbnRfYXRfbXMYCCABKAQSHAoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCSABKAQSFQoNcmVjZWl2ZV9jb3VudBgKIAEoDRIVCg1mZW5jaW5nX3Rva2VuGAsgASgEEhoKEmxlYXNlX3JlbWFpbmluZ19tcxgMIAEoDRIfChJkZWFkX2xldHRlcl9zb3VyY2UYDSABKAlIAogBARIVCghncm91cF9pZBgOIAEoCUgDiAEBEhwKD3NlcXVlbmNlX251bWJlchgPIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYECABKAlIBYgBARIZCgxsYXN0X2ZhaWx1cmUYESABKAlIBogBAUIGCgRib2R5Qg8KDV90cmFjZV9oZWFkZXJCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUILCglfZ3JvdXBfaWRCEgoQX3NlcXVlbmNlX251bWJlckITChFfZGVkdXBsaWNhdGlvbl9pZEIPCg1fbGFzdF9mYWlsdXJlIowBChBUb21ic3RvbmVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhcKD3JlY2VpcHRfaGFuZGxlcxgCIAMoCRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIkCgRydW5zGAQgAygLMhYua3F1ZXVleS52MS5SZWNlaXB0UnVuEhIKCnJlcXVlc3RfaWQYDyABKAkiNwoKUmVjZWlwdFJ1bhIMCgRoZWFkGAEgASgMEg0KBXBhcnRzGAIgASgMEgwKBHRhaWwYAyABKAwiPwoRVG9tYnN0b25lUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdCJmCg1SZWNlaXB0UmVzdWx0Eg0KBWluZGV4GAEgASgNEg8KB291dGNvbWUYAiABKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImMKC0V4dGVuZEVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgCIAEoDUgAiAEBQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXMidAoNRXh0ZW5kUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIoCgdlbnRyaWVzGAIgAygLMhcua3F1ZXVleS52MS5FeHRlbmRFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJIjwKDkV4dGVuZFJlc3BvbnNlEioKB3Jlc3VsdHMYASADKAsyGS5rcXVldWV5LnYxLlJlY2VpcHRSZXN1bHQiWAoMUmVsZWFzZUVudHJ5EhYKDnJlY2VpcHRfaGFuZGxlGAEgASgJEhAKCGRlbGF5X21zGAIgASgNEg8KB2ZhaWx1cmUYAyABKAkSDQoFZmluYWwYBCABKAgiiQEKDlJlbGVhc2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEikKB2VudHJpZXMYAiADKAsyGC5rcXVldWV5LnYxLlJlbGVhc2VFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIRCglub3RfYmVndW4YBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSI9Cg9SZWxlYXNlUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdDLzCQoMUXVldWVTZXJ2aWNlEk4KC0NyZWF0ZVF1ZXVlEh4ua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QaHy5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVzcG9uc2USVAoNRGVzY3JpYmVRdWV1ZRIgLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlcXVlc3QaIS5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZRJLCgpMaXN0UXVldWVzEh0ua3F1ZXVleS52MS5MaXN0UXVldWVzUmVxdWVzdBoeLmtxdWV1ZXkudjEuTGlzdFF1ZXVlc1Jlc3BvbnNlEmMKElNldFF1ZXVlQXR0cmlidXRlcxIlLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBomLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2USTgoLRGVsZXRlUXVldWUSHi5rcXVldWV5LnYxLkRlbGV0ZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuRGVsZXRlUXVldWVSZXNwb25zZRJLCgpQdXJnZVF1ZXVlEh0ua3F1ZXVleS52MS5QdXJnZVF1ZXVlUmVxdWVzdBoeLmtxdWV1ZXkudjEuUHVyZ2VRdWV1ZVJlc3BvbnNlEksKClBhdXNlUXVldWUSHS5rcXVldWV5LnYxLlBhdXNlUXVldWVSZXF1ZXN0Gh4ua3F1ZXVleS52MS5QYXVzZVF1ZXVlUmVzcG9uc2USTgoLUmVzdW1lUXVldWUSHi5rcXVldWV5LnYxLlJlc3VtZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuUmVzdW1lUXVldWVSZXNwb25zZRJUCg1TdGFydE1vdmVUYXNrEiAua3F1ZXVleS52MS5TdGFydE1vdmVUYXNrUmVxdWVzdBohLmtxdWV1ZXkudjEuU3RhcnRNb3ZlVGFza1Jlc3BvbnNlElQKDUxpc3RNb3ZlVGFza3MSIC5rcXVldWV5LnYxLkxpc3RNb3ZlVGFza3NSZXF1ZXN0GiEua3F1ZXVleS52MS5MaXN0TW92ZVRhc2tzUmVzcG9uc2USVwoOQ2FuY2VsTW92ZVRhc2sSIS5rcXVldWV5LnYxLkNhbmNlbE1vdmVUYXNrUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2FuY2VsTW92ZVRhc2tSZXNwb25zZRI5CgRTZW5kEhcua3F1ZXVleS52MS5TZW5kUmVxdWVzdBoYLmtxdWV1ZXkudjEuU2VuZFJlc3BvbnNlEkIKB1JlY2VpdmUSGi5rcXVldWV5LnYxLlJlY2VpdmVSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWNlaXZlUmVzcG9uc2USSAoJVG9tYnN0b25lEhwua3F1ZXVleS52MS5Ub21ic3RvbmVSZXF1ZXN0Gh0ua3F1ZXVleS52MS5Ub21ic3RvbmVSZXNwb25zZRI/CgZFeHRlbmQSGS5rcXVldWV5LnYxLkV4dGVuZFJlcXVlc3QaGi5rcXVldWV5LnYxLkV4dGVuZFJlc3BvbnNlEkIKB1JlbGVhc2USGi5rcXVldWV5LnYxLlJlbGVhc2VSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWxlYXNlUmVzcG9uc2ViBnByb3RvMw", [file_kqueuey_v1_error]);
 
 /**
  * The queue to which a message is moved after `maximum_receives` receives without an acknowledgement.
@@ -90,7 +90,7 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
 
   /**
    * Creates a FIFO queue, whose name must end in `.fifo`. A queue's type cannot change: an update may only change
-   * `content_based_deduplication` of a FIFO queue.
+   * `content_based_deduplication` of a FIFO queue, and its `deduplication_scope` together with `partitions`.
    *
    * @generated from field: optional kqueuey.v1.FifoAttributes fifo = 7;
    */
@@ -102,6 +102,15 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
    * @generated from field: optional kqueuey.v1.Fairness fairness = 8;
    */
   fairness?: Fairness | undefined;
+
+  /**
+   * The number of partitions over which the queue's messages are spread: 1 to 64; 1 by default. It can be changed while
+   * the queue is in use, and requires feature level 4. A FIFO queue needs the deduplication scope `messageGroup`. Absent
+   * in a response if the queue has never been partitioned.
+   *
+   * @generated from field: optional uint32 partitions = 9;
+   */
+  partitions?: number | undefined;
 };
 
 /**
@@ -148,7 +157,8 @@ export const FairnessSchema: GenMessage<Fairness> = /*@__PURE__*/
  */
 export type FifoAttributes = Message<"kqueuey.v1.FifoAttributes"> & {
   /**
-   * The scope of deduplication ids: `queue` (the default) or `messageGroup`. It cannot be changed after creation.
+   * The scope of deduplication ids: `queue` (the default) or `messageGroup`. An update can change it only to
+   * `messageGroup`, and only if it also changes `partitions`. Otherwise an update ignores it.
    *
    * @generated from field: string deduplication_scope = 1;
    */
@@ -315,11 +325,19 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   pausedAtMs?: bigint | undefined;
 
   /**
-   * The id of the Raft group that holds the queue's messages. ClusterService.Status lists the groups.
+   * The id of the Raft group that holds the queue's messages. ClusterService.Status lists the groups. It is 0 if the
+   * queue has `partitions`.
    *
    * @generated from field: uint32 raft_group = 12;
    */
   raftGroup: number;
+
+  /**
+   * The partitions, oldest generation first. Empty if the queue has never been partitioned.
+   *
+   * @generated from field: repeated kqueuey.v1.QueuePartition partitions = 13;
+   */
+  partitions: QueuePartition[];
 };
 
 /**
@@ -328,6 +346,64 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
  */
 export const DescribeQueueResponseSchema: GenMessage<DescribeQueueResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 7);
+
+/**
+ * One partition of a queue, and its message counts.
+ *
+ * @generated from message kqueuey.v1.QueuePartition
+ */
+export type QueuePartition = Message<"kqueuey.v1.QueuePartition"> & {
+  /**
+   * Increases with each change of the number of partitions. Generation 0 is the queue before its first change.
+   *
+   * @generated from field: uint32 generation = 1;
+   */
+  generation: number;
+
+  /**
+   * The position in the generation, from 0.
+   *
+   * @generated from field: uint32 index = 2;
+   */
+  index: number;
+
+  /**
+   * The id of the Raft group that holds the partition's messages.
+   *
+   * @generated from field: uint32 raft_group = 3;
+   */
+  raftGroup: number;
+
+  /**
+   * True if a newer generation takes the new messages. The partition is removed once it is empty and no retry or
+   * deduplication id refers to it.
+   *
+   * @generated from field: bool is_draining = 4;
+   */
+  isDraining: boolean;
+
+  /**
+   * @generated from field: uint32 available = 5;
+   */
+  available: number;
+
+  /**
+   * @generated from field: uint32 in_flight = 6;
+   */
+  inFlight: number;
+
+  /**
+   * @generated from field: uint32 delayed = 7;
+   */
+  delayed: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueuePartition.
+ * Use `create(QueuePartitionSchema)` to create a new message.
+ */
+export const QueuePartitionSchema: GenMessage<QueuePartition> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_queue, 8);
 
 /**
  * @generated from message kqueuey.v1.ListQueuesRequest
@@ -360,7 +436,7 @@ export type ListQueuesRequest = Message<"kqueuey.v1.ListQueuesRequest"> & {
  * Use `create(ListQueuesRequestSchema)` to create a new message.
  */
 export const ListQueuesRequestSchema: GenMessage<ListQueuesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 8);
+  messageDesc(file_kqueuey_v1_queue, 9);
 
 /**
  * @generated from message kqueuey.v1.ListQueuesResponse
@@ -384,7 +460,7 @@ export type ListQueuesResponse = Message<"kqueuey.v1.ListQueuesResponse"> & {
  * Use `create(ListQueuesResponseSchema)` to create a new message.
  */
 export const ListQueuesResponseSchema: GenMessage<ListQueuesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 9);
+  messageDesc(file_kqueuey_v1_queue, 10);
 
 /**
  * @generated from message kqueuey.v1.SetQueueAttributesRequest
@@ -418,7 +494,7 @@ export type SetQueueAttributesRequest = Message<"kqueuey.v1.SetQueueAttributesRe
  * Use `create(SetQueueAttributesRequestSchema)` to create a new message.
  */
 export const SetQueueAttributesRequestSchema: GenMessage<SetQueueAttributesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 10);
+  messageDesc(file_kqueuey_v1_queue, 11);
 
 /**
  * @generated from message kqueuey.v1.SetQueueAttributesResponse
@@ -431,7 +507,7 @@ export type SetQueueAttributesResponse = Message<"kqueuey.v1.SetQueueAttributesR
  * Use `create(SetQueueAttributesResponseSchema)` to create a new message.
  */
 export const SetQueueAttributesResponseSchema: GenMessage<SetQueueAttributesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 11);
+  messageDesc(file_kqueuey_v1_queue, 12);
 
 /**
  * @generated from message kqueuey.v1.DeleteQueueRequest
@@ -453,7 +529,7 @@ export type DeleteQueueRequest = Message<"kqueuey.v1.DeleteQueueRequest"> & {
  * Use `create(DeleteQueueRequestSchema)` to create a new message.
  */
 export const DeleteQueueRequestSchema: GenMessage<DeleteQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 12);
+  messageDesc(file_kqueuey_v1_queue, 13);
 
 /**
  * @generated from message kqueuey.v1.DeleteQueueResponse
@@ -466,7 +542,7 @@ export type DeleteQueueResponse = Message<"kqueuey.v1.DeleteQueueResponse"> & {
  * Use `create(DeleteQueueResponseSchema)` to create a new message.
  */
 export const DeleteQueueResponseSchema: GenMessage<DeleteQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 13);
+  messageDesc(file_kqueuey_v1_queue, 14);
 
 /**
  * @generated from message kqueuey.v1.PurgeQueueRequest
@@ -488,7 +564,7 @@ export type PurgeQueueRequest = Message<"kqueuey.v1.PurgeQueueRequest"> & {
  * Use `create(PurgeQueueRequestSchema)` to create a new message.
  */
 export const PurgeQueueRequestSchema: GenMessage<PurgeQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 14);
+  messageDesc(file_kqueuey_v1_queue, 15);
 
 /**
  * @generated from message kqueuey.v1.PurgeQueueResponse
@@ -501,7 +577,7 @@ export type PurgeQueueResponse = Message<"kqueuey.v1.PurgeQueueResponse"> & {
  * Use `create(PurgeQueueResponseSchema)` to create a new message.
  */
 export const PurgeQueueResponseSchema: GenMessage<PurgeQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 15);
+  messageDesc(file_kqueuey_v1_queue, 16);
 
 /**
  * @generated from message kqueuey.v1.PauseQueueRequest
@@ -518,7 +594,7 @@ export type PauseQueueRequest = Message<"kqueuey.v1.PauseQueueRequest"> & {
  * Use `create(PauseQueueRequestSchema)` to create a new message.
  */
 export const PauseQueueRequestSchema: GenMessage<PauseQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 16);
+  messageDesc(file_kqueuey_v1_queue, 17);
 
 /**
  * @generated from message kqueuey.v1.PauseQueueResponse
@@ -537,7 +613,7 @@ export type PauseQueueResponse = Message<"kqueuey.v1.PauseQueueResponse"> & {
  * Use `create(PauseQueueResponseSchema)` to create a new message.
  */
 export const PauseQueueResponseSchema: GenMessage<PauseQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 17);
+  messageDesc(file_kqueuey_v1_queue, 18);
 
 /**
  * @generated from message kqueuey.v1.ResumeQueueRequest
@@ -554,7 +630,7 @@ export type ResumeQueueRequest = Message<"kqueuey.v1.ResumeQueueRequest"> & {
  * Use `create(ResumeQueueRequestSchema)` to create a new message.
  */
 export const ResumeQueueRequestSchema: GenMessage<ResumeQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 18);
+  messageDesc(file_kqueuey_v1_queue, 19);
 
 /**
  * @generated from message kqueuey.v1.ResumeQueueResponse
@@ -573,7 +649,7 @@ export type ResumeQueueResponse = Message<"kqueuey.v1.ResumeQueueResponse"> & {
  * Use `create(ResumeQueueResponseSchema)` to create a new message.
  */
 export const ResumeQueueResponseSchema: GenMessage<ResumeQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 19);
+  messageDesc(file_kqueuey_v1_queue, 20);
 
 /**
  * @generated from message kqueuey.v1.StartMoveTaskRequest
@@ -611,7 +687,7 @@ export type StartMoveTaskRequest = Message<"kqueuey.v1.StartMoveTaskRequest"> & 
  * Use `create(StartMoveTaskRequestSchema)` to create a new message.
  */
 export const StartMoveTaskRequestSchema: GenMessage<StartMoveTaskRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 20);
+  messageDesc(file_kqueuey_v1_queue, 21);
 
 /**
  * @generated from message kqueuey.v1.StartMoveTaskResponse
@@ -630,7 +706,7 @@ export type StartMoveTaskResponse = Message<"kqueuey.v1.StartMoveTaskResponse"> 
  * Use `create(StartMoveTaskResponseSchema)` to create a new message.
  */
 export const StartMoveTaskResponseSchema: GenMessage<StartMoveTaskResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 21);
+  messageDesc(file_kqueuey_v1_queue, 22);
 
 /**
  * @generated from message kqueuey.v1.ListMoveTasksRequest
@@ -647,7 +723,7 @@ export type ListMoveTasksRequest = Message<"kqueuey.v1.ListMoveTasksRequest"> & 
  * Use `create(ListMoveTasksRequestSchema)` to create a new message.
  */
 export const ListMoveTasksRequestSchema: GenMessage<ListMoveTasksRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 22);
+  messageDesc(file_kqueuey_v1_queue, 23);
 
 /**
  * @generated from message kqueuey.v1.ListMoveTasksResponse
@@ -664,7 +740,7 @@ export type ListMoveTasksResponse = Message<"kqueuey.v1.ListMoveTasksResponse"> 
  * Use `create(ListMoveTasksResponseSchema)` to create a new message.
  */
 export const ListMoveTasksResponseSchema: GenMessage<ListMoveTasksResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 23);
+  messageDesc(file_kqueuey_v1_queue, 24);
 
 /**
  * @generated from message kqueuey.v1.MoveTask
@@ -727,7 +803,7 @@ export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
  * Use `create(MoveTaskSchema)` to create a new message.
  */
 export const MoveTaskSchema: GenMessage<MoveTask> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 24);
+  messageDesc(file_kqueuey_v1_queue, 25);
 
 /**
  * @generated from message kqueuey.v1.CancelMoveTaskRequest
@@ -754,7 +830,7 @@ export type CancelMoveTaskRequest = Message<"kqueuey.v1.CancelMoveTaskRequest"> 
  * Use `create(CancelMoveTaskRequestSchema)` to create a new message.
  */
 export const CancelMoveTaskRequestSchema: GenMessage<CancelMoveTaskRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 25);
+  messageDesc(file_kqueuey_v1_queue, 26);
 
 /**
  * @generated from message kqueuey.v1.CancelMoveTaskResponse
@@ -771,7 +847,7 @@ export type CancelMoveTaskResponse = Message<"kqueuey.v1.CancelMoveTaskResponse"
  * Use `create(CancelMoveTaskResponseSchema)` to create a new message.
  */
 export const CancelMoveTaskResponseSchema: GenMessage<CancelMoveTaskResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 26);
+  messageDesc(file_kqueuey_v1_queue, 27);
 
 /**
  * A message attribute, as in Amazon SQS.
@@ -818,7 +894,7 @@ export type MessageAttribute = Message<"kqueuey.v1.MessageAttribute"> & {
  * Use `create(MessageAttributeSchema)` to create a new message.
  */
 export const MessageAttributeSchema: GenMessage<MessageAttribute> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 27);
+  messageDesc(file_kqueuey_v1_queue, 28);
 
 /**
  * @generated from message kqueuey.v1.NewMessage
@@ -886,7 +962,7 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
  * Use `create(NewMessageSchema)` to create a new message.
  */
 export const NewMessageSchema: GenMessage<NewMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 28);
+  messageDesc(file_kqueuey_v1_queue, 29);
 
 /**
  * @generated from message kqueuey.v1.SendRequest
@@ -933,7 +1009,7 @@ export type SendRequest = Message<"kqueuey.v1.SendRequest"> & {
  * Use `create(SendRequestSchema)` to create a new message.
  */
 export const SendRequestSchema: GenMessage<SendRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 29);
+  messageDesc(file_kqueuey_v1_queue, 30);
 
 /**
  * @generated from message kqueuey.v1.SendResponse
@@ -980,7 +1056,7 @@ export type SendResponse = Message<"kqueuey.v1.SendResponse"> & {
  * Use `create(SendResponseSchema)` to create a new message.
  */
 export const SendResponseSchema: GenMessage<SendResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 30);
+  messageDesc(file_kqueuey_v1_queue, 31);
 
 /**
  * @generated from message kqueuey.v1.SendResult
@@ -1001,7 +1077,8 @@ export type SendResult = Message<"kqueuey.v1.SendResult"> & {
   messageId?: string | undefined;
 
   /**
-   * The message's position in the queue, which increases with each stored message. Absent on an error.
+   * The message's position in the queue, or in its partition, which increases with each stored message. Absent on an
+   * error.
    *
    * @generated from field: optional uint64 sequence = 3;
    */
@@ -1028,7 +1105,7 @@ export type SendResult = Message<"kqueuey.v1.SendResult"> & {
  * Use `create(SendResultSchema)` to create a new message.
  */
 export const SendResultSchema: GenMessage<SendResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 31);
+  messageDesc(file_kqueuey_v1_queue, 32);
 
 /**
  * @generated from message kqueuey.v1.ReceiveRequest
@@ -1090,6 +1167,14 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
   attemptId?: string | undefined;
 
   /**
+   * States that no earlier request had this `request_id`. A partitioned queue then need not ask every partition for the
+   * result of an earlier attempt. A retry must not set it.
+   *
+   * @generated from field: bool first_attempt = 9;
+   */
+  firstAttempt: boolean;
+
+  /**
    * @generated from field: string request_id = 15;
    */
   requestId: string;
@@ -1100,7 +1185,7 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
  * Use `create(ReceiveRequestSchema)` to create a new message.
  */
 export const ReceiveRequestSchema: GenMessage<ReceiveRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 32);
+  messageDesc(file_kqueuey_v1_queue, 33);
 
 /**
  * @generated from message kqueuey.v1.ReceiveResponse
@@ -1124,7 +1209,7 @@ export type ReceiveResponse = Message<"kqueuey.v1.ReceiveResponse"> & {
  * Use `create(ReceiveResponseSchema)` to create a new message.
  */
 export const ReceiveResponseSchema: GenMessage<ReceiveResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 33);
+  messageDesc(file_kqueuey_v1_queue, 34);
 
 /**
  * The deliveries of one grant in columnar form, which is much cheaper than individual messages. Element i of each
@@ -1224,7 +1309,7 @@ export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
  * Use `create(PackedMessagesSchema)` to create a new message.
  */
 export const PackedMessagesSchema: GenMessage<PackedMessages> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 34);
+  messageDesc(file_kqueuey_v1_queue, 35);
 
 /**
  * @generated from message kqueuey.v1.ReceivedMessage
@@ -1300,7 +1385,8 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   receiveCount: number;
 
   /**
-   * Increases with every lease in the queue, so storage that the worker writes to can reject an older token.
+   * Increases with every lease in the queue, so storage that the worker writes to can reject an older token. In a
+   * partitioned queue, it increases within each partition and each FIFO message group.
    *
    * @generated from field: uint64 fencing_token = 11;
    */
@@ -1353,7 +1439,7 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
  * Use `create(ReceivedMessageSchema)` to create a new message.
  */
 export const ReceivedMessageSchema: GenMessage<ReceivedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 35);
+  messageDesc(file_kqueuey_v1_queue, 36);
 
 /**
  * @generated from message kqueuey.v1.TombstoneRequest
@@ -1394,7 +1480,7 @@ export type TombstoneRequest = Message<"kqueuey.v1.TombstoneRequest"> & {
  * Use `create(TombstoneRequestSchema)` to create a new message.
  */
 export const TombstoneRequestSchema: GenMessage<TombstoneRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 36);
+  messageDesc(file_kqueuey_v1_queue, 37);
 
 /**
  * Receipts from one packed response.
@@ -1429,7 +1515,7 @@ export type ReceiptRun = Message<"kqueuey.v1.ReceiptRun"> & {
  * Use `create(ReceiptRunSchema)` to create a new message.
  */
 export const ReceiptRunSchema: GenMessage<ReceiptRun> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 37);
+  messageDesc(file_kqueuey_v1_queue, 38);
 
 /**
  * @generated from message kqueuey.v1.TombstoneResponse
@@ -1448,7 +1534,7 @@ export type TombstoneResponse = Message<"kqueuey.v1.TombstoneResponse"> & {
  * Use `create(TombstoneResponseSchema)` to create a new message.
  */
 export const TombstoneResponseSchema: GenMessage<TombstoneResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 38);
+  messageDesc(file_kqueuey_v1_queue, 39);
 
 /**
  * The result for one receipt handle.
@@ -1482,7 +1568,7 @@ export type ReceiptResult = Message<"kqueuey.v1.ReceiptResult"> & {
  * Use `create(ReceiptResultSchema)` to create a new message.
  */
 export const ReceiptResultSchema: GenMessage<ReceiptResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 39);
+  messageDesc(file_kqueuey_v1_queue, 40);
 
 /**
  * @generated from message kqueuey.v1.ExtendEntry
@@ -1506,7 +1592,7 @@ export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
  * Use `create(ExtendEntrySchema)` to create a new message.
  */
 export const ExtendEntrySchema: GenMessage<ExtendEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 40);
+  messageDesc(file_kqueuey_v1_queue, 41);
 
 /**
  * @generated from message kqueuey.v1.ExtendRequest
@@ -1540,7 +1626,7 @@ export type ExtendRequest = Message<"kqueuey.v1.ExtendRequest"> & {
  * Use `create(ExtendRequestSchema)` to create a new message.
  */
 export const ExtendRequestSchema: GenMessage<ExtendRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 41);
+  messageDesc(file_kqueuey_v1_queue, 42);
 
 /**
  * @generated from message kqueuey.v1.ExtendResponse
@@ -1557,7 +1643,7 @@ export type ExtendResponse = Message<"kqueuey.v1.ExtendResponse"> & {
  * Use `create(ExtendResponseSchema)` to create a new message.
  */
 export const ExtendResponseSchema: GenMessage<ExtendResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 42);
+  messageDesc(file_kqueuey_v1_queue, 43);
 
 /**
  * @generated from message kqueuey.v1.ReleaseEntry
@@ -1597,7 +1683,7 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
  * Use `create(ReleaseEntrySchema)` to create a new message.
  */
 export const ReleaseEntrySchema: GenMessage<ReleaseEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 43);
+  messageDesc(file_kqueuey_v1_queue, 44);
 
 /**
  * @generated from message kqueuey.v1.ReleaseRequest
@@ -1639,7 +1725,7 @@ export type ReleaseRequest = Message<"kqueuey.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 44);
+  messageDesc(file_kqueuey_v1_queue, 45);
 
 /**
  * @generated from message kqueuey.v1.ReleaseResponse
@@ -1656,7 +1742,7 @@ export type ReleaseResponse = Message<"kqueuey.v1.ReleaseResponse"> & {
  * Use `create(ReleaseResponseSchema)` to create a new message.
  */
 export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 45);
+  messageDesc(file_kqueuey_v1_queue, 46);
 
 /**
  * Manages queues, and sends, receives and acknowledges messages.

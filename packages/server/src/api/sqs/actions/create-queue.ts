@@ -7,6 +7,7 @@ import { isFifo } from "../validation/fifo-attributes.ts";
 import { type Members, requiredString, stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
+  adviseOnScope,
   asNewFifo,
   checkDeadLetterTarget,
   differingAttribute,
@@ -32,7 +33,7 @@ export const createQueue: SqsAction = async (call, input) => {
       tags,
     });
   } catch (error) {
-    if (!KQueueyError.is(error) || error.code !== "QUEUE_EXISTS") throw error;
+    if (!KQueueyError.is(error) || error.code !== "QUEUE_EXISTS") throw adviseOnScope(error, name);
     await checkExisting(call, name, { names: texts.keys(), changes });
   }
   return urlOf(call, name);

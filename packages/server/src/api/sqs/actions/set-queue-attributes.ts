@@ -5,6 +5,7 @@ import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
 import { stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
+  adviseOnScope,
   asFifoChange,
   checkDeadLetterTarget,
   readAttributeChanges,
@@ -18,7 +19,11 @@ export const setQueueAttributes: SqsAction = async (call, input) => {
   const changes = await readChanges(call, name, texts);
   await checkDeadLetterTarget(call, name, changes);
   const { attributes, extra } = changes;
-  await call.broker.setQueueAttributes(call.context, name, { attributes, extra });
+  await call.broker
+    .setQueueAttributes(call.context, name, { attributes, extra })
+    .catch((error: unknown) => {
+      throw adviseOnScope(error, name);
+    });
   return NO_OUTPUT;
 };
 

@@ -34,12 +34,12 @@ export function isFifo(texts: ReadonlyMap<string, string>): boolean {
 export function fifoTexts(queue: QueueDescription): Readonly<Record<string, string>> {
   const { fifo } = queue.attributes;
   if (fifo === undefined) return {};
+  // A scope that was set after creation is returned but has no effect. Only partitioning changes the real scope.
+  const displayed = queue.partitions === undefined ? queue.extra["DeduplicationScope"] : undefined;
   return {
     FifoQueue: "true",
     ContentBasedDeduplication: String(fifo.contentBasedDeduplication),
-    // A scope that was set after creation is returned but has no effect: the real scope is fixed when the queue is
-    // created.
-    DeduplicationScope: queue.extra["DeduplicationScope"] ?? fifo.deduplicationScope,
+    DeduplicationScope: displayed ?? fifo.deduplicationScope,
     FifoThroughputLimit: queue.extra["FifoThroughputLimit"] ?? "perQueue",
   };
 }

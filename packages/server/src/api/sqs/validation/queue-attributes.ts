@@ -1,5 +1,5 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
 import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import type {
@@ -9,7 +9,7 @@ import type {
 } from "../../../broker/broker.ts";
 import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
-import { invalidAttributeValue, invalidParameter, unknownAttribute } from "../errors.ts";
+import { invalidAttributeValue, invalidParameter, SqsError, unknownAttribute } from "../errors.ts";
 import { isWithinRange, type SqsLimits, type SqsRange } from "../limits.ts";
 import { isFifoQueueName, queueArn } from "../queue-url.ts";
 import { reusePeriodText, withOneEncryption } from "./encryption-attributes.ts";
@@ -35,6 +35,8 @@ interface NumberAttribute {
 }
 
 const SECOND = 1_000;
+/** The attribute that Amazon SQS does not have. "All" includes it only for a partitioned queue. */
+const PARTITIONS = "Partitions";
 
 const NUMBERS: Readonly<Record<string, NumberAttribute>> = {
   DelaySeconds: { key: "delayMs", range: (limits) => limits.delaySeconds, scale: SECOND },
@@ -101,6 +103,8 @@ export function readAttributeChanges(
     const number = Object.hasOwn(NUMBERS, name) ? NUMBERS[name] : undefined;
     if (number !== undefined) {
       attributes[number.key] = readNumber(name, text, number.range(limits)) * number.scale;
+    } else if (name === PARTITIONS) {
+      attributes.partitions = readPartitions(text);
     } else if (name === "RedrivePolicy") {
       attributes.deadLetter = text === "" ? undefined : parseRedrivePolicy(text);
     } else if (Object.hasOwn(TEXT_DEFAULTS, name)) {
@@ -130,8 +134,8 @@ export function asNewFifo(changes: AttributeChanges): AttributeChanges {
 }
 
 /**
- * Adapts changes for an existing FIFO queue. A new deduplication scope is stored for display only; the effective scope
- * cannot change.
+ * Adapts changes for an existing FIFO queue. A new deduplication scope takes effect only together with new partitions.
+ * Otherwise it is stored for display only.
  */
 export function asFifoChange(changes: AttributeChanges, queue: QueueDescription): AttributeChanges {
   const { fifo } = changes;
@@ -141,11 +145,41 @@ export function asFifoChange(changes: AttributeChanges, queue: QueueDescription)
     const text = fifo[name];
     if (text !== undefined) extra[name] = text;
   }
+  const scope = fifo["DeduplicationScope"];
+  const { partitions } = changes.attributes;
+  if (scope === "queue" && (queue.partitions !== undefined || (partitions ?? 1) > 1)) {
+    const reason = "A partitioned queue needs the DeduplicationScope messageGroup.";
+    throw invalidValueBecause("DeduplicationScope", reason);
+  }
+  const narrows = scope === "messageGroup" && partitions !== undefined;
   const isContentBased = fifo["ContentBasedDeduplication"];
   const known = queue.attributes.fifo;
-  if (known === undefined || isContentBased === undefined) return { ...changes, extra };
-  const updated = { ...known, contentBasedDeduplication: isContentBased === "true" };
+  if (known === undefined || (isContentBased === undefined && !narrows))
+    return { ...changes, extra };
+  const updated = {
+    deduplicationScope: narrows ? scope : known.deduplicationScope,
+    contentBasedDeduplication:
+      isContentBased === undefined ? known.contentBasedDeduplication : isContentBased === "true",
+  } as const;
   return { ...changes, attributes: { ...changes.attributes, fifo: updated }, extra };
+}
+
+/** Rephrases the broker's error about the deduplication scope of a partitioned queue in the terms of SQS. */
+export function adviseOnScope(error: unknown, queue: string): unknown {
+  const advice = "set the attribute DeduplicationScope to messageGroup in the same request";
+  return withScopeAdvice(error, queue, advice);
+}
+
+function readPartitions(text: string): number {
+  const { min, max } = RELAXED_LIMITS.partitions;
+  const count = /^\d{1,10}$/.test(text) ? Number(text) : -1;
+  if (count >= min && count <= max) return count;
+  throw invalidValueBecause(PARTITIONS, `It must be a whole number from ${min} to ${max}.`);
+}
+
+function invalidValueBecause(name: string, reason: string): SqsError {
+  const text = `Invalid value for the parameter ${name}. Reason: ${reason}`;
+  return new SqsError("InvalidAttributeValue", text);
 }
 
 function readNumber(name: string, text: string, range: SqsRange): number {
@@ -239,7 +273,9 @@ export function writeAttributes(
   for (const name of names) {
     if (name !== "All" && !isKnown(name)) throw unknownAttribute(name);
   }
-  const wanted = names.includes("All") ? ALL_NAMES : names;
+  const hasPartitions = queue.partitions !== undefined || names.includes(PARTITIONS);
+  const all = hasPartitions ? [...ALL_NAMES, PARTITIONS] : ALL_NAMES;
+  const wanted = names.includes("All") ? all : names;
   const written: Record<string, string> = {};
   for (const name of wanted) {
     const value = attributeText(queue, name, identity);
@@ -257,7 +293,7 @@ const ALL_NAMES: readonly string[] = [
 ];
 
 function isKnown(name: string): boolean {
-  return ALL_NAMES.includes(name);
+  return name === PARTITIONS || ALL_NAMES.includes(name);
 }
 
 function isReturned(name: string, value: string): boolean {
@@ -270,6 +306,7 @@ function attributeText(queue: QueueDescription, name: string, identity: SqsIdent
   if (computed !== undefined) return computed(queue, identity);
   const number = NUMBERS[name];
   if (number !== undefined) return String(Math.floor(queue.attributes[number.key] / number.scale));
+  if (name === PARTITIONS) return String(queue.attributes.partitions ?? 1);
   if (name === "RedrivePolicy") {
     const { deadLetter } = queue.attributes;
     return deadLetter === undefined ? "" : redrivePolicyText(identity, deadLetter);

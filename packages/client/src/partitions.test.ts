@@ -1,0 +1,83 @@
+/** Tests partitioned queues through the client, on the in-process cluster. */
+import { expect, onTestFinished, test } from "vitest";
+import { type StartTestClusterOptions, startTestCluster } from "./testing/index.ts";
+
+const PER_GROUP = { deduplicationScope: "messageGroup", contentBasedDeduplication: true } as const;
+
+async function start(options: StartTestClusterOptions = {}) {
+  const kq = await startTestCluster(options);
+  onTestFinished(() => kq.stop());
+  return { kq, client: kq.client() };
+}
+
+test("ensureQueue changes the partitions, and a description lists them only for a partitioned queue", async () => {
+  const { client } = await start();
+  const ensure = (partitions: number) => client.ensureQueue("q", { attributes: { partitions } });
+  expect(await ensure(1)).toEqual({ created: true, changed: [] });
+  const plain = await client.describeQueue("q");
+  expect(["partitions" in plain, "partitions" in plain.attributes]).toEqual([false, false]);
+  await client.queue("q").send("early");
+  expect(await ensure(2)).toEqual({ created: false, changed: ["partitions"] });
+  expect(await ensure(2)).toEqual({ created: false, changed: [] });
+  expect(await client.describeQueue("q")).toMatchObject({
+    attributes: { partitions: 2 },
+    partitions: [
+      { generation: 0, index: 0, isDraining: true, available: 1 },
+      { generation: 1, index: 0, isDraining: false, available: 0 },
+      { generation: 1, index: 1, isDraining: false, available: 0 },
+    ],
+  });
+  await expect(ensure(65)).rejects.toMatchObject({ code: "INVALID_ATTRIBUTE" });
+});
+
+test("the deduplication scope of a FIFO queue changes only together with its partitions", async () => {
+  const { client } = await start();
+  const advice = 'fifo: { deduplicationScope: "messageGroup"';
+  const attributes = { partitions: 2 };
+  await expect(client.createQueue("q.fifo", { attributes })).rejects.toThrow(advice);
+  await client.createQueue("q.fifo");
+  await expect(client.ensureQueue("q.fifo", { attributes })).rejects.toThrow(advice);
+  await expect(
+    client.ensureQueue("q.fifo", { attributes: { fifo: PER_GROUP, partitions: 1 } }),
+  ).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
+  await client.ensureQueue("q.fifo", { attributes: { fifo: PER_GROUP, partitions: 2 } });
+  expect((await client.describeQueue("q.fifo")).attributes).toMatchObject({
+    fifo: PER_GROUP,
+    partitions: 2,
+  });
+});
+
+test("sequence numbers and fencing tokens above 2^32 reach the caller intact", async () => {
+  const { client } = await start();
+  await client.createQueue("q", { attributes: { partitions: 2 } });
+  const queue = client.queue("q");
+  // The second batch has an attribute, so it does not use the packed encoding.
+  for (const extra of [{}, { attributes: { a: "b" } }]) {
+    const batch = ["1", "2", "3"].map((body) => ({ body, ...extra }));
+    const { ids = [] } = await queue.sendBatch(batch, { ids: true });
+    const first = ids[0]?.sequence ?? 0;
+    expect(first).toBeGreaterThan(2 ** 40);
+    const { messages } = await client.peekMessages("q", { state: "all", after: first });
+    expect(messages.map(({ sequence }) => sequence)).toEqual([first + 1, first + 2]);
+    const received = await queue.receive({ maxMessages: 3 });
+    expect(received.map(({ fencingToken }) => fencingToken)).toEqual([first, first + 1, first + 2]);
+    expect(await queue.tombstone(received)).toEqual(batch.map(() => ({ outcome: "effective" })));
+  }
+});
+
+test("a FIFO worker keeps every group in order while the partitions change and faults occur", async () => {
+  const { kq, client } = await start({ nodes: 3, faults: { seed: 37 } });
+  await client.createQueue("q.fifo", { attributes: { fifo: PER_GROUP } });
+  const queue = client.queue("q.fifo");
+  const groups = ["a", "b", "c", "d", "e", "f"];
+  const seen = new Map(groups.map((group) => [group, new Set<string>()]));
+  queue.work(({ groupId = "", text }) => void seen.get(groupId)?.add(text));
+  const bodies = Array.from({ length: 12 }, (_, at) => String(at));
+  for (const body of bodies) {
+    if (body === "4") await client.setQueueAttributes("q.fifo", { partitions: 4 });
+    if (body === "8") await client.setQueueAttributes("q.fifo", { partitions: 2 });
+    await Promise.all(groups.map((groupId) => queue.send({ body, groupId })));
+  }
+  await kq.until(() => [...seen.values()].every(({ size }) => size === bodies.length));
+  expect([...seen.values()].map((each) => [...each])).toEqual(groups.map(() => bodies));
+});

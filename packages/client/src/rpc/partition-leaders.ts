@@ -1,0 +1,50 @@
+/**
+ * The leaders of the partitions of queues, as far as responses have named them. A node names a partition's leader
+ * whenever it had to forward a call there, so a wrong or missing entry costs one forwarded call.
+ */
+import { type PartitionKey, routeOfRequestId } from "@kqueuey/contract";
+
+/** The maximum number of queues whose partitions are cached. A full cache is cleared. */
+const QUEUES_MAX = 10_000;
+
+interface Leaders {
+  readonly count: number;
+  /** The leaders of the partitions that take new messages, by index. */
+  readonly byIndex: Map<number, string>;
+  /** The leaders of the Raft groups that have issued receipts, including those of draining partitions. */
+  readonly byGroup: Map<number, string>;
+}
+
+/** Maps a queue and a partition key to a node's URL. */
+export class PartitionLeaders {
+  readonly #queues = new Map<string, Leaders>();
+
+  /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
+  countOf(queue: string): number {
+    return this.#queues.size === 0 ? 1 : (this.#queues.get(queue)?.count ?? 1);
+  }
+
+  get(queue: string, key: PartitionKey | undefined): string | undefined {
+    if (key === undefined || this.#queues.size === 0) return undefined;
+    const leaders = this.#queues.get(queue);
+    if (typeof key === "number") return leaders?.byGroup.get(key);
+    return leaders?.byIndex.get(routeOfRequestId(key) % leaders.count);
+  }
+
+  /** Records the leader of the partition that `key` selects among `count` partitions. */
+  set(queue: string, key: PartitionKey, count: number, url: string): void {
+    let leaders = this.#queues.get(queue);
+    if (leaders?.count !== count) {
+      if (this.#queues.size >= QUEUES_MAX) this.#queues.clear();
+      leaders = { count, byIndex: new Map(), byGroup: leaders?.byGroup ?? new Map() };
+      this.#queues.set(queue, leaders);
+    }
+    if (typeof key === "number") leaders.byGroup.set(key, url);
+    else leaders.byIndex.set(routeOfRequestId(key) % count, url);
+  }
+
+  /** Forgets a queue that is not partitioned, or not any more because it was deleted and created again. */
+  delete(queue: string): void {
+    this.#queues.delete(queue);
+  }
+}
