@@ -51,6 +51,7 @@ export interface AccessControlDeps {
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
   /** Returns the names of the queues that have a running move task, in the Raft group of `queue`. */
   readonly runningMoveSources: (context: CallContext, queue: string) => Promise<readonly string[]>;
+  readonly partitionsOf: QueueQuota["partitionsOf"];
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
   /** The wall clock. */
@@ -284,6 +285,7 @@ export class AccessControl implements Authorizer {
       id: principal,
       max,
       manages: (queue) => key.rights.allows("manage", queue),
+      partitionsOf: this.#deps.partitionsOf,
       exclusively: (create) => withCreationLock(this.#deps.settings, principal, create),
     };
   }

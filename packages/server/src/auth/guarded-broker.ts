@@ -5,7 +5,7 @@
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
-import { checkQueueQuota } from "./limits/queue-quota.ts";
+import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import { failureBytes, messageBytes, queueTextBytes } from "./limits/sent-bytes.ts";
 import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
@@ -79,18 +79,19 @@ function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): Guar
 export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const charged: ChargedRequests = new WeakSet();
   const guarded = createCallGuard(authorizer, charged);
+  const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
   return {
     ...guardClusterCalls(broker, authorizer, charged),
     createQueue: guarded(
       "createQueue",
-      createWithinQuota(broker, authorizer),
+      createQueue,
       ({ attributes }) => [attributes.deadLetter?.queue],
       queueTextBytes,
     ),
     describeQueue: guarded("describeQueue", (...args) => broker.describeQueue(...args)),
     setQueueAttributes: guarded(
       "setQueueAttributes",
-      (...args) => broker.setQueueAttributes(...args),
+      setQueueAttributes,
       ({ attributes }) => [attributes.deadLetter?.queue],
       queueTextBytes,
     ),
@@ -230,21 +231,39 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
   };
 }
 
-/** Wraps `createQueue` with the caller's queue quota. */
-function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["createQueue"] {
+/** Wraps the calls that add queues or partitions with the caller's queue quota. */
+function withinQuota(
+  broker: Broker,
+  authorizer: Authorizer,
+): { readonly [Name in "createQueue" | "setQueueAttributes"]: Broker[Name] } {
   const serializer = new CallSerializer();
-  return (context, queue, options) => {
-    const quota = authorizer.queueQuotaOf(context);
-    if (quota === undefined) return broker.createQueue(context, queue, options);
-    return serializer.run(quota.id, async () => {
-      // Applications create their queues at every start, and an existing queue needs neither the lock nor a count.
-      const [first] = await broker.listQueues(context, { prefix: queue, after: "", limit: 1 });
-      if (first === queue) return broker.createQueue(context, queue, options);
-      return quota.exclusively(async () => {
-        await checkQueueQuota(broker, context, { quota, queue });
-        return broker.createQueue(context, queue, options);
+  return {
+    createQueue: (context, queue, options) => {
+      const quota = authorizer.queueQuotaOf(context);
+      if (quota === undefined) return broker.createQueue(context, queue, options);
+      const { partitions = 1 } = options.attributes;
+      return serializer.run(quota.id, async () => {
+        // Applications create their queues at every start, and an existing queue needs neither the lock nor a count.
+        const [first] = await broker.listQueues(context, { prefix: queue, after: "", limit: 1 });
+        if (first === queue) return broker.createQueue(context, queue, options);
+        return quota.exclusively(async () => {
+          await checkQueueQuota(broker, context, { quota, queue, partitions });
+          return broker.createQueue(context, queue, options);
+        });
       });
-    });
+    },
+    setQueueAttributes: (context, queue, changes) => {
+      const quota = authorizer.queueQuotaOf(context);
+      const { partitions } = changes.attributes;
+      if (quota === undefined || partitions === undefined)
+        return broker.setQueueAttributes(context, queue, changes);
+      return serializer.run(quota.id, () =>
+        quota.exclusively(async () => {
+          await checkPartitionQuota(broker, context, { quota, queue, partitions });
+          return broker.setQueueAttributes(context, queue, changes);
+        }),
+      );
+    },
   };
 }
 

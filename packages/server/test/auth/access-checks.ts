@@ -28,13 +28,16 @@ import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./permission-t
 export class AccessFixture implements AsyncDisposable {
   readonly node: GuardedNode;
   readonly #secrets = new Map<string, string>();
+  /** The number of partitions of the queues that `prepare` creates. */
+  readonly #partitions: number;
 
-  private constructor(node: GuardedNode) {
+  private constructor(node: GuardedNode, partitions: number) {
     this.node = node;
+    this.#partitions = partitions;
   }
 
-  static async open(topology?: Topology): Promise<AccessFixture> {
-    const fixture = new AccessFixture(await startGuardedNode({}, topology));
+  static async open(topology?: Topology, partitions = 1): Promise<AccessFixture> {
+    const fixture = new AccessFixture(await startGuardedNode({}, topology), partitions);
     for (const [id, allow] of Object.entries(RIGHTS)) await fixture.makeKey(id, allow);
     await fixture.makeKey("revoked", ["all"]);
     await fixture.node.keys.revoke("revoked");
@@ -70,8 +73,10 @@ export class AccessFixture implements AsyncDisposable {
 
   async prepare(): Promise<void> {
     const attributes = { deadLetter: { queue: "q", maximumReceives: 3 } };
-    await this.call("CreateQueue", "owner", { queue: "q" });
-    await this.call("CreateQueue", "owner", { queue: "source" });
+    for (const queue of ["q", "source"]) {
+      const request = { queue, attributes: { partitions: this.#partitions } };
+      assert.equal((await this.call("CreateQueue", "owner", request))["code"], undefined);
+    }
     await this.call("SetQueueAttributes", "owner", { queue: "source", attributes });
   }
 
@@ -227,19 +232,33 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     assert.equal(await fixture.callAs(getAttributes, "slow"), "allowed");
   },
 
-  "a key's connections are limited": async (fixture) => {
-    const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
-    await fixture.onStream(key, async () => {
-      assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
-    });
-  },
-
   "a key's queues are limited": async (fixture) => {
     await fixture.makeKey("small", ["manage:small-*"], { queues: 1 });
     const make = async (queue: string): Promise<unknown> =>
       (await fixture.call("CreateQueue", "small", { queue }))["code"];
     assert.equal(await make("small-1"), undefined);
     assert.equal(await make("small-2"), "resource_exhausted");
+  },
+
+  "a key's partitions count as queues": async (fixture) => {
+    await fixture.makeKey("wide", ["manage:wide-*"], { queues: 4 });
+    const call = async (method: string, queue: string, partitions: number): Promise<unknown> =>
+      (await fixture.call(method, "wide", { queue, attributes: { partitions } }))["code"];
+    const rejected = "resource_exhausted";
+    assert.equal(await call("CreateQueue", "wide-1", 5), rejected);
+    assert.equal(await call("CreateQueue", "wide-1", 3), undefined);
+    assert.equal(await call("CreateQueue", "wide-2", 2), rejected);
+    assert.equal(await call("CreateQueue", "wide-2", 1), undefined);
+    assert.equal(await call("SetQueueAttributes", "wide-2", 2), rejected);
+    assert.equal(await call("SetQueueAttributes", "wide-1", 2), undefined);
+  },
+
+  // The node closes the throttled connection a second later, so the checks that reuse connections come before this one.
+  "a key's connections are limited": async (fixture) => {
+    const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
+    await fixture.onStream(key, async () => {
+      assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
+    });
   },
 
   "joining the cluster requires a valid token": async ({ node }) => {

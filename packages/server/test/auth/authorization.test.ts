@@ -48,11 +48,14 @@ const METHODS = Object.keys(METHOD).filter((name): name is MethodName =>
   Object.hasOwn(METHOD, name),
 );
 
-describe.each(TOPOLOGIES)("on %s", (topology) => {
+describe.each([
+  ...TOPOLOGIES.map((topology) => [topology, 1] as const),
+  ["a single node", 3] as const,
+])("on %s, with %i partitions per queue", (topology, partitions) => {
   let fixture: AccessFixture;
 
   beforeAll(async () => {
-    fixture = await AccessFixture.open(topology);
+    fixture = await AccessFixture.open(topology, partitions);
   });
   afterAll(() => fixture[Symbol.asyncDispose]());
 

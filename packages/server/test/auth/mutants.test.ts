@@ -114,7 +114,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "the queue quota is not enforced",
     file: "auth/limits/queue-quota.ts",
-    guard: "count < max",
+    guard: "count + partitions <= max",
     replacement: "true",
     detectedBy: "a key's queues are limited",
   },

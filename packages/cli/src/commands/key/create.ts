@@ -38,7 +38,7 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     )
     .option(
       "--queues <number>",
-      "maximum number of queues, counting all that the key may manage",
+      "maximum number of queues and partitions, counting all that the key may manage",
       countParser(1, 1e6),
     );
   addClusterOptions(command, [
