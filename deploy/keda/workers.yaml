@@ -22,7 +22,7 @@ spec:
         serverAddress: http://prometheus.monitoring:9090
         # Selects the Helm release `orders` in the namespace `prod`. Outside Kubernetes, select the label `cluster`.
         # With more than 500 queues, also list the queue in the chart's serviceMonitor.queues.
-        query: sum(max by (state) (kqueuey_queue_messages{namespace="prod",service="orders",queue="orders",state=~"available|in_flight"}))
+        query: sum(max by (partition, state) (kqueuey_queue_messages{namespace="prod",service="orders",queue="orders",state=~"available|in_flight"}))
         # A missing series is an error. By default KEDA would read it as 0, and stop all workers.
         ignoreNullValues: "false"
         threshold: "100"

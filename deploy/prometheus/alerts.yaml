@@ -125,21 +125,21 @@ groups:
           summary: "{{ $labels.operation }} calls fail with {{ $labels.code }} {{ $value | humanize }} times per second."
           description: See docs/api/errors.md for the meaning of each error code.
       - alert: KQueueyMessagesWait
-        expr: kqueuey_queue_oldest_seconds > 3600 unless ignoring (state) kqueuey_queue_messages{state="available"} == 0
+        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_oldest_seconds > 3600 unless ignoring (state) kqueuey_queue_messages{state="available"} == 0)
         for: 10m
         labels: { severity: info }
         annotations:
           summary: "The oldest message in queue {{ $labels.queue }} is {{ $value | humanizeDuration }} old."
           description: The queue has no workers, or too few. Raise the threshold for queues in which a backlog is expected.
       - alert: KQueueyQueuePaused
-        expr: kqueuey_queue_paused == 1
+        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_paused) == 1
         for: 1h
         labels: { severity: info }
         annotations:
           summary: "Queue {{ $labels.queue }} has been paused for an hour, so its workers receive no messages."
           description: "Run `kqueuey queue resume` to resume delivery."
       - alert: KQueueyDeadLetters
-        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_dead_letters) > 0
+        expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_dead_letters)) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

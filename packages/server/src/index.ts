@@ -8,6 +8,7 @@ export {
   lastWriteOf,
   rejectionText,
   salvageBackup,
+  sumPartitions,
 } from "./backup/directory-check.ts";
 export { type PruneResult, pruneBackups, type RetentionRule } from "./backup/prune.ts";
 export type { BackupSummary } from "./backup/repository-format.ts";

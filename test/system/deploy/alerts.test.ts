@@ -105,6 +105,30 @@ test.for(SITUATIONS)(
   },
 );
 
+test("the scaler, the dashboard and the alerts add up partitions, and count one that two nodes report once", async ({
+  skip,
+}) => {
+  const partition = (name: string, messages: number): Metrics => ({
+    [`${AVAILABLE.replace('"q"', '"orders"')},partition="${name}",namespace="prod"`]: `${messages}x30`,
+    [`kqueuey_queue_dead_letters queue="orders",partition="${name}"`]: `${messages}x30`,
+    [`kqueuey_queue_paused queue="orders",partition="${name}"`]: "1x30",
+  });
+  const nodes = [
+    { ...LEADER, ...partition("1-0", 1), ...partition("1-1", 2) },
+    { ...FOLLOWER, ...partition("1-1", 2), ...partition("1-2", 4) },
+  ];
+  const queryIn = (file: string, pattern: RegExp): string | undefined =>
+    pattern.exec(readFileSync(join(DEPLOY, file), "utf8"))?.[1];
+  const sums = [
+    queryIn("keda/workers.yaml", /query: (.*)/),
+    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_messages\).*)"/),
+    queryIn("prometheus/alerts.yaml", /expr: (.*kqueuey_queue_dead_letters.*)/),
+  ].map((query) => expectation(`sum(${query}) == bool 7`, ["{}"]));
+  const paused = expectation('count(ALERTS{alertname="KQueueyQueuePaused"}) == bool 1', ["{}"]);
+  const input = cluster("service", "orders", nodes);
+  await evaluate([{ input_series: input, promql_expr_test: [...sums, paused] }], skip);
+});
+
 test("a Prometheus without any target raises a critical alert", async ({ skip }) => {
   const expr = 'group by (alertname) (ALERTS{alertstate="firing",severity="critical"})';
   const expected = expectation(expr, ['{alertname="KQueueyClusterMissing"}']);
@@ -120,7 +144,8 @@ test("every dashboard query has data at a one-minute scrape interval, and keeps 
     .map((target) => textAt(target, "expr").replaceAll("$__rate_interval", "4m"));
   const metrics: Record<string, string> = {};
   for (const name of queries.join().match(/\b(kqueuey|process)_\w+/g) ?? []) {
-    if (!name.endsWith("_bucket")) metrics[name] = "1x30";
+    if (name === "kqueuey_loop_seconds_total") metrics[`${name} state="active"`] = "0+1x30";
+    else if (!name.endsWith("_bucket")) metrics[name] = "1x30";
     else for (const bound of ["1", "+Inf"]) metrics[`${name} le="${bound}"`] = "0+1x30";
   }
   const input = ["a", "b"].flatMap((name) => cluster("cluster", name, [metrics]));

@@ -7,6 +7,7 @@ import {
   type GroupSnapshot,
   groupSnapshotOf,
   type Salvage,
+  type VerifiedQueue,
   type VerifyResult,
 } from "@kqueuey/replica";
 import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage";
@@ -41,7 +42,17 @@ export async function checkDirectory(
     inspection.begin();
   });
   await assertUnused(directory, "a node was started during the check, so the result is not valid");
-  return found;
+  return found.kind === "read" ? { ...found, queues: sumPartitions(found.queues) } : found;
+}
+
+/** Adds up the partitions of each queue, which have that queue's name. */
+export function sumPartitions(queues: readonly VerifiedQueue[]): readonly VerifiedQueue[] {
+  const sums = new Map<string, VerifiedQueue>();
+  for (const { name, messages, damaged } of queues) {
+    const sum = sums.get(name) ?? { messages: 0, damaged: 0 };
+    sums.set(name, { name, messages: sum.messages + messages, damaged: sum.damaged + damaged });
+  }
+  return [...sums.values()];
 }
 
 /** Returns when the node wrote its last entry in any group, according to its own wall clock. */

@@ -18,6 +18,11 @@ export class QueueCounter {
     this.#units.feed(location, bytes, group);
   }
 
+  /** The partitions of a queue have its name, and count as one queue. */
+  get queueCount(): number {
+    return new Set(this.queues.map(({ name }) => name)).size;
+  }
+
   get messages(): number {
     return this.queues.reduce((sum, { messages }) => sum + messages, 0);
   }

@@ -155,7 +155,7 @@ function summaryOf(written: Written, before: RepositoryState, clusterId: string)
     madeAt,
     clusterId,
     node,
-    queues: counter.queues.length,
+    queues: counter.queueCount,
     messages: counter.messages,
     bytes: head.bytes,
     addedBytes: added.reduce((sum, { length }) => sum + length, 0),

@@ -44,3 +44,11 @@ test("a report names ten queues and sums up the others", () => {
   expect(lines).toHaveLength(11);
   expect([lines[0], lines[10]]).toEqual(["q12 13", "others 6"]);
 });
+
+test("the partitions of a queue share one line", () => {
+  const { log, lines } = setUp();
+  const expiries = () =>
+    [1, 2].map((id) => ({ id: queueId(id), name: "q", count: 4, lastAtMs: 1 }));
+  log.check({ expired: 8, expiries }, 0);
+  expect(lines).toEqual(["q 8"]);
+});

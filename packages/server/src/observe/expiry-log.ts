@@ -37,11 +37,13 @@ export class ExpiryLog {
     let unreported = machine.expired - this.#reported;
     if (unreported === 0 || nowMs < this.#nextReportMs) return;
     const queues = machine.expiries();
-    const largest = queues
-      .map(({ id, name, count }) => ({
-        queue: name,
-        count: count - (this.#reportedByQueue.get(id) ?? 0),
-      }))
+    // The partitions of a queue have its name, and share a line.
+    const byName = new Map<string, number>();
+    for (const { id, name, count } of queues) {
+      byName.set(name, (byName.get(name) ?? 0) + count - (this.#reportedByQueue.get(id) ?? 0));
+    }
+    const largest = [...byName]
+      .map(([queue, count]) => ({ queue, count }))
       .filter(({ count }) => count > 0)
       .sort((a, b) => b.count - a.count)
       .slice(0, QUEUES_PER_REPORT);

@@ -43,6 +43,7 @@ function assessedLines({ group, survivors, lostNodes, queues }: GroupRecovery): 
     return [
       ...state,
       "No reachable node has the group's data. A recovery recreates its queues, and ALL their messages are permanently lost.",
+      "A partitioned queue keeps the messages of its partitions in other groups.",
       `To accept that: kqueuey recover --group ${group} --empty`,
     ];
   }

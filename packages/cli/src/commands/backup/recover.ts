@@ -1,6 +1,12 @@
 /** `kqueuey recover`: disaster recovery. Exports the data of stopped nodes after a permanent loss of quorum. */
 import { KQueueyError } from "@kqueuey/contract";
-import { lastWriteOf, rejectionText, type Salvage, salvageBackup } from "@kqueuey/server";
+import {
+  lastWriteOf,
+  rejectionText,
+  type Salvage,
+  salvageBackup,
+  sumPartitions,
+} from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { countParser } from "../../args/values.ts";
 import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
@@ -71,7 +77,8 @@ async function recover(
   options: Options,
 ): Promise<void> {
   const salvage = await readAll(context, directories, options);
-  const { queues, missing } = salvage;
+  const { missing } = salvage;
+  const queues = sumPartitions(salvage.queues);
   const node = salvage.node;
   const isCombined = directories.length > 1;
   const { term, index } = salvage.last;
@@ -86,7 +93,7 @@ async function recover(
       const last = salvage.lastOf(id);
       return { id, term: last.term, entry: last.index, node: salvage.nodeOf(id) };
     });
-  const emptied = missing.map((id) => ({ id, queues: salvage.queueNamesOf(id) }));
+  const emptied = missing.map((id) => ({ id, queues: [...new Set(salvage.queueNamesOf(id))] }));
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
     ...groups.map(
@@ -95,7 +102,7 @@ async function recover(
     ),
     ...emptied.map(
       ({ id, queues: names }) =>
-        `data group ${id}: no replica, so all messages are lost in ${describeQueues(names)}`,
+        `data group ${id}: no replica, so all its messages are lost in ${describeQueues(names)}`,
     ),
     `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`,
   ];

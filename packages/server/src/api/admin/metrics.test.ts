@@ -1,6 +1,7 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { encodeUtf8, monotonic } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { numbered, PartitionBench } from "../../../test/partition-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
@@ -92,7 +93,15 @@ test("the leader exports metrics for its calls, its queues and its WAL", async (
 });
 
 test("the exported metrics are exactly those in the metric catalogue", async () => {
-  const { leader } = new MemoryCluster({ nodes: 3 });
+  const bench = new PartitionBench({ groups: false });
+  for (const queue of ["in-group-0", "draining"]) await bench.create(queue);
+  await bench.sendEach("draining", ["a"]);
+  await bench.upgrade();
+  await bench.set("draining", { partitions: 2 });
+  const { leader } = bench.cluster;
+  bench.cluster.advanceUntil("one node leads all groups", () =>
+    bench.cluster.gatherLeadership(leader),
+  );
   const calls = new CallMetrics(() => nodeClock.monotonicMs());
   const broker = calls.measure(leader.broker);
   await broker.createQueue(call, "q", NO_SETTINGS);
@@ -251,4 +260,36 @@ test("with data groups, the nodes together export every queue and every message 
   expect([sumOf("kqueuey_leader"), sumOf("kqueuey_group_leader")]).toEqual([1, 4]);
   expect(valuesOf("kqueuey_group_replicas_ready")).toEqual([3, 3, 3, 3]);
   expect(valuesOf('kqueuey_term{group="1"}')).toHaveLength(3);
+});
+
+test("each partition is reported once, and a queue that leaves group 0 is counted once", async () => {
+  const bench = new PartitionBench({ groups: false });
+  for (const queue of ["dead", "old"]) await bench.create(queue);
+  await bench.set("old", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+  await bench.sendEach("dead", ["in group 0"]);
+  await bench.upgrade();
+  await bench.set("dead", { partitions: 4 });
+  await bench.sendEach("dead", numbered("m", 20));
+  bench.cluster.advance(200);
+  const texts = await Promise.all(
+    bench.cluster.nodes.map((node) => expose(node, new CallMetrics(() => 0))),
+  );
+  const lines = texts.flatMap((text) => text.split("\n"));
+  const seriesOf = (start: string) => lines.filter((line) => line.startsWith(start));
+  for (const name of ["sent_total", "dead_letters"]) {
+    const series = read(seriesOf(`kqueuey_queue_${name}{queue="dead"`).join("\n"));
+    const labels = ["", ...[0, 1, 2, 3].map((index) => `,partition="1-${index}"`)];
+    expect(new Set(series.keys())).toEqual(
+      new Set(labels.map((label) => `kqueuey_queue_${name}{queue="dead"${label}}`)),
+    );
+    expect([...series.values()].reduce((sum, value) => sum + value, 0)).toBe(21);
+  }
+  expect(seriesOf("kqueuey_queue_sent_total")).toHaveLength(6);
+  expect(
+    ["kqueuey_queues ", "kqueuey_queue_in_group_0", "kqueuey_queue_draining"].flatMap(seriesOf),
+  ).toEqual([
+    "kqueuey_queues 2",
+    'kqueuey_queue_in_group_0{queue="old"} 1',
+    'kqueuey_queue_draining_partitions{queue="dead"} 1',
+  ]);
 });

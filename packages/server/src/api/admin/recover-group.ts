@@ -34,12 +34,14 @@ export async function recoverGroup(
     });
   });
   const entries = engine.replica(METADATA_GROUP)?.machine.remoteQueues.entriesOf(group) ?? [];
+  // A group can hold several partitions of one queue.
+  const names = new Set(entries.flatMap(({ name, state }) => (state === "active" ? [name] : [])));
   return {
     group,
     recovered: kind === "recovered",
     survivors: survivors.map(({ node, term, index }) => ({ node, term, entry: index })),
     lostNodes: lost,
     nodes,
-    queues: entries.flatMap(({ name, state }) => (state === "active" ? [name] : [])).sort(),
+    queues: [...names].sort(),
   };
 }

@@ -57,46 +57,56 @@ export const METRICS = {
   kqueuey_queue_messages: {
     type: "gauge",
     help: "Number of messages in a queue, by state (reported by the queue's leader only, for the largest queues).",
-    labels: ["queue", "state"],
+    labels: ["queue", "partition", "state"],
   },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
     help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_sent_total: {
     type: "counter",
     help: "Number of messages that were sent or moved to the queue (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_received_total: {
     type: "counter",
     help: "Number of deliveries from the queue, including redeliveries (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_removed_total: {
     type: "counter",
     help: "Number of messages that left the queue: acknowledged, moved, expired or purged (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_expired_total: {
     type: "counter",
     help: "Number of messages in the queue that outlived the retention period, since the node loaded its state (reported by the queue's leader only, also for the queues with the most recent expiries).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_failed_messages: {
     type: "gauge",
     help: "Number of messages in the queue for which a consumer has reported a failure (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_dead_letters: {
     type: "gauge",
     help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only).",
-    labels: ["queue"],
+    labels: ["queue", "partition"],
   },
   kqueuey_queue_paused: {
     type: "gauge",
     help: "1 while the queue is paused; absent for other queues (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
+  kqueuey_queue_draining_partitions: {
+    type: "gauge",
+    help: "Number of the queue's partitions that a newer generation has replaced and that still exist; absent for other queues (reported by the cluster leader only).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_in_group_0: {
+    type: "gauge",
+    help: "1 for the ten largest queues that are in group 0 and can be moved to a data group (reported by the cluster leader only).",
     labels: ["queue"],
   },
   kqueuey_last_backup_timestamp_seconds: {
@@ -168,6 +178,11 @@ export const METRICS = {
   kqueuey_disk_free_bytes: { type: "gauge", help: "Free space on the disk of the data directory." },
 
   kqueuey_connections: { type: "gauge", help: "Number of open client connections." },
+  kqueuey_loop_seconds_total: {
+    type: "counter",
+    help: "Time that the engine's event loop has spent active and idle. A node whose loop is always active is saturated.",
+    labels: ["state"],
+  },
   kqueuey_loop_iteration_max_seconds: {
     type: "gauge",
     help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",

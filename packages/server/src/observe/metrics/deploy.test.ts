@@ -28,7 +28,7 @@ function isDashboard(value: unknown): value is Dashboard {
 
 function metricsOf(queries: readonly string[]): string[] {
   return queries
-    .flatMap((query) => query.match(/\b(kqueuey|process)_[a-z_]+/g) ?? [])
+    .flatMap((query) => query.match(/\b(kqueuey|process)_[a-z0-9_]+/g) ?? [])
     .map((name) => (name in METRICS ? name : name.replace(SUFFIX, "")));
 }
 

@@ -148,6 +148,9 @@ function addProcessMetrics(exposition: Exposition): void {
   const { processBytes, heapBytes } = memoryLimits();
   exposition.add("kqueuey_memory_limit_bytes", processBytes);
   exposition.add("kqueuey_heap_limit_bytes", heapBytes);
+  const { active, idle } = performance.eventLoopUtilization();
+  exposition.add("kqueuey_loop_seconds_total", active / 1_000, { state: "active" });
+  exposition.add("kqueuey_loop_seconds_total", idle / 1_000, { state: "idle" });
   const { user, system } = process.cpuUsage();
   exposition.add("process_cpu_seconds_total", (user + system) / 1e6);
   exposition.add("process_resident_memory_bytes", process.memoryUsage.rss());

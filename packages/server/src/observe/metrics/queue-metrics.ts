@@ -1,9 +1,11 @@
 /**
  * Collects the metrics about queues. Only the leader of a queue's Raft group reports the queue, so a sum over all nodes
- * counts every message once.
+ * counts every message once. Each partition has series of its own, because its counters continue on its next leader,
+ * whereas their sum on one node would jump with every change of leadership.
  */
 import { type MonotonicMs, must } from "@kqueuey/base";
-import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
+import { partitionName } from "@kqueuey/contract";
+import { PARTITIONS_LEVEL, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MetricName } from "./catalogue.ts";
@@ -27,6 +29,16 @@ interface LedGroup {
   readonly nowSecond: number;
 }
 
+/** What the catalogue says about the queues that are in data groups or have partitions. */
+interface RemoteQueues {
+  /** Maps the id of each queue to the id of its dead-letter queue, or to 0. */
+  readonly queues: Map<QueueId, number>;
+  /** The name of each partition. One that has its queue's own id is omitted, and so continues that queue's series. */
+  readonly partitions: Map<QueueId, string>;
+  /** The number of draining partitions by queue name. */
+  readonly draining: Map<string, number>;
+}
+
 /** What the per-queue metrics need besides the queues' statistics. */
 interface QueueContext {
   readonly groupOf: ReadonlyMap<QueueId, LedGroup>;
@@ -34,12 +46,15 @@ interface QueueContext {
   readonly deadLetterQueues: ReadonlySet<number>;
   /** The number of expired messages by queue id. */
   readonly expired: ReadonlyMap<number, number>;
+  readonly remote: RemoteQueues;
 }
 
 const STATES = ["available", "inFlight", "delayed"] as const;
 const LABELS = { available: "available", inFlight: "in_flight", delayed: "delayed" } as const;
 /** The number of queues processed per event-loop iteration. */
 const QUEUES_PER_BATCH = 250;
+/** The number of queues in group 0 that are named. */
+const IN_GROUP_0_MAX = 10;
 
 /** Adds the metrics of the queues in the groups that this node leads. */
 export async function addLedQueueMetrics(
@@ -55,20 +70,21 @@ export async function addLedQueueMetrics(
   exposition.add("kqueuey_receives_waiting", waiting);
   const own = await readLoads(catalogue.machine);
   const remote = await readRemoteQueues(catalogue.machine);
-  if (led.includes(catalogue)) exposition.add("kqueuey_queues", own.length + remote.size);
+  if (led.includes(catalogue)) addCatalogueMetrics(exposition, catalogue.machine, { own, remote });
+  const isCurrent = ({ id }: QueueStats): boolean =>
+    remote.queues.has(id) || remote.partitions.has(id);
   const loads: QueueStats[] = [];
   const groupOf = new Map<QueueId, LedGroup>();
   for (const replica of led) {
     const { machine } = replica;
     // A data group may still hold a deleted queue whose name is in use again, and Prometheus rejects duplicate series.
-    const found =
-      replica === catalogue ? own : (await readLoads(machine)).filter(({ id }) => remote.has(id));
+    const found = replica === catalogue ? own : (await readLoads(machine)).filter(isCurrent);
     const group = { machine, nowSecond: replica.clusterNow(sources.monotonicMs()) / 1_000 };
     for (const load of found) {
       loads.push(load);
       groupOf.set(load.id, group);
       if (engine.paused.has(load.id) || machine.isPaused(load.id))
-        exposition.add("kqueuey_queue_paused", 1, { queue: load.name });
+        exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
     }
   }
   for (const state of STATES) {
@@ -77,40 +93,68 @@ export async function addLedQueueMetrics(
   }
   const deadLetterQueues = new Set([
     ...own.map(({ deadLetterQueue }) => deadLetterQueue),
-    ...remote.values(),
+    ...remote.queues.values(),
   ]);
   const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
   const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
   const reported = selectQueues(loads, selection);
   // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
   const reportedNames = new Set(reported.map(({ name }) => name));
-  for (const { name, count } of expiries.flatMap((each) => each.slice(0, selection.queuesMax))) {
-    if (!reportedNames.has(name))
-      exposition.add("kqueuey_queue_expired_total", count, { queue: name });
+  for (const queue of expiries.flatMap((each) => each.slice(0, selection.queuesMax))) {
+    if (!reportedNames.has(queue.name))
+      exposition.add("kqueuey_queue_expired_total", queue.count, labelsOf(queue, remote));
   }
-  const context = { groupOf, deadLetterQueues, expired };
+  const context = { groupOf, deadLetterQueues, expired, remote };
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
   }
 }
 
-/** Maps the id of each queue in a data group to the id of its dead-letter queue, or to 0. `machine` is group 0's. */
+/** Adds what only the leader of group 0 reports. `own` has the queues that store messages in group 0. */
+function addCatalogueMetrics(
+  exposition: Exposition,
+  { level }: Pick<QueueMachine, "level">,
+  { own, remote }: { readonly own: readonly QueueStats[]; readonly remote: RemoteQueues },
+): void {
+  const unmoved = own.filter(({ id }) => !remote.queues.has(id));
+  exposition.add("kqueuey_queues", unmoved.length + remote.queues.size);
+  for (const [queue, count] of remote.draining)
+    exposition.add("kqueuey_queue_draining_partitions", count, { queue });
+  if (level < PARTITIONS_LEVEL) return;
+  for (const { name } of busiest(unmoved, IN_GROUP_0_MAX))
+    exposition.add("kqueuey_queue_in_group_0", 1, { queue: name });
+}
+
+function labelsOf(
+  { id, name }: Pick<QueueStats, "id" | "name">,
+  { partitions }: RemoteQueues,
+): Readonly<Record<string, string>> {
+  const partition = partitions.get(id);
+  return partition === undefined ? { queue: name } : { queue: name, partition };
+}
+
+/** Reads the catalogue. `machine` is group 0's. */
 async function readRemoteQueues(
   machine: Pick<QueueMachine, "attributes" | "list" | "remoteQueues">,
-): Promise<ReadonlyMap<QueueId, number>> {
-  const queues = new Map<QueueId, number>();
+): Promise<RemoteQueues> {
+  const remote: RemoteQueues = { queues: new Map(), partitions: new Map(), draining: new Map() };
   let after = machine.remoteQueues.counts.size === 0 ? undefined : "";
   while (after !== undefined) {
     const entries = machine.list({ prefix: "", after, limit: QUEUES_PER_BATCH });
-    for (const { group, queueId } of entries) {
+    for (const { name, group, queueId, partitions } of entries) {
       if (group !== CATALOGUE)
-        queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
+        remote.queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
+      if (partitions === undefined) continue;
+      for (const each of partitions)
+        if (each.queueId !== queueId) remote.partitions.set(each.queueId, partitionName(each));
+      const draining = partitions.filter(({ stage }) => stage !== "open" && stage !== "creating");
+      if (draining.length > 0) remote.draining.set(name, draining.length);
     }
     after = entries[QUEUES_PER_BATCH - 1]?.name;
     await yieldToEventLoop();
   }
-  return queues;
+  return remote;
 }
 
 /** Returns the message counts of every queue in a state machine. */
@@ -140,11 +184,13 @@ function yieldToEventLoop(): Promise<void> {
 function addQueueMetrics(
   exposition: Exposition,
   loads: readonly QueueStats[],
-  { groupOf, deadLetterQueues, expired }: QueueContext,
+  { groupOf, deadLetterQueues, expired, remote }: QueueContext,
 ): void {
   const queues = loads.map((load) => {
     const { machine, nowSecond } = must(groupOf.get(load.id), "a reported queue has a group");
-    const label = `queue="${escapeLabelValue(load.name)}"`;
+    const partition = remote.partitions.get(load.id);
+    const suffix = partition === undefined ? "" : `,partition="${partition}"`;
+    const label = `queue="${escapeLabelValue(load.name)}"${suffix}`;
     return { load, label, nowSecond, backlog: machine.backlog(load.id) };
   });
   const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
@@ -157,8 +203,8 @@ function addQueueMetrics(
     for (const state of STATES) {
       messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
     }
-    if (deadLetterQueues.has(load.id)) {
-      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), { queue: load.name });
+    if (deadLetterQueues.has(load.parent ?? load.id)) {
+      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
     }
   }
   exposition.addLines("kqueuey_queue_messages", messages);
@@ -172,14 +218,18 @@ function addQueueMetrics(
   add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
 }
 
-/** Returns the queues that get per-queue series: the largest ones, and those that the scrape names. */
+/**
+ * Returns the queues that get per-queue series: the largest ones, and those that the scrape names. A queue's partitions
+ * on this node are selected together.
+ */
 function selectQueues(
   loads: readonly QueueStats[],
   { queuesMax, names }: QueueSelection,
 ): readonly QueueStats[] {
   const largest = busiest(loads, queuesMax);
-  if (names.size === 0) return largest;
-  return [...new Set([...largest, ...loads.filter(({ name }) => names.has(name))])];
+  if (largest.length === loads.length) return loads;
+  const selected = new Set([...names, ...largest.map(({ name }) => name)]);
+  return loads.filter(({ name }) => selected.has(name));
 }
 
 /** Returns the queues with the most messages. Ties go to the earlier queue. */
