@@ -3,7 +3,7 @@
  */
 import type { Finding } from "./finding.ts";
 
-/** Looks up the value of a metric that has no labels. */
+/** Looks up the value of a series. Its name, with any labels, is a regular expression. */
 export type MetricLookup = (name: string) => number | undefined;
 
 const MIB = 1_048_576;

@@ -2,11 +2,13 @@
 import type {
   DeadLetterPolicy,
   Fairness,
+  FifoAttributes,
   NewQueueAttributes,
   QueueAttributes,
   QueueDescription,
 } from "@kqueuey/client";
-import type { Command } from "commander";
+import { RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
+import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser, parseDuration, parseSize } from "../../args/values.ts";
 import { formatBytes, formatDuration } from "../../render/table.ts";
@@ -22,6 +24,21 @@ export interface AttributeOptions {
   readonly maximumReceives?: number;
   readonly noisyInFlight?: number;
   readonly noisyPercent?: number;
+  readonly partitions?: number;
+}
+
+const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
+
+/** Creates the option `--deduplication-scope`. */
+export function scopeOption(description: string): Option {
+  return new Option("--deduplication-scope <scope>", description).choices(SCOPES);
+}
+
+/** Returns a rejection handler that names the option which a partitioned FIFO queue needs. */
+export function adviseOnScope(queue: string, options: string): (error: unknown) => never {
+  return (error) => {
+    throw withScopeAdvice(error, queue, `run the command again with ${options}`);
+  };
 }
 
 /** Adds the attribute options to a command. */
@@ -55,6 +72,11 @@ export function addAttributeOptions(command: Command): Command {
       "--noisy-percent <percent>",
       "share of all in-flight messages that a noisy group exceeds: 1 to 100; 100 disables fairness",
       countParser(1, 100),
+    )
+    .option(
+      "--partitions <count>",
+      "spread a busy queue over this many partitions: 1 to 64",
+      countParser(RELAXED_LIMITS.partitions.min, RELAXED_LIMITS.partitions.max),
     );
 }
 
@@ -97,6 +119,7 @@ export function attributesOf(options: AttributeOptions): NewQueueAttributes {
     ...(receiveWait === undefined ? {} : { receiveWaitMs: receiveWait }),
     ...(deadLetter === undefined ? {} : { deadLetter }),
     ...(fairness === undefined ? {} : { fairness }),
+    ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
   };
 }
 

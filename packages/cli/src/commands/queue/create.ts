@@ -1,6 +1,6 @@
 /** `kqueuey queue create`: creates a standard or FIFO queue. */
 import type { FifoAttributes } from "@kqueuey/client";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { collectPair } from "../../args/values.ts";
 import {
@@ -10,7 +10,13 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { type AttributeOptions, addAttributeOptions, attributesOf } from "./attributes.ts";
+import {
+  type AttributeOptions,
+  addAttributeOptions,
+  adviseOnScope,
+  attributesOf,
+  scopeOption,
+} from "./attributes.ts";
 
 interface Options extends ClusterOptions, AttributeOptions {
   readonly tag?: Readonly<Record<string, string>>;
@@ -18,8 +24,6 @@ interface Options extends ClusterOptions, AttributeOptions {
   readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
   readonly contentBasedDeduplication?: boolean;
 }
-
-const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
 
 /** Registers `kqueuey queue create`. */
 export function addQueueCreate(parent: Command, context: CliContext): void {
@@ -32,12 +36,7 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
       "1 to 80 letters, digits, hyphens and underscores; the name of a FIFO queue ends with .fifo",
     )
     .option("--fifo", "create a FIFO queue: ordered within each message group, and deduplicated")
-    .addOption(
-      new Option(
-        "--deduplication-scope <scope>",
-        "deduplicate across the queue or per message group; requires --fifo",
-      ).choices(SCOPES),
-    )
+    .addOption(scopeOption("deduplicate across the queue or per message group; requires --fifo"))
     .option("--content-based-deduplication", "deduplicate by message body; requires --fifo");
   addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
   addClusterOptions(command, [
@@ -45,14 +44,16 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
     "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
     "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
     "kqueuey queue create orders --dead-letter-queue orders-failed --maximum-receives 5",
+    "kqueuey queue create clicks --partitions 6",
   ]).action((name: string, options: Options) => createQueue(context, name, options));
 }
 
 async function createQueue(context: CliContext, name: string, options: Options): Promise<void> {
   const attributes = { ...attributesOf(options), ...fifoOf(options) };
+  const needed = `${options.fifo === true ? "" : "--fifo "}--deduplication-scope messageGroup`;
   const { created } = await withClient(context, options, (client) =>
     client.createQueue(name, { attributes, tags: options.tag ?? {}, signal: context.signal }),
-  );
+  ).catch(adviseOnScope(name, needed));
   print(context, options, {
     json: { queue: name, created },
     text: created ? `created queue ${name}\n` : `queue ${name} already exists\n`,

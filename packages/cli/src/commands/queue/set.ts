@@ -1,5 +1,6 @@
 /** `kqueuey queue set`: changes a queue's attributes. */
-import type { QueueAttributeChanges } from "@kqueuey/client";
+import type { FifoAttributes, KQueueyClient, QueueAttributeChanges } from "@kqueuey/client";
+import { describeDraining } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import {
@@ -9,36 +10,87 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { type AttributeOptions, addAttributeOptions, attributesOf } from "./attributes.ts";
+import {
+  type AttributeOptions,
+  addAttributeOptions,
+  adviseOnScope,
+  attributesOf,
+  scopeOption,
+} from "./attributes.ts";
 
 interface Options extends ClusterOptions, AttributeOptions {
   readonly removeDeadLetter?: boolean;
+  readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
 }
+
+const SCOPE_RULE =
+  "the deduplication scope can be changed only to messageGroup, and only together with a new number of --partitions";
 
 /** Registers `kqueuey queue set`. */
 export function addQueueSet(parent: Command, context: CliContext): void {
   const command = parent
     .command("set")
     .summary("change a queue's attributes")
-    .description("Changes the given attributes and leaves the others unchanged.")
+    .description(
+      "Changes the given attributes and leaves the others unchanged. With --partitions, new " +
+        "messages go to the new partitions at once, while workers drain the earlier ones.",
+    )
     .argument("<queue>", "queue name");
-  addAttributeOptions(command).option("--remove-dead-letter", "remove the dead-letter policy");
+  addAttributeOptions(command)
+    .addOption(scopeOption("messageGroup lets a FIFO queue have partitions; requires --partitions"))
+    .option("--remove-dead-letter", "remove the dead-letter policy");
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
     "kqueuey queue set orders --remove-dead-letter",
+    "kqueuey queue set orders --partitions 6",
+    "kqueuey queue set orders.fifo --partitions 6 --deduplication-scope messageGroup",
   ]).action((name: string, options: Options) => setQueue(context, name, options));
 }
 
 async function setQueue(context: CliContext, name: string, options: Options): Promise<void> {
   const changes = changesOf(options);
+  const { deduplicationScope: scope } = options;
+  if (scope !== undefined && (scope !== "messageGroup" || changes.partitions === undefined)) {
+    throw new UsageError(SCOPE_RULE);
+  }
   if (Object.keys(changes).length === 0) {
     throw new UsageError("nothing to change: give an attribute, such as --visibility-timeout 2m");
   }
-  await withClient(context, options, (client) =>
-    client.setQueueAttributes(name, changes, { signal: context.signal }),
-  );
-  const changed = Object.keys(changes);
-  print(context, options, { json: { queue: name, changed }, text: `changed queue ${name}\n` });
+  const { signal } = context;
+  const { changed, draining } = await withClient(context, options, async (client) => {
+    const all = scope === undefined ? changes : await withGroupScope(client, name, changes, signal);
+    await client
+      .setQueueAttributes(name, all, { signal })
+      .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
+    // The change is complete, so a failure to read its progress must not be reported as its failure.
+    const after =
+      changes.partitions === undefined
+        ? undefined
+        : await client.describeQueue(name, { signal }).catch(() => undefined);
+    return { changed: Object.keys(all), draining: describeDraining(after?.partitions ?? []) };
+  });
+  const progress =
+    draining === undefined ? "" : `${draining}; kqueuey queue show ${name} shows the progress\n`;
+  print(context, options, {
+    json: { queue: name, changed },
+    text: `changed queue ${name}\n${progress}`,
+  });
+}
+
+/** Adds the scope `messageGroup`. The FIFO settings are replaced as a whole, so the other one is read first. */
+async function withGroupScope(
+  client: KQueueyClient,
+  name: string,
+  changes: QueueAttributeChanges,
+  signal: AbortSignal,
+): Promise<QueueAttributeChanges> {
+  const { attributes, raftGroup } = await client.describeQueue(name, { signal });
+  const { fifo } = attributes;
+  if (fifo === undefined) throw new UsageError("--deduplication-scope applies only to FIFO queues");
+  if (fifo.deduplicationScope === "messageGroup") return changes;
+  // One partition is no change for a queue in a data group, and the scope would stay as it is.
+  if (changes.partitions === 1 && raftGroup !== undefined) throw new UsageError(SCOPE_RULE);
+  return { ...changes, fifo: { ...fifo, deduplicationScope: "messageGroup" } };
 }
 
 function changesOf(options: Options): QueueAttributeChanges {

@@ -1,6 +1,12 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
 import type { ClusterStatus, QueueDescription, QueueStats } from "@kqueuey/client";
-import { describeGroup, KQueueyError, listOf, showsGroups } from "@kqueuey/contract";
+import {
+  describeDraining,
+  describeGroup,
+  KQueueyError,
+  listOf,
+  showsGroups,
+} from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -9,6 +15,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
@@ -19,7 +26,7 @@ export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
     .summary("show a queue's attributes and depth")
-    .description("Shows a queue's message counts, attributes and tags.")
+    .description("Shows a queue's message counts, attributes, tags and partitions.")
     .argument("<queue>", "queue name");
   addClusterOptions(command, [
     "kqueuey queue show orders",
@@ -38,7 +45,8 @@ async function showQueue(
     const stats = await client
       .listQueueStats({ queues: [name], signal })
       .catch(ignoreUnlessCancelled);
-    if (description.raftGroup === undefined) return { description, stats };
+    if ((description.raftGroup ?? description.partitions) === undefined)
+      return { description, stats };
     return {
       description,
       stats,
@@ -50,9 +58,12 @@ async function showQueue(
   const { expired, lastExpiredAtMs }: Expiries = stats?.queues[0] ?? {};
   const expiries =
     expired === undefined || lastExpiredAtMs === undefined ? {} : { expired, lastExpiredAtMs };
+  const { partitions } = description;
+  const placed = partitions && { partitions: partitionsToJson(partitions, status) };
+  const table = partitions === undefined ? "" : `\n${renderPartitions(partitions, status)}`;
   print(context, options, {
-    json: { ...descriptionToJson(description), ...expiries, ...placement },
-    text: renderDescription(description, expiries, status),
+    json: { ...descriptionToJson(description), ...expiries, ...placement, ...placed },
+    text: renderDescription(description, expiries, status) + table,
   });
 }
 
@@ -77,6 +88,7 @@ function renderDescription(
     ...noisyPairs(description),
     ...pausedPairs(description),
     ...groupPairs(description, status),
+    ...partitionPairs(description),
     ...attributePairs(description.attributes),
     ["tags", tags.length === 0 ? "none" : tags.join(", ")],
     ["created", formatTime(description.createdAtMs)],
@@ -106,6 +118,16 @@ function groupPairs(
     ["leader", group.leader === undefined ? "none" : `node ${group.leader}`],
     ["replicas", listOf("node", group.replicas)],
   ];
+}
+
+function partitionPairs({
+  attributes,
+  partitions,
+}: QueueDescription): readonly (readonly [string, string])[] {
+  if (partitions === undefined) return [];
+  const draining = describeDraining(partitions);
+  const progress = draining === undefined ? "" : ` (${draining})`;
+  return [["partitions", `${attributes.partitions}${progress}`]];
 }
 
 function pausedPairs({ pausedAtMs }: QueueDescription): readonly (readonly [string, string])[] {

@@ -12,7 +12,8 @@ import {
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
-import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
+import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
+import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkQueues } from "../../doctor/queue-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
@@ -23,6 +24,7 @@ import { escapeControls } from "../../render/table.ts";
 const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCK_SKEW_MAX_MS = 2_500;
+const NO_NODE = { id: 0, clientUrl: "" };
 
 /** Registers `kqueuey doctor`. */
 export function addDoctor(parent: Command, context: CliContext): void {
@@ -31,7 +33,8 @@ export function addDoctor(parent: Command, context: CliContext): void {
     .summary("diagnose cluster problems and suggest fixes")
     .description(
       "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
-        "and version. Also looks for dead letters, stalled queues and the last backup. " +
+        "and version. Also looks for dead letters, stalled queues, queues that need " +
+        "partitions, and the last backup. " +
         `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
@@ -48,7 +51,15 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     async (client) => {
       const status = await client.clusterStatus({ signal: context.signal });
       if (status.leader === undefined) return { status, queueFindings: [] };
-      return { status, queueFindings: await checkQueues(client, timeLimit(context)) };
+      const signal = timeLimit(context);
+      const http = new NodeHttp(context, options, status);
+      const metricsOf = (node: number): Promise<string> =>
+        readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
+      const found = await Promise.all([
+        checkQueues(client, signal),
+        checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
+      ]);
+      return { status, queueFindings: found.flat() };
     },
   );
   const http = new NodeHttp(context, options, status);

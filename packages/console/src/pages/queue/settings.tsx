@@ -48,7 +48,7 @@ function factsOf({
   createdAtMs,
   modifiedAtMs,
 }: DescribeQueueResponse): [string, ReactNode][] {
-  const { deadLetter, fifo } = attributes ?? {};
+  const { deadLetter, fifo, partitions } = attributes ?? {};
   const letters =
     deadLetter === undefined ? (
       "none: messages are redelivered until their retention expires"
@@ -71,7 +71,10 @@ function factsOf({
       ? "deduplication id, or the body if there is none"
       : "deduplication id only";
     facts.push(["Deduplicate by", by]);
+    if (fifo.deduplicationScope === "messageGroup")
+      facts.push(["Deduplicate within", "each message group"]);
   }
+  if (partitions !== undefined) facts.push(["Partitions", partitions]);
   for (const [name, value] of Object.entries(tags)) facts.push([`Tag ${name}`, value]);
   facts.push(
     ["Created", timestamp(Number(createdAtMs))],
@@ -100,7 +103,7 @@ function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">)
   // Compare with the attributes at the time the dialog opened, so that saving does not undo a concurrent change.
   const [before] = useState(description.attributes);
   const save = async (form: FormData): Promise<string | undefined> => {
-    const attributes = attributesIn(form, before);
+    const attributes = attributesIn(form, before, before?.fifo);
     if (typeof attributes === "string") return attributes;
     const removeDeadLetter = before?.deadLetter !== undefined && deadLetterQueueIn(form) === "";
     if (removeDeadLetter || Object.keys(attributes).length > 0) {
@@ -113,7 +116,7 @@ function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">)
   };
   return (
     <Form action="Save" onSubmit={save} onCancel={onClose}>
-      <AttributeFields now={before} />
+      <AttributeFields now={before} isFifo={before?.fifo !== undefined} />
     </Form>
   );
 }

@@ -6,6 +6,7 @@ import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
 import { historyOf } from "../../stats/history.ts";
 import { plural } from "../../text/format.ts";
+import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
 
 interface StatsTabProps {
@@ -20,13 +21,17 @@ interface StatsTabProps {
  * deprioritised for fairness.
  */
 export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
-  const { queue, noisyGroups, availableQuiet } = description;
+  const { queue, noisyGroups, availableQuiet, partitions } = description;
   const { expired = 0n, lastExpiredAtMs } = stats[0] ?? {};
   return (
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" stats={stats[0]} points={historyOf(queue)} />
-      <QueuePlacement raftGroup={description.raftGroup} />
+      {partitions.length > 0 ? (
+        <Partitions partitions={partitions} />
+      ) : (
+        <QueuePlacement raftGroup={description.raftGroup} />
+      )}
       {expired > 0n && (
         <p>
           {plural(Number(expired), "message")} expired without being acknowledged since this node

@@ -65,3 +65,16 @@ test("an invalid duration is rejected with the valid range", () => {
     "Visibility timeout must be from 0 s to 12 h.",
   );
 });
+
+test("a FIFO queue gets partitions only with consent to deduplicate within each message group", () => {
+  const now = attributes();
+  const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true };
+  expect(attributesIn(formOf(now, { partitions: "4" }), now)).toEqual({ partitions: 4 });
+  expect(attributesIn(formOf(now, { partitions: "65" }), now)).toMatch(/from 1 to 64/);
+  expect(attributesIn(formOf(now), now, fifo)).toEqual({});
+  expect(attributesIn(formOf(now, { partitions: "4" }), now, fifo)).toMatch(/select "Deduplicate/);
+  expect(attributesIn(formOf(now, { partitions: "4", "group-scope": "on" }), now, fifo)).toEqual({
+    partitions: 4,
+    fifo: { ...fifo, deduplicationScope: "messageGroup" },
+  });
+});

@@ -1,6 +1,6 @@
 /** The form fields for queue attributes, shared by the create and edit dialogs. */
 import { QUEUE_ATTRIBUTE_DEFAULTS, type QueueAttributes, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { Duration, durationIn, Field, numberIn, textIn } from "../../components/form.tsx";
 import { duration, exactDuration } from "../../text/format.ts";
 
@@ -9,6 +9,14 @@ type Time = "visibilityTimeoutMs" | "delayMs" | "retentionMs" | "receiveWaitMs";
 /** The attributes that the form sets. */
 export interface NewAttributes extends Partial<Record<Time, number>> {
   readonly deadLetter?: { readonly queue: string; readonly maximumReceives: number };
+  readonly partitions?: number;
+  readonly fifo?: Fifo;
+}
+
+/** The settings of a FIFO queue. */
+interface Fifo {
+  readonly deduplicationScope: string;
+  readonly contentBasedDeduplication: boolean;
 }
 
 const TIMES: readonly (readonly [Time, string, string])[] = [
@@ -23,12 +31,15 @@ const TIMES: readonly (readonly [Time, string, string])[] = [
 ];
 
 const RECEIVES_DEFAULT = 5;
+const GROUP_SCOPE = "Deduplicate within each message group";
 
 /** Renders the fields. `now` holds the current attributes, or is undefined for a new queue. */
 export function AttributeFields({
   now,
+  isFifo = false,
 }: {
   readonly now?: QueueAttributes | undefined;
+  readonly isFifo?: boolean;
 }): ReactNode {
   return (
     <>
@@ -55,6 +66,42 @@ export function AttributeFields({
           defaultValue={now?.deadLetter?.maximumReceives ?? RECEIVES_DEFAULT}
         />
       </Field>
+      <PartitionFields
+        current={now?.partitions ?? 1}
+        needsScope={isFifo && now?.fifo?.deduplicationScope !== "messageGroup"}
+      />
+    </>
+  );
+}
+
+/** Asks for the number of partitions and, if a FIFO queue needs it for them, for consent to the narrower scope. */
+function PartitionFields({
+  current,
+  needsScope,
+}: {
+  readonly current: number;
+  readonly needsScope: boolean;
+}): ReactNode {
+  const [text, setText] = useState(String(current));
+  return (
+    <>
+      <Field label="Partitions" hint="Spreads a busy queue over several nodes: 1 to 64.">
+        <input
+          name="partitions"
+          inputMode="numeric"
+          value={text}
+          onChange={({ target }) => setText(target.value)}
+        />
+      </Field>
+      {needsScope && Number(text) > 1 && (
+        <label className="check">
+          <input type="checkbox" name="group-scope" />
+          <span>
+            {GROUP_SCOPE}
+            <small>Partitions need this. It cannot be undone.</small>
+          </span>
+        </label>
+      )}
     </>
   );
 }
@@ -62,8 +109,34 @@ export function AttributeFields({
 /**
  * Returns the attributes that differ from the current attributes `now`, or an error message. Unchanged attributes are
  * left out, so that saving does not undo another user's concurrent edit. The cluster does the remaining validation.
+ * `fifo` holds the settings of a FIFO queue, whether it exists or is new.
  */
-export function attributesIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
+export function attributesIn(
+  form: FormData,
+  now?: QueueAttributes,
+  fifo?: Fifo,
+): NewAttributes | string {
+  const others = timesAndDeadLetterIn(form, now);
+  if (typeof others === "string") return others;
+  const partitions = numberIn(form, "partitions");
+  if (partitions === (now?.partitions ?? 1)) return others;
+  const { min, max } = RELAXED_LIMITS.partitions;
+  if (!Number.isInteger(partitions) || partitions < min || partitions > max) {
+    return `Partitions must be a whole number from ${min} to ${max}.`;
+  }
+  if (fifo === undefined || fifo.deduplicationScope === "messageGroup")
+    return { ...others, partitions };
+  if (form.get("group-scope") === null)
+    return `To partition a FIFO queue, select "${GROUP_SCOPE}".`;
+  const { contentBasedDeduplication } = fifo;
+  return {
+    ...others,
+    partitions,
+    fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication },
+  };
+}
+
+function timesAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
   const times: Partial<Record<Time, number>> = {};
   for (const [name, label] of TIMES) {
     const ms = durationIn(form, name);

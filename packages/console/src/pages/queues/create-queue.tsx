@@ -13,20 +13,21 @@ interface CreateQueueProps {
   readonly onClose: () => void;
 }
 
+const NEW_FIFO = { deduplicationScope: "queue", contentBasedDeduplication: true };
+
 /** Creates a queue and then navigates to its page. */
 export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
   const toasts = Toast.useToastManager();
   const create = async (form: FormData): Promise<string | undefined> => {
     const name = textIn(form, "name").trim();
     if (name === "") return "Enter a queue name.";
-    const attributes = attributesIn(form);
+    const queue = form.get("fifo") !== null && !isFifoQueueName(name) ? `${name}.fifo` : name;
+    const fifo = isFifoQueueName(queue) ? NEW_FIFO : undefined;
+    const attributes = attributesIn(form, undefined, fifo);
     if (typeof attributes === "string") return attributes;
-    const isFifo = form.get("fifo") !== null;
-    const queue = isFifo && !isFifoQueueName(name) ? `${name}.fifo` : name;
-    const fifo = { fifo: { contentBasedDeduplication: true } };
     const { created } = await queueApi.createQueue({
       queue,
-      attributes: isFifoQueueName(queue) ? { ...attributes, ...fifo } : attributes,
+      attributes: fifo === undefined ? attributes : { fifo, ...attributes },
     });
     toasts.add({ title: created ? `Queue ${queue} created` : `Queue ${queue} already exists` });
     onClose();
@@ -36,27 +37,28 @@ export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
   return (
     <Dialog isOpen={isOpen} onClose={onClose} title="New queue">
       <Form action="Create queue" onSubmit={create} onCancel={onClose}>
-        <Name />
-        <details className="more">
-          <summary>Timeouts and dead-letter queue</summary>
-          <div className="form__fields">
-            <AttributeFields />
-          </div>
-        </details>
+        <Fields />
       </Form>
     </Dialog>
   );
 }
 
-function Name(): ReactNode {
+function Fields(): ReactNode {
   const [isFifo, setFifo] = useState(false);
+  const [hasFifoName, setFifoName] = useState(false);
   return (
     <>
       <Field
         label="Name"
         hint={`Letters, digits, hyphens and underscores${isFifo ? "; .fifo is added" : ""}.`}
       >
-        <input name="name" spellCheck={false} autoComplete="off" autoCapitalize="none" />
+        <input
+          name="name"
+          spellCheck={false}
+          autoComplete="off"
+          autoCapitalize="none"
+          onChange={({ target }) => setFifoName(isFifoQueueName(target.value.trim()))}
+        />
       </Field>
       <label className="check">
         <input
@@ -70,6 +72,12 @@ function Name(): ReactNode {
           <small>Messages of one group are delivered in order, and duplicates are dropped.</small>
         </span>
       </label>
+      <details className="more">
+        <summary>Timeouts, dead-letter queue and partitions</summary>
+        <div className="form__fields">
+          <AttributeFields isFifo={isFifo || hasFifoName} />
+        </div>
+      </details>
     </>
   );
 }

@@ -1,0 +1,63 @@
+/** Tests the notes of `kqueuey doctor` about partitions, with real queues and scripted metrics. */
+import type { KQueueyClient } from "@kqueuey/client";
+import { expect, test } from "vitest";
+import { setUp } from "../testing/command-line.ts";
+import { checkPartitions, type PartitionCheckDeps } from "./partition-checks.ts";
+
+async function check(client: KQueueyClient, changes: Partial<PartitionCheckDeps>) {
+  const status = await client.clusterStatus();
+  const { signal } = new AbortController();
+  const deps = { client, status, signal, nowMs: Date.now(), metricsOf: () => Promise.resolve("") };
+  const findings = await checkPartitions({ ...deps, ...changes });
+  return findings.map(({ what, next }) => `${what}; ${next}`);
+}
+
+test("partitions are suggested only if the busiest queue's leader is saturated and another node has room", async () => {
+  const client = await setUp({}, { nodes: 3 }).client("q.fifo");
+  const { raftGroup } = await client.describeQueue("q.fifo");
+  const leader = (await client.clusterStatus()).groups?.find(({ id }) => id === raftGroup)?.leader;
+  const page = await client.listQueueStats();
+  const checkWith = (sentPerSecond: number, own: number, others: number) => {
+    const readings = new Map<number, number>();
+    return check(client, {
+      client: {
+        describeQueue: (name) => client.describeQueue(name),
+        listQueueStats: async () => ({
+          ...page,
+          queues: page.queues.map((stats) => ({ ...stats, sentPerSecond })),
+        }),
+      },
+      metricsOf: async (node) => {
+        const seconds = (readings.get(node) ?? 0) + 1;
+        readings.set(node, seconds);
+        const share = node === leader ? own : others;
+        return `kqueuey_loop_seconds_total{state="active"} ${seconds * share}\nkqueuey_loop_seconds_total{state="idle"} ${seconds * (1 - share)}\n`;
+      },
+    });
+  };
+  const [saturated, ...others] = await Promise.all([
+    checkWith(5_000, 0.95, 0.3),
+    checkWith(5_000, 0.6, 0.3),
+    checkWith(5_000, 0.95, 0.9),
+    checkWith(10, 0.95, 0.3),
+  ]);
+  expect(saturated).toEqual([
+    `q.fifo gets 5,000 messages per second and saturates its leader: node ${leader} is 95 % busy; spread it over the nodes: kqueuey queue set q.fifo --partitions 3 --deduplication-scope messageGroup`,
+  ]);
+  expect(others).toEqual([[], [], []]);
+});
+
+test("queues in group 0 are named, and so is a queue that has been draining for over an hour", async () => {
+  const client = await setUp().client("q");
+  await client.queue("q").send("left behind");
+  await client.setQueueAttributes("q", { partitions: 2 });
+  const { modifiedAtMs } = await client.describeQueue("q");
+  const metricsOf = async () =>
+    'kqueuey_queue_draining_partitions{queue="q"} 1\nkqueuey_queue_in_group_0{queue="old"} 1\n';
+  const inGroup0 = expect.stringMatching(/group 0 .*: old; .* queue set old --partitions 1$/);
+  expect(await check(client, { metricsOf, nowMs: modifiedAtMs + 60_000 })).toEqual([inGroup0]);
+  expect(await check(client, { metricsOf, nowMs: modifiedAtMs + 7_200_000 })).toEqual([
+    expect.stringMatching(/^earlier partitions of q .* at least 2 ?h.*, and still hold 1 message;/),
+    inGroup0,
+  ]);
+});

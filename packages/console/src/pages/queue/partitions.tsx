@@ -1,0 +1,66 @@
+/** Shows on the queue page how a partitioned queue's messages are spread, and how far a change has come. */
+import { describeDraining, partitionName, type QueuePartition } from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { useCluster } from "../../api/cluster.ts";
+import { count, sentence } from "../../text/format.ts";
+
+const COLUMNS = [
+  "Partition",
+  "Available",
+  "In flight",
+  "Delayed",
+  "Group",
+  "Leader",
+  "Replicas",
+  "State",
+];
+
+/** Shows a table with one row per partition. */
+export function Partitions({
+  partitions,
+}: {
+  readonly partitions: readonly QueuePartition[];
+}): ReactNode {
+  const { value: status } = useCluster();
+  const draining = describeDraining(partitions);
+  return (
+    <section className="panel" aria-labelledby="partitions">
+      <div className="panel__head">
+        <h2 id="partitions">Partitions</h2>
+        {draining !== undefined && <span className="quiet">{sentence(draining)}</span>}
+      </div>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll a wide table. */}
+      <div className="placement__scroll" tabIndex={0}>
+        <table className="placement">
+          <thead>
+            <tr>
+              {COLUMNS.map((title) => (
+                <th key={title} scope="col">
+                  {title}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {partitions.map((partition) => {
+              const group = status?.groups.find(({ id }) => id === partition.raftGroup);
+              const leader = group?.leader === undefined ? "none" : `node ${group.leader}`;
+              return (
+                <tr key={partitionName(partition)}>
+                  <th scope="row">{partitionName(partition)}</th>
+                  <td>{count(partition.available)}</td>
+                  <td>{count(partition.inFlight)}</td>
+                  <td>{count(partition.delayed)}</td>
+                  <td>{partition.raftGroup}</td>
+                  <td>{group && leader}</td>
+                  <td>{group?.replicas.join(", ")}</td>
+                  <td>{partition.isDraining ? "draining" : "open"}</td>
+                </tr>
+              );
+            })}
+          </tbody>
+        </table>
+      </div>
+    </section>
+  );
+}
