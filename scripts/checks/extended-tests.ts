@@ -16,11 +16,13 @@ export const EXTENDED_TESTS: readonly string[] = [
   // These are slow, and most need root for network namespaces and disk images.
   "test/system/cli/dev-scale.test.ts",
   "test/system/cluster/backup-groups.test.ts",
+  "test/system/cluster/partitions.test.ts",
   "test/system/cluster/recover-group.test.ts",
   "test/system/cluster/scale-out.test.ts",
   "test/system/examples/",
   "test/system/faults/",
   "test/system/lab/",
+  "test/system/sqs/repartitioning.test.ts",
   // These build earlier releases from the git history.
   "test/system/versions/",
 ];

@@ -20,7 +20,7 @@ import { buildRelease, RELEASES } from "./earlier-program.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 /** The highest feature level of the current version. */
-const CURRENT_LEVEL = 3;
+const CURRENT_LEVEL = 4;
 const HOUR_MS = 3_600_000;
 
 /** What a client learned from the earlier release about the two messages of the queue `kept`. */
