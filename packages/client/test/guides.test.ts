@@ -1,4 +1,4 @@
-/** Runs the snippets of the FIFO, migration and idempotency guides exactly as they are printed. */
+/** Runs the snippets of the FIFO, migration, idempotency and partitioning guides exactly as they are printed. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as library from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";
@@ -40,4 +40,8 @@ test("the migration guide's worker processes its message", async () => {
 
 test("the idempotency guide's example stores a repeated send only once", async () => {
   expect(await printedBy("guides/effects-once.md", 1)).toEqual(["true"]);
+});
+
+test("the partitioning guide's example creates a partitioned queue", async () => {
+  expect(await printedBy("guides/partitions.md", 1)).toEqual(["6"]);
 });
