@@ -49,10 +49,14 @@ function withLateCommands(plan: Plan): Plan {
 
 /** The queue begins in group 0, and leaves it soon after an upgrade. */
 function leavingGroup0(plan: Plan): Plan {
-  const load = { readers: 2, otherPauseMs: 30, waitMsMax: 100 };
+  const load = { readers: 2, otherPauseMs: 30, waitMsMax: 100, senders: 1, sendMax: 3 };
   const changes = { drainWindows: { retryMs: 200, keyMs: 200 } };
   const base = partitioned(withLoad(withDataGroups(plan, 3, true), load), changes);
-  return { ...base, faultyMs: 5_000, faults: [{ kind: "upgrade", atMs: 1 }] };
+  return {
+    ...withRates(base, { late: 0, release: 0 }),
+    faultyMs: 5_000,
+    faults: [{ kind: "upgrade", atMs: 1 }],
+  };
 }
 
 /** The planted bugs in partitioned queues. */
