@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Queue } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
-import { LOAD } from "./method.ts";
+import { LOAD, PARTITIONS } from "./method.ts";
 
 /** A command from the main process. */
 export type LoadCommand =
@@ -13,6 +13,8 @@ export type LoadCommand =
   | { readonly kind: "fill"; readonly batches: number }
   /** Replaces the current load. Without `rate`, in messages per second, the callers never pause. */
   | { readonly kind: "run"; readonly rate?: number }
+  /** Replaces the current load with callers that never pause, and that share one queue with this many partitions. */
+  | { readonly kind: "runOneQueue"; readonly partitions: number }
   | { readonly kind: "read" };
 
 /** The cumulative counters of the load process. */
@@ -24,6 +26,7 @@ export interface LoadCounters {
 }
 
 const FILLERS = 8;
+const RECEIVE_BYTES_MAX = 4_194_304;
 /** A send, a receive and an acknowledgement each count as a third of a message, which smooths short measurements. */
 const CALLS_PER_MESSAGE = 3;
 
@@ -39,7 +42,8 @@ process.on("message", (command: LoadCommand) => {
 
 async function execute(command: LoadCommand): Promise<LoadCounters> {
   if (command.kind === "fill") await fill(command.batches);
-  if (command.kind === "run") await run(command.rate);
+  if (command.kind === "run") await runManyQueues(command.rate);
+  if (command.kind === "runOneQueue") await runOneQueue(command.partitions);
   return {
     messages: operations / CALLS_PER_MESSAGE,
     nowMs: performance.now(),
@@ -59,11 +63,27 @@ async function fill(batches: number): Promise<void> {
   await Promise.all(Array.from({ length: FILLERS }, send));
 }
 
-async function run(rate: number | undefined): Promise<void> {
+async function runManyQueues(rate: number | undefined): Promise<void> {
   await stopCallers();
   const queues = busyQueues ?? (await createQueues("busy"));
   busyQueues = queues;
-  const callers = Array.from({ length: LOAD.callersPerQueue }, () => queues).flat();
+  run(Array.from({ length: LOAD.callersPerQueue }, () => queues).flat(), { rate });
+}
+
+async function runOneQueue(partitions: number): Promise<void> {
+  await stopCallers();
+  const name = `partitions-${partitions}`;
+  await client.ensureQueue(name, { attributes: { partitions } });
+  const callers = Array.from({ length: PARTITIONS.callers }, () => client.queue(name));
+  // The client would merge the receives of one queue into one call, unless they limit their size.
+  run(callers, { maxBytes: RECEIVE_BYTES_MAX });
+}
+
+/** Starts one caller per element of `callers`. */
+function run(
+  callers: readonly Queue[],
+  { rate, maxBytes }: { readonly rate?: number | undefined; readonly maxBytes?: number },
+): void {
   const bodies = bodySource(LOAD.bodyBytes);
   const gapMs = rate === undefined ? 0 : (LOAD.batch * 1_000) / rate;
   const startedMs = performance.now();
@@ -75,7 +95,7 @@ async function run(rate: number | undefined): Promise<void> {
       if (!isRunning) return;
       await queue.sendBatch(Array.from({ length: LOAD.batch }, bodies));
       operations += LOAD.batch;
-      const messages = await queue.receive({ maxMessages: LOAD.batch, waitMs: 1_000 });
+      const messages = await queue.receive({ maxMessages: LOAD.batch, waitMs: 1_000, maxBytes });
       operations += messages.length;
       await queue.tombstone(messages);
       operations += messages.length;

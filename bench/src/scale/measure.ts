@@ -58,11 +58,13 @@ export interface ScaleResult {
 }
 
 /** A running cluster and its load process. */
-interface Subject {
+export interface Subject {
   readonly cluster: Cluster;
   readonly schedule: Schedule;
   command(command: LoadCommand): Promise<LoadCounters>;
   leaders(): Promise<string>;
+  /** Puts every node under the CPU quota. Returns the reason if that is not possible. */
+  limitCpu(): readonly CpuQuota[] | string;
 }
 
 /** A CPU measurement is valid if the load reaches this share of its rate. */
@@ -70,11 +72,32 @@ const RATE_SHARE_MIN = 0.9;
 /** Preallocation has finished when the mean size of a data directory changes by less than this in a second. */
 const STABLE_BYTES = 65_536;
 
-/** Starts a cluster, measures it and removes it. The files and cgroups are also removed if this process exits early. */
-export async function measure(
+/** Measures one configuration on a cluster of its own. */
+export function measure(
+  configuration: Configuration,
+  options: MeasureOptions,
+): Promise<ScaleResult> {
+  return withSubject(configuration, options, async (subject) => {
+    const disk = await measureDisk(subject);
+    await subject.command({ kind: "run" });
+    await pause(options.schedule.warmUpMs);
+    const fixed = await measureCpu(subject, LOAD.fixedRate);
+    const grownRate = LOAD.ratePerNode * configuration.nodes;
+    const growing = grownRate === LOAD.fixedRate ? fixed : await measureCpu(subject, grownRate);
+    const result = { name: configuration.name, disk, fixed, growing };
+    const quotas = subject.limitCpu();
+    if (typeof quotas === "string") return { skipReason: quotas, ...result };
+    await subject.command({ kind: "run" });
+    return { quota: await measureQuota(subject, quotas, configuration.hasGroups), ...result };
+  });
+}
+
+/** Starts a cluster, passes it to `use` and removes it. The files and cgroups are also removed if this process exits. */
+export async function withSubject<T>(
   configuration: Configuration,
   { schedule, loadProgram, parentCgroup }: MeasureOptions,
-): Promise<ScaleResult> {
+  use: (subject: Subject) => Promise<T>,
+): Promise<T> {
   const cluster = await clusterFor(configuration);
   const quotas: CpuQuota[] = [];
   const cleanUp = (): void => {
@@ -86,34 +109,30 @@ export async function measure(
   const client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   const load = fork(loadProgram, cluster.endpoints, { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
   killOnExit(load);
-  try {
-    if (!configuration.hasGroups) await foundWithoutGroups(cluster);
-    cluster.startAll();
-    await cluster.leader();
-    if (configuration.hasGroups) await balanceGroups(cluster, client);
-    const subject: Subject = {
-      cluster,
-      schedule,
-      command: (command) => sendCommand(load, command),
-      leaders: () => leadersOf(client),
-    };
-    const disk = await measureDisk(subject);
-    await subject.command({ kind: "run" });
-    await pause(schedule.warmUpMs);
-    const fixed = await measureCpu(subject, LOAD.fixedRate);
-    const grownRate = LOAD.ratePerNode * configuration.nodes;
-    const growing = grownRate === LOAD.fixedRate ? fixed : await measureCpu(subject, grownRate);
-    const result = { name: configuration.name, disk, fixed, growing };
+  const limitCpu = (): readonly CpuQuota[] | string => {
     try {
       for (const { id } of cluster.nodes) {
         const quota = new CpuQuota(parentCgroup, id);
         quotas.push(quota);
         quota.add(cluster.program(id).pid);
       }
+      return quotas;
     } catch (error) {
-      return { skipReason: error instanceof Error ? error.message : String(error), ...result };
+      return error instanceof Error ? error.message : String(error);
     }
-    return { quota: await measureQuota(subject, quotas, configuration), ...result };
+  };
+  try {
+    if (!configuration.hasGroups) await foundWithoutGroups(cluster);
+    cluster.startAll();
+    await cluster.leader();
+    if (configuration.hasGroups) await balanceGroups(cluster, client);
+    return await use({
+      cluster,
+      schedule,
+      command: (command) => sendCommand(load, command),
+      leaders: () => leadersOf(client),
+      limitCpu,
+    });
   } catch (error) {
     console.error(cluster.logs());
     throw error;
@@ -173,19 +192,19 @@ async function measureCpu(subject: Subject, rate: number): Promise<CpuResult> {
   };
 }
 
-async function measureQuota(
+/** Measures the running load under the quota. `isSpread` says that all nodes lead a share of it. */
+export async function measureQuota(
   subject: Subject,
   quotas: readonly CpuQuota[],
-  { hasGroups }: Configuration,
+  isSpread: boolean,
 ): Promise<QuotaResult> {
-  await subject.command({ kind: "run" });
   const read = (): number[] => quotas.map((quota) => quota.throttledPeriods());
   const sampled = await sample(subject, subject.schedule.quotaMs, read);
   const { before, after, elapsedMs, perSecond, loadUtilization, problems } = sampled;
   const periods = (elapsedMs * 1_000) / QUOTA.periodMicros;
   const shares = after.map((count, index) => (count - (before[index] ?? 0)) / periods);
   // With one group the leader is the bottleneck, and the followers do not need their whole quota.
-  const throttledShare = hasGroups ? median(shares) : Math.max(...shares);
+  const throttledShare = isSpread ? median(shares) : Math.max(...shares);
   if (throttledShare < QUOTA.throttledShareMin) problems.push("the quota did not limit the nodes");
   if (loadUtilization > QUOTA.loadUtilizationMax) problems.push("the load process was saturated");
   return { perSecond, throttledShare, loadUtilization, problems };

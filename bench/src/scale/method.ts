@@ -19,6 +19,10 @@ export interface Schedule {
   readonly settleMs: number;
   readonly cpuMs: number;
   readonly quotaMs: number;
+  /** The time under load before and after each change of the partitions. */
+  readonly steadyMs: number;
+  /** The number of messages whose latency is measured on each idle queue. */
+  readonly idleMessages: number;
 }
 
 /** The clusters, in the order in which they run. */
@@ -36,6 +40,8 @@ export const FULL_SCHEDULE: Schedule = {
   settleMs: 3_000,
   cpuMs: 8_000,
   quotaMs: 18_000,
+  steadyMs: 5_000,
+  idleMessages: 500,
 };
 
 /** A schedule that only shows that the benchmark works. */
@@ -45,6 +51,8 @@ export const SMOKE_SCHEDULE: Schedule = {
   settleMs: 500,
   cpuMs: 1_000,
   quotaMs: 3_000,
+  steadyMs: 500,
+  idleMessages: 20,
 };
 
 /** The workload. The number of queues divides evenly among three and nine groups. */
@@ -66,4 +74,21 @@ export const QUOTA = {
   periodMicros: 100_000,
   throttledShareMin: 0.8,
   loadUtilizationMax: 0.8,
+} as const;
+
+/** The parameters of the mode `--partitions`. */
+export const PARTITIONS = {
+  /** The cluster on which one partition is compared with one partition per node. */
+  large: { name: "one queue under the quota, 9 nodes", nodes: 9, hasGroups: true },
+  callers: 72,
+  /** The cluster on which pauses and latencies are measured, without a quota. */
+  small: { name: "repartitioning and idle latency, 3 nodes", nodes: 3, hasGroups: true },
+  /** The numbers of partitions to which a loaded queue is set, one after the other. */
+  changes: [8, 2],
+  /** The senders of the loaded queue, and the pause of each between two sends. */
+  senders: 16,
+  sendGapMs: 10,
+  idlePartitions: 8,
+  /** The pause before each message on an idle queue, in which the receive reaches the cluster and starts to wait. */
+  idleGapMs: 20,
 } as const;

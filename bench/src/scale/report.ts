@@ -101,7 +101,8 @@ function notesOf({ name, quota, fixed, growing, skipReason }: ScaleResult): read
   return [...notes, `- Skipped the quota (${name}), because no cgroup is usable: ${skipReason}.`];
 }
 
-function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+/** Formats a Markdown table with aligned columns. */
+export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const all = [header, ...rows];
   const widths = header.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0)));
   const line = (row: readonly string[]): string =>
