@@ -206,7 +206,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["partitioned-attempts"],
     plan: (plan) => withLoad(partitioned(fifo(withDataGroups(plan), 8_000)), { pauseMs: 150 }),
-    seedsMax: 3,
+    seedsMax: 6,
   },
   {
     name: "depth-omits-sealed-partitions",
