@@ -65,8 +65,8 @@ export interface SentOutcome {
   readonly firstSequence: Sequence;
   readonly count: number;
   /**
-   * Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. A message that a
-   * sealed partition turned away has `MOVED_SEQUENCE`.
+   * Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. A message
+   * that a sealed partition turned away has `MOVED_SEQUENCE`.
    */
   readonly sequences?: Float64Array | undefined;
   /**

@@ -23,7 +23,7 @@ export interface QueueView extends FairnessView {
   readonly delayed: number;
   /** The number of messages in transit to a dead-letter queue in another Raft group. */
   readonly outbox: number;
-  /** Set if this is a sealed partition or group 0's record of a partitioned queue, so that the counts are incomplete. */
+  /** Set if the counts are incomplete: for a sealed partition, and for group 0's record of a partitioned queue. */
   readonly isSealed?: true;
 }
 

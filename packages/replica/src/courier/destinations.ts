@@ -45,7 +45,7 @@ export class Destinations {
     );
   }
 
-  /** Records that a partition did not take a FIFO message. Returns false if the list has no newer one to offer it to. */
+  /** Records that a partition did not take a FIFO message. Returns false if the list has no newer partition. */
   recordRefusal(
     partitions: readonly Partition[],
     message: OutboxMessage,

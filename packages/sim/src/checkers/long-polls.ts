@@ -1,7 +1,7 @@
 /**
  * Checks that receives find the messages of every partition while the cluster is calm. A partition is idle while it has
- * a message to give and grants none. No receive may wait beside an idle partition for long, and a partition may not stay
- * idle while the other partitions of its queue serve many receives.
+ * a message to give and grants none. No receive may wait beside an idle partition for long, and a partition may not
+ * stay idle while the other partitions of its queue serve many receives.
  */
 import type { History } from "../history/history.ts";
 import type { CalmPeriods, Period } from "./calm-periods.ts";

@@ -1,6 +1,6 @@
 /**
  * Checks that a FIFO message group is in one partition at a time, and that its sequence numbers and fencing tokens keep
- * growing when it passes to another. `fifo-order` and `group-lock` check each partition, so order then holds throughout.
+ * growing when it passes to another. `fifo-order` and `group-lock` check each partition, so order holds throughout.
  */
 import type { Message } from "../auditor/model.ts";
 import type { Checker, Violation } from "./checker.ts";

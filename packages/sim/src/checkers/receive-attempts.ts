@@ -59,7 +59,8 @@ export class ReceiveAttempts implements Checker {
       for (const queue of this.#auditor.queuesNamed(operation.queue)) {
         const made = this.#attemptCallOf(call, queue);
         if (made === undefined) continue;
-        const name = `${operation.queue} ${operation.attempt}${queue.id === queue.publicId ? "" : ` in partition ${queue.id}`}`;
+        const where = queue.id === queue.publicId ? "" : ` in partition ${queue.id}`;
+        const name = `${operation.queue} ${operation.attempt}${where}`;
         attempts.set(name, [...(attempts.get(name) ?? []), made]);
       }
     }
