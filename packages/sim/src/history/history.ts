@@ -42,14 +42,14 @@ export class History {
 
   /**
    * Returns the history of the calls that were sent to one Raft group. A routed call belongs to the group that produced
-   * its response. Any other group may have executed a routed receive too, and sees it as a call without a response.
+   * its response. Any other group may have executed it too, and sees it as a call without a response.
    */
   ofGroup(group: number): History {
     const kept = new Set<HistoryEvent | undefined>();
     for (const { invoked, completed } of this.calls()) {
       const owner = invoked.isRouted === true ? completed?.raftGroup : (invoked.raftGroup ?? 0);
       if (owner === group) kept.add(invoked).add(completed);
-      else if (invoked.isRouted === true && invoked.operation.kind === "receive") kept.add(invoked);
+      else if (invoked.isRouted === true) kept.add(invoked);
     }
     const events = this.#events.filter((event) => kept.has(event));
     return events.length === this.#events.length ? this : new History(events);
