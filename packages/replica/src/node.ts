@@ -255,6 +255,7 @@ export class NodeEngine {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#router.beginRun(nowMs);
+    this.#replicas.setTime(nowMs, wallMs);
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();

@@ -203,6 +203,11 @@ export class ReplicaSet {
     }
   }
 
+  /** Tells the replicas the time of a run, before any of its inputs reaches them. */
+  setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    for (const replica of this.#replicas.values()) replica.setTime(nowMs, wallMs);
+  }
+
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     for (const replica of this.#replicas.values()) {

@@ -275,10 +275,15 @@ export class Replica {
 
   // --- events -----------------------------------------------------------------------------------
 
-  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
-  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+  /** Advances the clock. A request may close a log entry, which must not get a time from before a pause. */
+  setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
+  }
+
+  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
+  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.setTime(nowMs, wallMs);
     this.#raft.tick(nowMs);
     this.#leadership?.tick(nowMs);
     this.#snapshotSender.tick(nowMs);
@@ -399,8 +404,7 @@ export class Replica {
 
   /** Processes pending work. Returns true if more work remains, so that it should be called again immediately. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
-    this.#nowMs = nowMs;
-    this.#wallMs = wallMs;
+    this.setTime(nowMs, wallMs);
     // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
     const isFull = this.#deps.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;

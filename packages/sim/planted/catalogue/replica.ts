@@ -35,9 +35,9 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "replica/src/replica.ts",
-        find: "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.#nowMs = nowMs;",
+        find: "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.setTime(nowMs, wallMs);",
         replace:
-          "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.#nowMs = nowMs;\n    this.#tickedMs = nowMs;",
+          "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.setTime(nowMs, wallMs);\n    this.#tickedMs = nowMs;",
       },
       {
         file: "replica/src/replica.ts",
