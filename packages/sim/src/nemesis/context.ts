@@ -24,6 +24,10 @@ export class NemesisContext {
    * operator wipes its disk, so it counts against the budget of every group.
    */
   mayJoinAnyGroup: NodeId | undefined;
+  /** The nodes that the operator is adding to a cluster with data groups. */
+  readonly joining = new Set<NodeId>();
+  /** The nodes that the operator is removing from such a cluster, or has removed. */
+  readonly leaving = new Set<NodeId>();
   /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
   /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
@@ -37,13 +41,32 @@ export class NemesisContext {
 
   #voterSets(): readonly VoterSet[] {
     const { cluster, mayJoinAnyGroup: id } = this;
-    const sets = cluster.activeGroups.flatMap((group) => knownVoterSets(cluster, group));
+    const known = cluster.activeGroups.flatMap((group) => knownVoterSets(cluster, group));
+    const sets = [...known, ...this.#shrunk(known)];
     if (id === undefined) return sets;
     const without = sets.filter(({ voters, joining }) => ![...voters, ...joining].includes(id));
     return [
       ...sets,
       ...without.map(({ voters, joining }) => ({ voters, joining: [...joining, id] })),
     ];
+  }
+
+  /**
+   * Returns what may remain of the sets that have more voters than there are staying nodes. The planner demotes their
+   * leaving voters without a replacement, and in the worst case it begins with those that work.
+   */
+  #shrunk(sets: readonly VoterSet[]): VoterSet[] {
+    if (this.leaving.size === 0) return [];
+    const count = this.staying.length;
+    const remains = (id: NodeId): boolean => !this.leaving.has(id) || this.budget.isFailed(id);
+    return sets
+      .filter(({ voters }) => voters.length > count)
+      .map(({ voters, joining }) => ({ voters: voters.filter(remains), joining }));
+  }
+
+  /** The nodes that are neither being added nor being removed. */
+  get staying(): readonly NodeId[] {
+    return this.cluster.ids.filter((id) => !this.leaving.has(id) && !this.joining.has(id));
   }
 
   log(id: NodeId | undefined, what: string): void {

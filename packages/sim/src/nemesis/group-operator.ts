@@ -22,8 +22,6 @@ type Step = () => boolean;
 /** Runs the operator's procedures. */
 export class GroupOperator {
   readonly #context: NemesisContext;
-  readonly #joining = new Set<NodeId>();
-  readonly #leaving = new Set<NodeId>();
   #running = 0;
 
   constructor(context: NemesisContext) {
@@ -66,9 +64,9 @@ export class GroupOperator {
   #join(): Step[] {
     const context = this.#context;
     const id = context.cluster.addMachine();
-    this.#joining.add(id);
+    context.joining.add(id);
     context.restart(id);
-    return [() => this.#add(id), () => this.#joining.delete(id)];
+    return [() => this.#add(id), () => context.joining.delete(id)];
   }
 
   #add(id: NodeId): boolean {
@@ -83,14 +81,11 @@ export class GroupOperator {
 
   #leave(fault: Leave): Step[] | undefined {
     const context = this.#context;
-    const { cluster, budget } = context;
+    const { cluster, budget, staying } = context;
     const id = context.victim(fault);
-    const staying = cluster.ids.filter(
-      (each) => !this.#leaving.has(each) && !this.#joining.has(each),
-    );
     if (id === undefined || !staying.includes(id) || staying.length <= NODES_MIN) return undefined;
     if (!this.#hasGroups) return undefined;
-    this.#leaving.add(id);
+    context.leaving.add(id);
     const retire = (): boolean => {
       if (budget.isFailed(id)) return false;
       cluster.crash(id, "power");
