@@ -25,9 +25,9 @@ export class NemesisContext {
    */
   mayJoinAnyGroup: NodeId | undefined;
   /** The nodes that the operator is adding to a cluster with data groups. */
-  readonly joining = new Set<NodeId>();
+  readonly joining: Set<NodeId> = new Set();
   /** The nodes that the operator is removing from such a cluster, or has removed. */
-  readonly leaving = new Set<NodeId>();
+  readonly leaving: Set<NodeId> = new Set();
   /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
   /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
