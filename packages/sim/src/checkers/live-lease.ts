@@ -6,8 +6,10 @@
 import { messagesOf } from "../history/messages.ts";
 import type { HistoryCheck } from "./history-checker.ts";
 
-/** Longer than the delay of the slowest simulated link. */
+/** The grace period, unless a link to the follower was so slow that it needs a longer one. */
 const GRACE_MS = 2_500;
+/** Longer than the delay of a simulated link that no fault has slowed down. */
+const BASE_DELAY_MS = 500;
 
 /** Reports a delivery whose lease had expired when the response arrived. */
 export const liveLease: HistoryCheck = {
@@ -20,7 +22,8 @@ export const liveLease: HistoryCheck = {
         // Consumers request a zero-length lease when they only want to peek.
         if (deadline === undefined || clusterTimeMs === undefined || deadline === grantedAt)
           continue;
-        if (clusterTimeMs < deadline + (isFromLeader ? 0 : GRACE_MS)) continue;
+        const graceMs = Math.max(GRACE_MS, delivery.linkDelayMs + BASE_DELAY_MS);
+        if (clusterTimeMs < deadline + (isFromLeader ? 0 : graceMs)) continue;
         report(
           `${message.body}: node ${node} delivered token ${token} at ${clusterTimeMs}, but its lease expired at ${deadline}`,
         );

@@ -81,6 +81,7 @@ export class SimNetwork {
   readonly #receivers = new Map<NodeId, Receiver>();
   /** Keyed by `from * NODES_MAX + to`. */
   readonly #links = new Map<number, Link>();
+  readonly #longestSlowMs = new Map<NodeId, number>();
   readonly #connections = new Map<number, Connection>();
 
   constructor(world: World, seed: number) {
@@ -153,11 +154,17 @@ export class SimNetwork {
   slow(from: NodeId, to: NodeId, byMs: number): () => void {
     const link = this.#link(from, to);
     link.slowMs += byMs;
+    this.#longestSlowMs.set(to, Math.max(this.longestSlowMs(to), link.slowMs));
     let slow = true;
     return () => {
       if (slow) link.slowMs = Math.max(0, link.slowMs - byMs);
       slow = false;
     };
+  }
+
+  /** Returns the longest delay that `slow` has given to any link to the node so far. */
+  longestSlowMs(to: NodeId): number {
+    return this.#longestSlowMs.get(to) ?? 0;
   }
 
   /** Restores every cut or slow link. */

@@ -166,6 +166,8 @@ export interface Completed {
   readonly clusterTimeMs?: number;
   /** Whether the responding node was the leader. */
   readonly isFromLeader?: boolean;
+  /** The longest delay that a fault had added to a link to the responding node. */
+  readonly linkDelayMs?: number;
 }
 
 /** An invocation or a completion. */

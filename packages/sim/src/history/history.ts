@@ -16,6 +16,7 @@ export interface CompletionFacts {
   readonly node?: number;
   readonly clusterTimeMs?: number;
   readonly isFromLeader?: boolean;
+  readonly linkDelayMs?: number;
 }
 
 /** A call with its completion, if it has one. */

@@ -30,6 +30,8 @@ export interface Delivery extends GrantedMessage {
   readonly clusterTimeMs: number | undefined;
   /** Whether the leader itself responded. */
   readonly isFromLeader: boolean;
+  /** The longest delay that a fault had added to a link to the responding node. */
+  readonly linkDelayMs: number;
 }
 
 /** One use of a receipt to acknowledge a message or to change its lease. */
@@ -126,6 +128,7 @@ function addReceive(of: Of, { invoked, completed }: Call): void {
       node: completed.node,
       clusterTimeMs: completed.clusterTimeMs,
       isFromLeader: completed.isFromLeader === true,
+      linkDelayMs: completed.linkDelayMs ?? 0,
       ...message,
     });
   }

@@ -178,11 +178,13 @@ export class ClientDriver {
     this.busy -= 1;
     const leader = this.#cluster.leader(pending.group);
     const clusterTimeMs = leader && this.#cluster.engine(leader)?.clusterNow(pending.group);
+    const linkDelayMs = end.node === undefined ? 0 : this.#cluster.network.longestSlowMs(end.node);
     this.#history.complete(pending.call, end.response, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
       ...(end.node === undefined ? {} : { isFromLeader: end.node === leader }),
+      ...(linkDelayMs === 0 ? {} : { linkDelayMs }),
     });
     pending.done({ call: pending.call, response: end.response, reply: end.reply });
   }
