@@ -108,7 +108,7 @@ export function nextMemberChange(
     node === self || peers.some(({ id, active }) => id === node && active);
   // A working voter stays while one of `nodes` is down, because the planner may yet cancel the move.
   if (!nodes.every(isActive) && surplus.some(({ id }) => isActive(id))) return [];
-  // One at a time, a working voter could go before a dead one, which would leave the group with fewer votes to spare
-  // than it has before or after the whole change.
+  // If the voters were removed one at a time, a working voter could be removed before a dead one. The group would then
+  // tolerate fewer failures than it does before or after the whole change.
   return surplus.map(({ id }) => ({ kind: "remove", id }));
 }
