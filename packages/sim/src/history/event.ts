@@ -176,6 +176,8 @@ export interface Completed {
   readonly raftGroup?: number;
   /** For a routed receive, the id of the queue or partition that granted the messages. */
   readonly partition?: number;
+  /** The longest delay that a fault had added to a link to the responding node. */
+  readonly linkDelayMs?: number;
 }
 
 /** An invocation or a completion. */

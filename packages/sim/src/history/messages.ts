@@ -32,6 +32,8 @@ export interface Delivery extends GrantedMessage {
   readonly isFromLeader: boolean;
   /** The partition that made the grant, if it is known. */
   readonly partition: number | undefined;
+  /** The longest delay that a fault had added to a link to the responding node. */
+  readonly linkDelayMs: number;
 }
 
 /** One use of a receipt to acknowledge a message or to change its lease. */
@@ -129,6 +131,7 @@ function addReceive(of: Of, { invoked, completed }: Call): void {
       clusterTimeMs: completed.clusterTimeMs,
       isFromLeader: completed.isFromLeader === true,
       partition: completed.partition,
+      linkDelayMs: completed.linkDelayMs ?? 0,
       ...message,
     });
   }

@@ -229,6 +229,7 @@ export class ClientDriver {
     this.busy -= 1;
     const leader = this.#cluster.leader(pending.group);
     const clusterTimeMs = leader && this.#cluster.engine(leader)?.clusterNow(pending.group);
+    const linkDelayMs = end.node === undefined ? 0 : this.#cluster.network.longestSlowMs(end.node);
     this.#history.complete(pending.call, end.response, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
@@ -237,6 +238,7 @@ export class ClientDriver {
       ...(pending.spec.routedTo !== undefined &&
         end.reply !== undefined &&
         routingFacts(pending, end.reply)),
+      ...(linkDelayMs === 0 ? {} : { linkDelayMs }),
     });
     const { call, group } = pending;
     pending.done({ call, group, response: end.response, reply: end.reply });
