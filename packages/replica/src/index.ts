@@ -12,6 +12,7 @@ export type {
   Failure,
   Granted,
   ServedCall,
+  TracedRequest,
 } from "./api/engine-request.ts";
 export type {
   Expired,
@@ -46,6 +47,7 @@ export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
 export type { DownNode, Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
+export { LARGE_RESPONSE_BYTES } from "./receives/response-budget.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Recovery } from "./recovery/group-recovery.ts";
 export type { Replica } from "./replica.ts";
@@ -59,3 +61,5 @@ export {
   LINEAGE,
 } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";
+export { decodeReply, encodeReply, writeReply } from "./wire/reply.ts";
+export { decodeRequest, writeRequest } from "./wire/request.ts";

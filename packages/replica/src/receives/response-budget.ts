@@ -31,7 +31,7 @@ export type BudgetedRead = (
 /** The budget for the bodies of responses that are being sent. */
 const HELD_BYTES_MAX = 32 * 1_048_576;
 /** Responses smaller than this are not counted. */
-const LARGE_BYTES = 65_536;
+export const LARGE_RESPONSE_BYTES = 65_536;
 /** The limit on concurrent reads, whose size is known only when they complete. */
 const READS_MAX = 16;
 const HELD_FOR_MAX_MS = 10_000;
@@ -97,7 +97,7 @@ export class ResponseBudget {
   #hold(records: Records): void {
     let bytes = 0;
     for (const record of records) bytes += record.length;
-    if (bytes < LARGE_BYTES) return;
+    if (bytes < LARGE_RESPONSE_BYTES) return;
     this.#heldBytes += bytes;
     this.#held.set(records, { bytes, untilMs: this.#nowMs + HELD_FOR_MAX_MS });
   }

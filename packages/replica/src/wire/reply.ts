@@ -26,6 +26,12 @@ const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "dele
 /** Encodes a reply. */
 export function encodeReply(reply: EngineReply): Uint8Array {
   const writer = new ByteWriter();
+  writeReply(writer, reply);
+  return writer.take();
+}
+
+/** Appends the encoding of `encodeReply` to `writer`. */
+export function writeReply(writer: ByteWriter, reply: EngineReply): void {
   switch (reply.kind) {
     case "outcome":
       writer.u8(OUTCOME);
@@ -73,7 +79,6 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       writer.u16(reply.leader);
       break;
   }
-  return writer.take();
 }
 
 /** Decodes a reply, which shares memory with `reader`. Returns undefined if the bytes are malformed. */

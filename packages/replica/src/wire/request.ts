@@ -20,6 +20,12 @@ const HASH_BYTES = 16;
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
   const writer = new ByteWriter();
+  writeRequest(writer, request);
+  return writer.take();
+}
+
+/** Appends the encoding of `encodeRequest` to `writer`. */
+export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
   switch (request.kind) {
     case "command":
       writer.u8(request.isFirstTry === true ? FIRST_COMMAND : COMMAND);
@@ -57,7 +63,6 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       encodeInspectQuery(writer, request.query);
       break;
   }
-  return writer.take();
 }
 
 /**
