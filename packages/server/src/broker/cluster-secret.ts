@@ -3,7 +3,7 @@
  * the Raft log.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { NodeEngine } from "@kqueuey/replica";
+import type { CallEngine } from "./call-engine.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { Receipts } from "./receipts.ts";
 
@@ -15,10 +15,10 @@ export interface Secret {
 
 /** Reads the secret from the local replica on first use and caches it. */
 export class ClusterSecret {
-  readonly #engine: NodeEngine;
+  readonly #engine: CallEngine;
   #secret: Secret | undefined;
 
-  constructor(engine: NodeEngine) {
+  constructor(engine: CallEngine) {
     this.#engine = engine;
   }
 

@@ -13,6 +13,7 @@ import type {
 import { COMMAND, isKeyHash } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
+import type { CallEngine } from "./call-engine.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 import {
   AppliedToDeletedQueueError,
@@ -40,14 +41,17 @@ interface Target {
   readonly queue: string;
 }
 
+/** What message calls use. They also run in edge processes, which have only a part of the engine. */
+export type MessageCalls = QueueCalls<CallEngine>;
+
 /** Routes calls to a queue's Raft group, and holds the collaborators that those calls share. */
-export class QueueCalls {
-  readonly engine: NodeEngine;
+export class QueueCalls<Engine extends CallEngine = NodeEngine> {
+  readonly engine: Engine;
   readonly directory: QueueDirectory;
   readonly secret: ClusterSecret;
   readonly ids: RequestIds;
 
-  constructor(engine: NodeEngine) {
+  constructor(engine: Engine) {
     this.engine = engine;
     this.directory = new QueueDirectory(engine);
     this.secret = new ClusterSecret(engine);

@@ -3,6 +3,7 @@ import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import type { CallEngine } from "./call-engine.ts";
 import type { CallSignal } from "./call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
 
@@ -20,9 +21,9 @@ export type DirectoryEngine = Pick<NodeEngine, "replica" | "call" | "cancel">;
 
 /** Looks up queues in the catalogue. */
 export class QueueDirectory {
-  readonly #engine: DirectoryEngine;
+  readonly #engine: Pick<CallEngine, keyof DirectoryEngine>;
 
-  constructor(engine: DirectoryEngine) {
+  constructor(engine: Pick<CallEngine, keyof DirectoryEngine>) {
     this.#engine = engine;
   }
 

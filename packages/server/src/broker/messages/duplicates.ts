@@ -7,7 +7,7 @@ import { ByteWriter, RecentMap } from "@kqueuey/base";
 import type { QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import { encodeTombstone, fencingToken, ID_END, sequence, withContent } from "@kqueuey/queue";
 import type { CallContext, SendResult } from "../broker.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 
 /** One attempt of a send call. */
@@ -27,10 +27,10 @@ const MARKER_CONTENT = 0x6b72616d;
 
 /** Collects what a node needs to tell duplicates from retries. */
 export class DuplicateDetector {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
   readonly #returned = new RecentMap<QueueId, number>(QUEUES_MAX);
 
-  constructor(calls: QueueCalls) {
+  constructor(calls: MessageCalls) {
     this.#calls = calls;
   }
 

@@ -33,7 +33,7 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
-import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
+import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 
@@ -59,9 +59,9 @@ interface ReceiptCommand {
 
 /** Serves the broker's calls that act on receipts. */
 export class ReceiptActions {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
 
-  constructor(calls: QueueCalls) {
+  constructor(calls: MessageCalls) {
     this.#calls = calls;
   }
 

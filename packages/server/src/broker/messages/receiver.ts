@@ -9,7 +9,7 @@ import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/re
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
 import { makeDelivery } from "./delivery.ts";
@@ -52,11 +52,11 @@ interface WaitTime {
 
 /** Serves the broker's receive call. */
 export class Receiver {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
   readonly #deps: ReceiverDeps;
   readonly #contents = new ReceiveContents();
 
-  constructor(calls: QueueCalls, deps: ReceiverDeps) {
+  constructor(calls: MessageCalls, deps: ReceiverDeps) {
     this.#calls = calls;
     this.#deps = deps;
   }

@@ -19,7 +19,7 @@ import {
 import { sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
@@ -67,12 +67,12 @@ interface Stored {
 
 /** Serves the broker's send calls. */
 export class Sender {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
   readonly #deps: SenderDeps;
   readonly #writers = new CommandWriterPool();
   readonly #duplicates: DuplicateDetector;
 
-  constructor(calls: QueueCalls, deps: SenderDeps) {
+  constructor(calls: MessageCalls, deps: SenderDeps) {
     this.#calls = calls;
     this.#deps = deps;
     this.#duplicates = new DuplicateDetector(calls);
