@@ -21,7 +21,7 @@ if (!isUpToDate()) {
   rmSync(FOLDER, { recursive: true, force: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ["packages/cli/dist/main.js"],
+    entryPoints: ["packages/cli/dist/main.js", "packages/cli/dist/edge.js"],
     outdir: FOLDER,
     bundle: true,
     splitting: true,

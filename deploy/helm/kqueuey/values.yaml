@@ -30,6 +30,7 @@ storage:
   className: ""
 
 # The CPU and memory of each node. The default settings need 1 GiB (see docs/operate/limits.md).
+# With a memory limit of 2Gi and four or more cores, a node also starts edge processes (see docs/operate/scaling.md).
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }

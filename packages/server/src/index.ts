@@ -35,6 +35,7 @@ export type {
   ServerConfig,
 } from "./config/spec.ts";
 export { CONFIG_FIELDS } from "./config/spec.ts";
+export { runEdge } from "./edge/process/run-edge.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";

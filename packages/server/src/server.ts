@@ -22,6 +22,7 @@ import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
 import type { ServerConfig } from "./config/spec.ts";
 import { configInvalid, startupError } from "./config/startup-errors.ts";
+import { type EdgePlan, planEdges } from "./edge/node/edge-plan.ts";
 import { nodeClock } from "./host/clock.ts";
 import { nodeCrc32 } from "./host/crc32.ts";
 import { SpareDescriptors } from "./host/descriptors.ts";
@@ -68,6 +69,11 @@ export interface StartOptions {
   readonly logger: Logger & Partial<Pick<RootLogger, "isBlocked">>;
   /** The program version, reported in metrics. */
   readonly version?: string;
+  /**
+   * The path of a script that calls `runEdge`. The node starts its edge processes with it. Without it, the node has no
+   * edges, and a configuration that asks for a number of them is invalid.
+   */
+  readonly edgeProgram?: string;
 }
 
 /** A handle to a started node. */
@@ -97,6 +103,7 @@ export async function startServer(options: StartOptions): Promise<RunningServer>
 class ServerNode implements RunningServer {
   readonly ended: Promise<string | undefined>;
   readonly #config: ServerConfig;
+  readonly #edges: EdgePlan | undefined;
   readonly #joins: boolean;
   readonly #logger: StartOptions["logger"];
   readonly #callLog: CallLog;
@@ -128,7 +135,8 @@ class ServerNode implements RunningServer {
   /** False while the settings may still hold the invitations of the cluster that a backup was taken from. */
   #areMemberRecordsCurrent = false;
 
-  constructor({ config, joins = false, logger, version = "unknown" }: StartOptions) {
+  constructor({ config, joins = false, logger, version = "unknown", edgeProgram }: StartOptions) {
+    this.#edges = planEdges(config, edgeProgram);
     this.#config = config;
     this.#joins = joins;
     this.#version = version;
@@ -235,6 +243,7 @@ class ServerNode implements RunningServer {
   reload(): void {
     this.#logger.info("node.reload", {});
     this.#access.reload();
+    this.#clients.keysReloaded();
     this.#encryption.reload();
   }
 
@@ -364,6 +373,7 @@ class ServerNode implements RunningServer {
       certificate: this.#encryption.certificate,
       logger: this.#logger,
       callLog: this.#callLog,
+      edges: this.#edges && { urlOfNode: (id) => this.#urlOfNode(id), ...this.#edges },
       health: {
         unreadyReason: () => this.#unreadyReason(),
         longestIteration: () => this.#driver.longestIteration,
@@ -378,7 +388,7 @@ class ServerNode implements RunningServer {
         freeBytes: () => this.#freeBytes(),
       },
       clientUrl: () => this.clientUrl,
-      leaderUrl: (queue) => this.#leaderUrl(queue),
+      leaderUrl: (queue) => this.#urlOfNode(leaderOfQueue(engine, queue)),
       onAcceptError: this.#acceptFailed,
     });
   }
@@ -459,11 +469,10 @@ class ServerNode implements RunningServer {
   readonly #peerReports = (): readonly NodeReport[] =>
     this.#engine.peerReports(nodeClock.monotonicMs());
 
-  #leaderUrl(queue: string | undefined): string | undefined {
-    const leader = leaderOfQueue(this.#engine, queue);
-    if (leader === 0) return undefined;
-    if (leader === this.#config.nodeId) return this.clientUrl;
-    const url = this.#peerReports().find((report) => report.id === leader)?.clientUrl ?? "";
+  #urlOfNode(id: number): string | undefined {
+    if (id === 0) return undefined;
+    if (id === this.#config.nodeId) return this.clientUrl;
+    const url = this.#peerReports().find((report) => report.id === id)?.clientUrl ?? "";
     return url === "" ? undefined : url;
   }
 

@@ -162,13 +162,7 @@ export class AccessControl implements Authorizer {
     const id = this.identify(credentials);
     if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
     const { secret } = parseAuthorization(credentials.authorization ?? "");
-    const { keys, wallMs } = this.#deps;
-    const currentPrincipal = (): string => {
-      const key = keys.get(id);
-      const isValid =
-        key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
-      return !isValid ? expiredPrincipal(id) : id;
-    };
+    const currentPrincipal = (): string => this.principalOf(id, secret);
     return {
       from,
       isEncrypted,
@@ -177,6 +171,20 @@ export class AccessControl implements Authorizer {
         return currentPrincipal();
       },
     };
+  }
+
+  /** Returns the current principal of a caller that was authenticated earlier with this access key and secret. */
+  principalOf(id: string, secret: string): string {
+    const { keys, wallMs } = this.#deps;
+    const key = keys.get(id);
+    const isValid =
+      key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
+    return !isValid ? expiredPrincipal(id) : id;
+  }
+
+  /** Returns true if the access key has a limit on its connections. */
+  limitsConnections(id: string): boolean {
+    return this.#deps.keys.get(id)?.limits?.connections !== undefined;
   }
 
   /** Creates a guard for an HTTP path. The guard admits only callers whose access key has the permission `required`. */
@@ -327,7 +335,7 @@ export class AccessControl implements Authorizer {
 }
 
 /** Parses an `Authorization` header: HTTP Basic, or a bearer token `ID:SECRET`, either plain or base64-encoded. */
-function parseAuthorization(authorization: string): {
+export function parseAuthorization(authorization: string): {
   readonly id: string;
   readonly secret: string;
 } {

@@ -84,6 +84,8 @@ export interface ServerConfig {
   readonly allowedOrigins: readonly string[] | undefined;
   /** Whether an SQS request that uses a queue creates it. */
   readonly createQueuesOnUse: boolean;
+  /** The number of child processes that serve client connections. Undefined means `auto`. */
+  readonly edges?: number | "auto";
   /** Maximum number of concurrent client connections. */
   readonly connectionsMax: number;
   /** Maximum number of concurrently waiting long polls. */
@@ -244,6 +246,15 @@ const ZONE_FORM = "1 to 64 letters, digits, dots, hyphens and underscores, such 
 function parseZone(value: unknown): Parsed<string> {
   if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return { ok: true, value };
   return { ok: false, problem: `must be ${ZONE_FORM}` };
+}
+
+const EDGES: NumberRange = { kind: "count", min: 0, max: 64 };
+const EDGES_FORM = `auto or ${rangeText(EDGES)}`;
+
+function parseEdges(value: unknown): Parsed<number | "auto"> {
+  if (value === "auto") return { ok: true, value };
+  const parsed = parseNumber(value, EDGES);
+  return parsed.ok ? parsed : { ok: false, problem: `must be ${EDGES_FORM}` };
 }
 
 const DRAIN: NumberRange = { kind: "ms", min: 0, max: 300_000 };
@@ -416,6 +427,12 @@ const shape = {
     fallback: "false",
     form: "true or false",
     doc: "Create a queue with default attributes when an SQS client first requests its URL, sends to it or receives from it. A name ending in .fifo creates a FIFO queue.",
+  }),
+  edges: key(parseEdges, {
+    argument: "<auto|number>",
+    fallback: "auto",
+    form: EDGES_FORM,
+    doc: "The number of edge processes, which handle TLS, HTTP and signatures on further cores. auto starts one for every two cores, at most four. It starts none with fewer than four cores, with too little memory, on a loopback address, or if another node has the same host.",
   }),
   connectionsMax: numberKey(
     { kind: "count", min: 1, max: 100_000 },

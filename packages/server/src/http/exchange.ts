@@ -33,6 +33,8 @@ export interface PlainRequest extends RequestHead {
    * proxy stripped.
    */
   readonly origin: string;
+  /** All headers by their lower-case names. Absent for requests that are made in memory. */
+  readonly headers?: Readonly<Record<string, string | string[] | undefined>>;
   /** The client's address, if known. */
   readonly from?: string | undefined;
   /** Absent for requests that are made in memory. */

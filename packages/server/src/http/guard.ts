@@ -47,7 +47,8 @@ export function plainCredentialsOf(request: PlainRequest): RequestCredentials {
 export const CHALLENGE = 'Basic realm="KQueuey", charset="UTF-8"';
 const TYPE = { "content-type": "text/plain; charset=utf-8" };
 
-function errorResponse(error: unknown): PlainResponse {
+/** Returns the plain-text response for an error that a guard threw. */
+export function errorResponse(error: unknown): PlainResponse {
   const { code, message } = KQueueyError.from(error);
   const headers = code === "UNAUTHENTICATED" ? { ...TYPE, "www-authenticate": CHALLENGE } : TYPE;
   return { status: ERRORS[code].http, headers, body: `${message}\n` };

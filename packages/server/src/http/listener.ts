@@ -75,8 +75,14 @@ export interface Listener {
   readonly connections: number;
 }
 
+/** A listener that can also serve connections which another socket or another process has accepted. */
+export interface AdoptingListener extends Listener {
+  /** Serves a connection from which nothing has been read. The caller enforces the connection limit. */
+  adopt(socket: Socket): void;
+}
+
 /** Creates a listener for `routes`. It accepts no connections until `listen()` is called. */
-export function createListener(options: ListenerOptions, routes: Routes): Listener {
+export function createListener(options: ListenerOptions, routes: Routes): AdoptingListener {
   return new HttpListener(options, routes);
 }
 
@@ -87,7 +93,7 @@ const PENDING_GRACE_MS = 1_000;
 /** How long an HTTP/2 client may take to close its side after the server has closed its own. */
 const LINGER_MS = 2_000;
 
-class HttpListener implements Listener {
+class HttpListener implements AdoptingListener {
   readonly #options: ListenerOptions;
   readonly #limits: HttpLimits;
   readonly #routes: Routes;
@@ -105,6 +111,7 @@ class HttpListener implements Listener {
   readonly #silent = new Set<Socket>();
   readonly #pending = new PendingConnections();
   readonly #sessions = new Set<Http2Session>();
+  #hasAdopted = false;
   #draining = false;
   #drained: Promise<void> | undefined;
 
@@ -154,6 +161,16 @@ class HttpListener implements Listener {
     });
   }
 
+  adopt(socket: Socket): void {
+    // Node starts to enforce its header and request timeouts, and to track idle connections, on this event.
+    if (!this.#hasAdopted && !this.#http1.listening) this.#http1.emit("listening");
+    this.#hasAdopted = true;
+    // Node's HTTP server gives these settings to the sockets that it accepts itself.
+    socket.allowHalfOpen = true;
+    socket.setNoDelay(true);
+    this.#http1.emit("connection", socket);
+  }
+
   async stop(graceMs: number): Promise<void> {
     const graceTimer = setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
@@ -166,13 +183,16 @@ class HttpListener implements Listener {
   #drain(): Promise<void> {
     this.#draining = true;
     return new Promise((resolve) => {
-      this.#http1.close(() => {
+      const finish = (): void => {
         clearInterval(sweep);
         resolve();
-      });
+      };
+      // Node waits only for the connections that it accepted itself, so the sweep waits for adopted ones.
+      this.#http1.close(this.#hasAdopted ? undefined : finish);
       // `close` closes the connections that are idle now. The sweep closes those that become idle later.
       const startMs = performance.now();
       const sweep = setInterval(() => {
+        if (this.#hasAdopted && this.#sockets.size === 0) finish();
         this.#http1.closeIdleConnections();
         if (performance.now() - startMs < PENDING_GRACE_MS) return;
         this.#pending.destroyAll();
@@ -344,7 +364,19 @@ class HttpListener implements Listener {
     const origin = this.#origins.of(request);
     const from = this.#origins.callerOf(request);
     const connection = connectionOf(request);
-    const plain = { method, path, query, header, body: bytes, origin, from, connection, signal };
+    const { headers } = request;
+    const plain = {
+      method,
+      path,
+      query,
+      header,
+      headers,
+      body: bytes,
+      origin,
+      from,
+      connection,
+      signal,
+    };
     const result = await handler.handle(plain);
     hasResponded = true;
     this.#respond(response, result);
@@ -405,7 +437,8 @@ function isAddressInfo(address: AddressInfo | string | null): address is Address
   return typeof address === "object" && address !== null;
 }
 
-function listenError(host: string, port: number, error: Error): KQueueyError {
+/** Converts the error of a failed `listen` into CONFIG_INVALID. */
+export function listenError(host: string, port: number, error: Error): KQueueyError {
   const code = "code" in error ? error.code : undefined;
   const reason =
     code === "EADDRINUSE"

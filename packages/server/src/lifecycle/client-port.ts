@@ -1,20 +1,23 @@
 /**
  * The node's client port, which serves the SQS API, the native API (including its WebSocket stream), the admin and
  * health endpoints and the web console. Its connection limit depends on the configuration and on the process's file
- * descriptor limit.
+ * descriptor limit. If the node has edges, they serve the connections and pass on what needs the engine.
  */
-import { randomUUID } from "node:crypto";
 import type { MonotonicMs } from "@kqueuey/base";
 import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
-import { type GuardedHandler, registerAdminService } from "../api/admin/admin-service.ts";
-import { createBackupHandler, createBackupRecordHandler } from "../api/admin/backup-handler.ts";
 import {
-  CONSOLE_FOLDERS,
-  createConsoleHandler,
-  isConsoleRequest,
-} from "../api/admin/console-handler.ts";
+  type AdminRouteHandler,
+  type GuardedHandler,
+  handleAdminRoute,
+} from "../api/admin/admin-service.ts";
+import {
+  type BackupHandler,
+  createBackupHandler,
+  createBackupRecordHandler,
+} from "../api/admin/backup-handler.ts";
+import { CONSOLE_FOLDERS, createConsoleHandler } from "../api/admin/console-handler.ts";
 import { forwardToLeader, forwardToNamedNode } from "../api/admin/forwarding.ts";
 import { createHealthHandlers } from "../api/admin/health.ts";
 import { createLostHandler } from "../api/admin/lost-messages-handler.ts";
@@ -25,51 +28,41 @@ import {
 } from "../api/admin/members-handler.ts";
 import { createMetricsHandler } from "../api/admin/metrics.ts";
 import type { PeerRelay } from "../api/admin/peer-relay.ts";
-import { wrongClusterRoute } from "../api/admin/wrong-cluster-route.ts";
-import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
-import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
-import { SQS_LIMITS } from "../api/sqs/limits.ts";
-import { createSqsApi } from "../api/sqs/sqs-api.ts";
-import { withSqsRoutes } from "../api/sqs/sqs-routes.ts";
+import { ClientApis, consoleRoute, GO_AWAY_REASON } from "../api/client-apis.ts";
+import type { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { AuditQueue } from "../auth/audit/audit-queue.ts";
 import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { auditJoins, auditMembership } from "../auth/audit/membership-audit.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
-import type { Broker } from "../broker/broker.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
 import { EngineBroker } from "../broker/engine-broker.ts";
 import { clusterHealth, knowledgeOf } from "../broker/group-health.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import { type EdgeOptions, EdgePool } from "../edge/node/edge-pool.ts";
+import type { ProxiedHandlers } from "../edge/node/node-services.ts";
 import { builtFiles } from "../host/built-files.ts";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
 import { nodeDigests } from "../host/digests.ts";
-import { CrossOriginPolicy } from "../http/cross-origin.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { credentialsOf, type Guard, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
-import { type Certificate, createListener, type Listener } from "../http/listener.ts";
-import type { NodeHandler } from "../http/node-types.ts";
+import type { Certificate, Listener } from "../http/listener.ts";
+import type { NodeHandler, NodeRequest } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
-import {
-  exactPath,
-  type PlainRoute,
-  pathPrefix,
-  type RawRoute,
-  type Routes,
-} from "../http/router.ts";
+import { exactPath, type PlainRoute, type RawRoute, type Routes } from "../http/router.ts";
 import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-directory.ts";
 import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
-import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
+import { EDGE_BYTES, memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
@@ -91,6 +84,8 @@ export interface ClientPortDeps {
   readonly certificate: Certificate | undefined;
   readonly logger: Logger;
   readonly callLog?: CallLog;
+  /** Without it, this process serves all connections. */
+  readonly edges?: EdgeOptions | undefined;
   readonly health: Omit<HealthSources, "nodeId">;
   /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
@@ -112,11 +107,13 @@ export class ClientPort {
   readonly #stopping = new AbortController();
   /** The broker without authorization checks, for the node's own calls. */
   readonly #internalBroker: Broker;
-  readonly #broker: Broker;
+  readonly #guardedBroker: Broker;
+  readonly #apis: ClientApis;
   readonly #origins: Origins;
   readonly #directory: DirectoryTracker;
   readonly #stream: StreamEndpoint;
   readonly #listener: Listener;
+  readonly #edges: EdgePool | undefined;
   #streamStopped: Promise<void> | undefined;
 
   constructor(config: ServerConfig, deps: ClientPortDeps) {
@@ -125,7 +122,13 @@ export class ClientPort {
     this.#calls = new CallMetrics(() => nodeClock.monotonicMs(), deps.callLog);
     this.#internalBroker = this.#makeBroker();
     const { access } = deps.access;
-    this.#broker = this.#calls.measure(guardBroker(this.#internalBroker, access));
+    this.#guardedBroker = guardBroker(this.#internalBroker, access);
+    this.#apis = new ClientApis(config, {
+      broker: this.#calls.measure(this.#guardedBroker),
+      access,
+      digests: nodeDigests,
+      onFault: (event, fields) => deps.logger.error(event, fields),
+    });
     const { auditQueue } = config;
     if (auditQueue !== undefined) {
       access.audit.sink = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).enqueue;
@@ -135,12 +138,19 @@ export class ClientPort {
     const monotonicMs = (): MonotonicMs => nodeClock.monotonicMs();
     this.#directory = new DirectoryTracker({ engine, settings, monotonicMs });
     this.#stream = this.#makeStream();
-    this.#listener = this.#makeListener();
+    const { listener, edges } = this.#makeListener();
+    this.#listener = listener;
+    this.#edges = edges;
   }
 
   /** Uses this certificate for new connections. */
   renew(certificate: Certificate): void {
     this.#listener.renew(certificate);
+  }
+
+  /** Must be called after the access keys were reloaded from their files. */
+  keysReloaded(): void {
+    this.#edges?.keysReloaded();
   }
 
   /** Starts listening and returns the port number. */
@@ -153,7 +163,8 @@ export class ClientPort {
   /** Tells stream clients to reconnect to another node. */
   goAway(): void {
     this.#stopping.abort();
-    this.#stream.goAway("this node is stopping");
+    this.#stream.goAway(GO_AWAY_REASON);
+    this.#edges?.goAway();
   }
 
   /**
@@ -178,11 +189,12 @@ export class ClientPort {
     });
   }
 
-  #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
+  async #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
     const { engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
     const all: MetricSources = {
       ...facts,
+      edges: await this.#edges?.collectMetrics(),
       engine,
       calls: this.#calls,
       peers: engine.members.map(({ id }) => id).filter((id) => id !== nodeId),
@@ -191,101 +203,84 @@ export class ClientPort {
       unreadyReason: () => health.unreadyReason(),
       connections: () => this.#listener.connections,
       longestIterationMs: () => health.longestIteration().wallMs,
-      memoryBudgetBytes: memoryBudgetOf(this.#config),
+      memoryBudgetBytes: memoryBudgetOf(this.#config) + (this.#deps.edges?.count ?? 0) * EDGE_BYTES,
     };
     return renderNodeMetrics(all, queuesMax, names);
   }
 
   #makeStream(): StreamEndpoint {
-    const { clusterId, nodeId } = this.#config;
-    const { clientUrl, engine, leaderUrl, logger } = this.#deps;
+    const { clientUrl, engine, leaderUrl } = this.#deps;
     const featureLevel = (): number => engine.replica(CATALOGUE)?.machine.level ?? 1;
     const directory = (): ClusterDirectory => this.#directory.current;
-    return new StreamEndpoint(this.#broker, {
-      node: { clusterId, nodeId, clientUrl, leaderUrl, featureLevel, directory },
-      onFault: (error, method, requestId) =>
-        logger.error("rpc.fault", { requestId, method, error }),
-    });
+    return this.#apis.stream({ clientUrl, leaderUrl, featureLevel, directory });
   }
 
-  #makeListener(): Listener {
-    const { clientListen, requestBodyBytesMax: bodyBytesMax, trustedProxies } = this.#config;
-    const { certificate, conditions, logger, onAcceptError } = this.#deps;
+  /** Creates the listener, which passes its connections to the edges if there are any. */
+  #makeListener(): { readonly listener: Listener; readonly edges?: EdgePool } {
+    const { certificate, conditions, edges: options, onAcceptError } = this.#deps;
     const connectionsMax = this.#connectionsMax();
-    return createListener(
+    const onConnectionRefused = (): void =>
+      conditions.record("connections.refused", { connectionsMax });
+    const { routes, ...services } = this.#routes();
+    const accepting = { connectionsMax, onConnectionRefused, onAcceptError };
+    const listener = this.#apis.listener(routes, { certificate, ...accepting });
+    if (options === undefined) return { listener };
+    const { engine, settings, logger, callLog, clientUrl } = this.#deps;
+    const edges = new EdgePool(
+      { config: this.#config, version: this.#deps.facts.version, certificate, ...options },
+      { listener, ...accepting },
       {
-        ...clientListen,
-        trustedProxies,
-        crossOrigin: this.#crossOriginPolicy(),
-        ...(certificate === undefined ? {} : { certificate }),
-        allowsPlaintext: this.#config.tlsOptional,
-        limits: { connectionsMax, bodyBytesMax },
-        onFailure: (error, head) => logger.error("http.fault", { path: head.path, error }),
-        onConnectionRefused: () => conditions.record("connections.refused", { connectionsMax }),
-        onAcceptError,
+        ...{ engine, settings, logger, callLog, clientUrl, ...services },
+        access: this.#deps.access.access,
+        broker: this.#guardedBroker,
+        calls: this.#calls,
+        directory: () => this.#directory.current,
       },
-      this.#routes(),
     );
+    return { listener: edges, edges };
   }
 
-  #crossOriginPolicy(): CrossOriginPolicy {
-    const { allowedOrigins = [], clientListen, clientUrl, peers, sqsUrl } = this.#config;
+  /** Returns the listener's routes, and the handlers to which the edges pass the requests that they do not serve. */
+  #routes(): { readonly routes: Routes } & ProxiedHandlers {
+    const { engine, health, settings } = this.#deps;
     const { access } = this.#deps.access;
-    const urls = [clientUrl, sqsUrl, ...peers.map((peer) => peer.clientUrl)];
-    return new CrossOriginPolicy({
-      allowedOrigins,
-      ownUrls: urls.filter((url) => url !== undefined),
-      listensOnLoopback: isLoopback(clientListen.host),
-      isOpen: () => access.auth !== "all",
-    });
-  }
-
-  #routes(): Routes {
-    const { health, logger } = this.#deps;
-    const { access } = this.#deps.access;
-    const { nodeId, requestBodyBytesMax } = this.#config;
-    const admin = this.#adminHandlers();
+    const { nodeId } = this.#config;
+    const backup = createBackupHandler(engine, settings, nodeClock);
+    const namedBackup: BackupHandler = (request, response) => {
+      response.setHeader(NODE_HEADER, nodeId);
+      backup(request, response);
+    };
+    const admin = this.#adminHandlers(namedBackup);
     const adminService = { handlers: this.#serviceHandlers(admin), leader: this.#leader };
-    const rpc = createConnectHandler(this.#broker, {
-      bodyBytesMax: requestBodyBytesMax,
-      bodyBytesInFlightMax: RPC_BODY_BYTES_MAX,
-      stopping: this.#stopping.signal,
-      registerMore: (router, run) => registerAdminService(router, run, adminService),
-      onFault: (error, method, requestId) =>
-        logger.error("rpc.fault", { requestId, method, error }),
-      // Streaming responses are long-lived, so the caller is authenticated again for each message.
-      identify: (request) => access.connectionCallerOf(credentialsOf(request, this.#origins)),
-    });
-    const stream = guardUpgrade(
-      STREAM_PATH,
-      (request) => access.connectionCallerOf(credentialsOf(request, this.#origins)),
-      (caller, ...upgrade) => this.#stream.upgrade(...upgrade, caller),
+    const adminRoute: AdminRouteHandler = (route, request) =>
+      handleAdminRoute(adminService, route, request);
+    // Streams and streaming responses are long-lived, so the caller is authenticated again for each message.
+    const identify = (request: NodeRequest): Omit<CallContext, "signal"> =>
+      access.connectionCallerOf(credentialsOf(request, this.#origins));
+    const stream = guardUpgrade(STREAM_PATH, identify, (caller, ...upgrade) =>
+      this.#stream.upgrade(...upgrade, caller),
     );
-    const { settings } = this.#deps;
     const identity = (): string | undefined => clusterIdentity(settings);
     const probes = createHealthHandlers({ nodeId, identity, ...health }, this.#internalBroker);
     const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([...probes, ...admin]);
+    const nodeRoutes = [
+      ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
+      consoleRoute(createConsoleHandler(builtFiles(CONSOLE_FOLDERS))),
+    ];
+    const stopping = this.#stopping.signal;
+    const requests = this.#apis.routes({ identity, identify, adminRoute, stopping }, nodeRoutes);
+    const guard = auditAdmissions(access.guardFor(PATH_PERMISSIONS["/backup"]), access);
     return {
-      requests: [
-        wrongClusterRoute(identity),
-        pathPrefix(RPC_PATH_PREFIX, rpc),
-        ...withSqsRoutes(this.#makeSqs(), [
-          ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
-          {
-            kind: "plain",
-            matches: isConsoleRequest,
-            onGet: "static",
-            handler: createConsoleHandler(builtFiles(CONSOLE_FOLDERS)),
-          },
-        ]),
-      ],
-      upgrades: [stream],
+      routes: { requests, upgrades: [stream] },
+      nodeRoutes,
+      adminRoute,
+      backup: { guard, handle: namedBackup },
     };
   }
 
   /** The administration handlers. Any node serves a backup itself, and forwards the other requests if necessary. */
-  #adminHandlers(): [GuardedPath, PlainHandler | NodeHandler][] {
-    const { engine, relay, settings } = this.#deps;
+  #adminHandlers(backup: BackupHandler): [GuardedPath, PlainHandler | NodeHandler][] {
+    const { engine, relay } = this.#deps;
     const self = this.#config.nodeId;
     const { access, keys } = this.#deps.access;
     const deps = { relay, self, leader: this.#leader };
@@ -298,15 +293,10 @@ export class ClientPort {
         clusterHealth(knowledgeOf(engine, engine.reports(nodeClock.monotonicMs()))).groups,
       forward: (to, request) => relay.call(to, request),
     });
-    const backup = createBackupHandler(engine, settings, nodeClock);
-    const namedBackup: NodeHandler = (request, response) => {
-      response.setHeader(NODE_HEADER, self);
-      backup(request, response);
-    };
     return [
       ["/metrics", forwardToNamedNode("/metrics", metrics, deps)],
       ["/lostz", forwardToNamedNode("/lostz", lost, deps)],
-      ["/backup", namedBackup],
+      ["/backup", backup],
       ["/members", forwardToLeader("/members", createMembersHandler(members), deps)],
       ["/join", forwardToLeader("/join", createJoinHandler(members), deps)],
       [ACCESS_PATH_PREFIX, createAccessHandler(keys, access)],
@@ -358,30 +348,6 @@ export class ClientPort {
     return guardPlain({ kind: "plain", matches, handler: audited }, guard);
   }
 
-  #makeSqs(): PlainHandler {
-    const { sqsAccount, sqsRegion, sqsUrl, limits, createQueuesOnUse } = this.#config;
-    const { logger } = this.#deps;
-    const { access } = this.#deps.access;
-    return createSqsApi(
-      {
-        broker: this.#broker,
-        digests: nodeDigests,
-        newRequestId: randomUUID,
-        get authenticate() {
-          return access.authenticate;
-        },
-        onFault: (error, requestId) => logger.error("sqs.fault", { requestId, error }),
-      },
-      {
-        account: sqsAccount,
-        region: sqsRegion,
-        publicUrl: sqsUrl,
-        createsQueuesOnUse: createQueuesOnUse,
-        limits: SQS_LIMITS[limits],
-      },
-    );
-  }
-
   /** Returns the connection limit, lowered if necessary to leave file descriptors for the write-ahead log. */
   #connectionsMax(): number {
     const wanted = this.#config.connectionsMax;
@@ -395,6 +361,3 @@ export class ClientPort {
     return connectionsMax;
   }
 }
-
-/** Limit on the total size of native API request bodies being read at once. */
-const RPC_BODY_BYTES_MAX = 256 * 1_048_576;

@@ -24,11 +24,16 @@ export interface CallLogOptions {
   readonly all: boolean;
 }
 
+/** The part of a call's context that is logged. */
+interface LoggedCaller extends Pick<CallContext, "principal" | "from"> {
+  readonly signal: Partial<CallContext["signal"]>;
+}
+
 /** A completed broker call. */
 export interface CompletedCall {
   readonly operation: string;
   /** The arguments of the broker call. */
-  readonly args: readonly [CallContext, ...unknown[]];
+  readonly args: readonly [LoggedCaller, ...unknown[]];
   readonly tookMs: number;
   /** The error code, if the call failed. */
   readonly code?: string;
@@ -49,12 +54,12 @@ export class CallLog {
 
   /** Returns whether a successful call would be logged. It runs for every call, so it must be cheap. */
   shouldLog(operation: string, tookMs: number): boolean {
-    return this.#options.all || (tookMs >= SLOW_MS && operation !== "receive");
+    return this.#options.all || isSlowCall(operation, tookMs);
   }
 
   completed({ operation, args, tookMs, code }: CompletedCall): void {
     const [{ signal, principal, from }, queue] = args;
-    const isSlow = code === undefined && tookMs >= SLOW_MS && operation !== "receive";
+    const isSlow = code === undefined && isSlowCall(operation, tookMs);
     const isProblem = isSlow || hasFailed(code);
     if (!isProblem && !this.#options.all) return;
     this.#write("call", isProblem, {
@@ -114,6 +119,11 @@ export class CallLog {
       this.#options.logger.warn("call.suppressed", { calls: this.#suppressed });
     this.#suppressed = 0;
   }
+}
+
+/** Returns whether a successful call took long enough to be logged. */
+export function isSlowCall(operation: string, tookMs: number): boolean {
+  return tookMs >= SLOW_MS && operation !== "receive";
 }
 
 function hasFailed(code: string | undefined): boolean {

@@ -1,4 +1,5 @@
 /** `kqueuey serve`: runs one node of a cluster until it receives a signal to stop. */
+import { dirname, extname, join } from "node:path";
 import {
   CONFIG_FIELDS,
   type ConfigField,
@@ -89,6 +90,7 @@ async function serve(
       joins: joinedConfig !== undefined,
       logger,
       version: packageVersion(),
+      edgeProgram: join(dirname(context.mainPath), `edge${extname(context.mainPath)}`),
     });
     const reason = await Promise.race([server.ended, stopRequested]);
     if (context.signal.aborted) {

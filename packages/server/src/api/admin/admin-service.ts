@@ -1,6 +1,6 @@
 /**
- * Serves `AdminService`. Each call runs through the guard and the handler of its HTTP route, in this process, so the
- * service and the routes share one implementation of authorization, auditing and forwarding.
+ * Serves `AdminService`. Each call runs through the guard and the handler of its HTTP route, so the service and the
+ * routes share one implementation of authorization, auditing and forwarding.
  */
 import type { ConnectRouter, HandlerContext } from "@connectrpc/connect";
 import {
@@ -31,11 +31,17 @@ export interface AdminServiceDeps {
   leader(): number;
 }
 
+/** Serves the HTTP route that implements a method of the service. */
+export type AdminRouteHandler = (
+  route: AdminRoute,
+  request: PlainRequest,
+) => ReturnType<PlainHandler["handle"]>;
+
 /** Registers `AdminService` on `router`. */
 export function registerAdminService(
   router: ConnectRouter,
   run: Run,
-  deps: AdminServiceDeps,
+  handle: AdminRouteHandler,
 ): void {
   const serve =
     <M extends AdminMethod>(name: M) =>
@@ -46,12 +52,13 @@ export function registerAdminService(
           authorization: context.requestHeader.get("authorization") ?? undefined,
           "content-type": "application/json",
         };
-        const { status, body } = await handle(deps, route, {
+        const { status, body } = await handle(route, {
           method: route.method,
           path: route.path,
           query: route.query ?? "",
           body: Buffer.from(route.body ?? ""),
           header: (header) => headers[header],
+          headers,
           origin: "",
           from,
           signal,
@@ -82,7 +89,8 @@ export function registerAdminService(
   });
 }
 
-function handle(
+/** Runs the guard and the handler of a route. */
+export function handleAdminRoute(
   { handlers, leader }: AdminServiceDeps,
   { path, servedBy }: AdminRoute,
   request: PlainRequest,

@@ -18,7 +18,6 @@ import { requireSettingsLevel } from "../../broker/settings/feature-level.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import type { HostClock } from "../../host/clock.ts";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
-import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 
 /** A client that reads nothing for this long is treated as disconnected. */
 const STALL_MS_MAX = 600_000;
@@ -33,12 +32,31 @@ const BYTES_PER_SECOND = 32 * 1_048_576;
 
 type Clock = Pick<HostClock, "nowMs" | "monotonicMs">;
 
+/** The part of Node's response object that a backup uses. */
+export interface BackupResponse {
+  readonly destroyed: boolean;
+  readonly headersSent: boolean;
+  setHeader(name: string, value: string | number): unknown;
+  writeHead(status: number, headers: Readonly<Record<string, string | number>>): unknown;
+  write(bytes: Uint8Array, flushed: () => void): unknown;
+  end(body: string | Uint8Array): unknown;
+  destroy(): unknown;
+  once(event: "close", listener: () => void): unknown;
+  off(event: "close", listener: () => void): unknown;
+}
+
+/** Serves a request for `/backup`, whose body it does not read. */
+export type BackupHandler = (
+  request: { readonly url?: string | undefined; readonly method?: string | undefined },
+  response: BackupResponse,
+) => void;
+
 /** Creates the handler for `GET /backup` and `POST /backup`. */
 export function createBackupHandler(
   engine: NodeEngine,
   settings: ClusterSettings,
   clock: Clock,
-): NodeHandler {
+): BackupHandler {
   let isBusy = false;
   return (request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://node");
@@ -118,7 +136,7 @@ async function writeBackup(
   engine: NodeEngine,
   clock: Clock,
   { from, withKeys }: { readonly from: number; readonly withKeys: boolean },
-  response: NodeResponse,
+  response: BackupResponse,
 ): Promise<void> {
   await waitUntilApplied(engine, clock, from, response);
   const backup = await openLiveBackup(engine, { withKeys, nowMs: () => clock.nowMs() });
@@ -130,7 +148,7 @@ async function writeBackup(
       await write(response, bytes);
       await pacer.after(bytes.length);
     }
-    response.end();
+    response.end("");
   } finally {
     backup.release();
   }
@@ -144,7 +162,7 @@ async function waitUntilApplied(
   engine: NodeEngine,
   clock: Clock,
   from: number,
-  response: NodeResponse,
+  response: BackupResponse,
 ): Promise<void> {
   const untilMs = clock.monotonicMs() + CATCH_UP_MS_MAX;
   for (;;) {
@@ -182,7 +200,7 @@ class DownloadPacer {
 }
 
 /** Writes with backpressure: resolves once the bytes are flushed, because the client may be slower than the disk. */
-function write(response: NodeResponse, bytes: Uint8Array): Promise<void> {
+function write(response: BackupResponse, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     const onDisconnect = (): void => {
       clearTimeout(stallTimer);

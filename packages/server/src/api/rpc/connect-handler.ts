@@ -40,6 +40,8 @@ import {
 /** The handler serves every path with this prefix. */
 export const RPC_PATH_PREFIX = "/kqueuey.v1.";
 
+type Identity = Omit<Caller, "signal">;
+
 /** Options for `createConnectHandler`. */
 export interface ConnectOptions {
   /** The maximum size of one request body. */
@@ -54,7 +56,7 @@ export interface ConnectOptions {
   /** Adds a service to those of the broker. */
   readonly registerMore?: RegisterService;
   /** Authenticates the caller, or throws UNAUTHENTICATED. Without it, all callers are anonymous. */
-  readonly identify?: (request: NodeRequest) => Omit<Caller, "signal">;
+  readonly identify?: (request: NodeRequest) => Identity | Promise<Identity>;
 }
 
 /** Creates the handler for all paths under `RPC_PATH_PREFIX`. */
@@ -109,7 +111,8 @@ async function serve(exchange: Exchange): Promise<void> {
     .set(CALL_ID, callId);
   let reply: UniversalServerResponse;
   try {
-    if (identify !== undefined) values.set(CALLER, identify(request));
+    const caller = identify?.(request);
+    if (caller !== undefined) values.set(CALLER, caller instanceof Promise ? await caller : caller);
     const universal = universalRequestFromNodeRequest(request, response, undefined, values);
     capTimeout(universal.header);
     const body = "method" in handler ? bodyOf(exchange, handler, universal.header) : universal.body;

@@ -19,7 +19,10 @@ import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./si
 import { malformedQuery, SignatureError } from "./signature-error.ts";
 
 /** The access key that signed a request. */
-export type Signer = Pick<CallContext, "principal" | "currentPrincipal">;
+export interface Signer extends Pick<CallContext, "principal" | "currentPrincipal"> {
+  /** The secret that the signature was made with. */
+  readonly secret?: string;
+}
 
 /**
  * Returns the access key that signed the request, or undefined if no signature is required. Throws
@@ -82,7 +85,7 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
         options.secretsOf(accessKeyId).includes(secret)
           ? accessKeyId
           : expiredPrincipal(accessKeyId);
-      return { principal: accessKeyId, currentPrincipal };
+      return { principal: accessKeyId, currentPrincipal, secret };
     }
     throw mismatch();
   };

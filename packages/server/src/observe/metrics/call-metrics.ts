@@ -9,7 +9,7 @@ import type {
 } from "../../broker/broker.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
 import type { Exposition } from "./exposition.ts";
-import { Histogram } from "./histogram.ts";
+import { Histogram, type HistogramCounts } from "./histogram.ts";
 
 /** The accumulated metrics of one operation. */
 class Operation {
@@ -35,14 +35,26 @@ const OPERATIONS = [
 type CallArgs = CompletedCall["args"];
 type OperationName = (typeof OPERATIONS)[number];
 
+/** The metrics of one operation as plain data. */
+export interface OperationCounts {
+  readonly operation: string;
+  readonly times: HistogramCounts;
+  readonly failures: ReadonlyMap<ErrorCode, number>;
+  readonly messages: number;
+}
+
+type CompletedCallLog = Pick<CallLog, "shouldLog" | "completed">;
+
 /** Collects per-operation latencies, failures and message counts. */
 export class CallMetrics {
   readonly #monotonicMs: () => number;
-  readonly #log: CallLog | undefined;
-  readonly #operations = new Map(OPERATIONS.map((name) => [name, new Operation()]));
+  readonly #log: CompletedCallLog | undefined;
+  readonly #operations = new Map<string, Operation>(
+    OPERATIONS.map((name) => [name, new Operation()]),
+  );
 
   /** `log` receives the calls that may need to be logged. */
-  constructor(monotonicMs: () => number, log?: CallLog) {
+  constructor(monotonicMs: () => number, log?: CompletedCallLog) {
     this.#monotonicMs = monotonicMs;
     this.#log = log;
   }
@@ -82,6 +94,32 @@ export class CallMetrics {
       release: (...args) => run("release", args, broker.release(...args), settled),
       clusterStatus: (context) => broker.clusterStatus(context),
     };
+  }
+
+  /** Returns the metrics of the calls that completed since the last `take`, and resets them. */
+  take(): OperationCounts[] {
+    return [...this.#operations].flatMap(([operation, metrics]) => {
+      const times = metrics.times.take();
+      if (times === undefined) return [];
+      const { failures, messages } = metrics;
+      const taken = { operation, times, failures: new Map(failures), messages };
+      failures.clear();
+      metrics.messages = 0;
+      return [taken];
+    });
+  }
+
+  /** Adds the metrics that were taken in another process. */
+  add(taken: readonly OperationCounts[]): void {
+    for (const { operation, times, failures, messages } of taken) {
+      const sum = this.#operations.get(operation);
+      if (sum === undefined) continue;
+      sum.times.add(times);
+      sum.messages += messages;
+      for (const [code, count] of failures) {
+        sum.failures.set(code, (sum.failures.get(code) ?? 0) + count);
+      }
+    }
   }
 
   collect(exposition: Exposition): void {

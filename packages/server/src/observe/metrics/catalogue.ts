@@ -168,6 +168,11 @@ export const METRICS = {
   kqueuey_disk_free_bytes: { type: "gauge", help: "Free space on the disk of the data directory." },
 
   kqueuey_connections: { type: "gauge", help: "Number of open client connections." },
+  kqueuey_edges: { type: "gauge", help: "Number of edge processes that serve client connections." },
+  kqueuey_edge_failures_total: {
+    type: "counter",
+    help: "Number of times that an edge process failed to start, crashed or stopped responding.",
+  },
   kqueuey_loop_iteration_max_seconds: {
     type: "gauge",
     help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",
@@ -188,8 +193,14 @@ export const METRICS = {
     type: "gauge",
     help: "The V8 heap limit.",
   },
-  process_cpu_seconds_total: { type: "counter", help: "CPU time, user and system." },
-  process_resident_memory_bytes: { type: "gauge", help: "Resident memory." },
+  process_cpu_seconds_total: {
+    type: "counter",
+    help: "CPU time, user and system, including the edge processes.",
+  },
+  process_resident_memory_bytes: {
+    type: "gauge",
+    help: "Resident memory, including the edge processes.",
+  },
   process_start_time_seconds: { type: "gauge", help: "Start time of the process, in Unix time." },
 
   kqueuey_group_leader: {

@@ -3,6 +3,12 @@ const BOUNDS_MS = [
   0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 20_000,
 ];
 
+/** The contents of a histogram as plain data. */
+export interface HistogramCounts {
+  readonly counts: readonly number[];
+  readonly sumMs: number;
+}
+
 /** Counts durations per bucket. */
 export class Histogram {
   /** One count per bound, plus one for longer durations. */
@@ -14,6 +20,21 @@ export class Histogram {
     while (at < BOUNDS_MS.length && ms > (BOUNDS_MS[at] ?? 0)) at += 1;
     this.#counts[at] = (this.#counts[at] ?? 0) + 1;
     this.#sumMs += ms;
+  }
+
+  /** Returns the contents and empties the histogram. Returns undefined if it is empty. */
+  take(): HistogramCounts | undefined {
+    if (this.#counts.every((count) => count === 0)) return undefined;
+    const taken = { counts: [...this.#counts], sumMs: this.#sumMs };
+    this.#counts.fill(0);
+    this.#sumMs = 0;
+    return taken;
+  }
+
+  /** Adds the contents of another histogram. */
+  add({ counts, sumMs }: HistogramCounts): void {
+    for (const [at, count] of counts.entries()) this.#counts[at] = (this.#counts[at] ?? 0) + count;
+    this.#sumMs += sumMs;
   }
 
   get sumSeconds(): number {

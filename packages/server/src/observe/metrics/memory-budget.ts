@@ -7,7 +7,10 @@ import type { ServerConfig } from "../../config/spec.ts";
  */
 const PROGRAM_BYTES = 672 * 1_048_576;
 
-/** Returns the estimate in bytes for a configuration. */
+/** The memory of one of two edge processes under the same load. An idle edge needs about 80 MiB. */
+export const EDGE_BYTES: number = 384 * 1_048_576;
+
+/** Returns the estimate in bytes for a configuration, without edge processes. */
 export function memoryBudgetOf({
   proposedBytesMax,
   recentBodiesBytesMax,

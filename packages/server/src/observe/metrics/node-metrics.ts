@@ -12,6 +12,15 @@ import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
 
+/** The state and the resource usage of a node's edge processes. */
+export interface EdgeUsage {
+  readonly running: number;
+  readonly failures: number;
+  /** Includes the edges that have exited. */
+  readonly cpuSeconds: number;
+  readonly residentBytes: number;
+}
+
 /** The components from which the metrics are read. */
 export interface MetricSources {
   readonly engine: NodeEngine;
@@ -31,6 +40,8 @@ export interface MetricSources {
   longestIterationMs(): number;
   /** The estimated memory use of a busy node with this configuration. */
   readonly memoryBudgetBytes: number;
+  /** Absent if the node has no edges. */
+  readonly edges?: EdgeUsage | undefined;
   /** Resolves with undefined if the free space cannot be read. */
   freeBytes(): Promise<number | undefined>;
 }
@@ -68,7 +79,7 @@ export async function renderNodeMetrics(
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
   exposition.add("kqueuey_longest_turn_seconds", longestIteration);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
-  addProcessMetrics(exposition);
+  addProcessMetrics(exposition, sources.edges);
   return exposition.bytes();
 }
 
@@ -144,12 +155,17 @@ function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
   }
 }
 
-function addProcessMetrics(exposition: Exposition): void {
+function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined): void {
+  exposition.add("kqueuey_edges", edges?.running ?? 0);
+  exposition.add("kqueuey_edge_failures_total", edges?.failures ?? 0);
   const { processBytes, heapBytes } = memoryLimits();
   exposition.add("kqueuey_memory_limit_bytes", processBytes);
   exposition.add("kqueuey_heap_limit_bytes", heapBytes);
   const { user, system } = process.cpuUsage();
-  exposition.add("process_cpu_seconds_total", (user + system) / 1e6);
-  exposition.add("process_resident_memory_bytes", process.memoryUsage.rss());
+  exposition.add("process_cpu_seconds_total", (user + system) / 1e6 + (edges?.cpuSeconds ?? 0));
+  exposition.add(
+    "process_resident_memory_bytes",
+    process.memoryUsage.rss() + (edges?.residentBytes ?? 0),
+  );
   exposition.add("process_start_time_seconds", performance.timeOrigin / 1_000);
 }

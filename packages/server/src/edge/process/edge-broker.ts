@@ -1,0 +1,232 @@
+/**
+ * The broker of an edge. Message calls run here, with the same code as in the node, and only their engine requests
+ * cross the pipe. All other calls are passed to the node's broker. So are sends to a queue in group 0, whose retries
+ * are recognised from state that only a replica has. The node authorizes every call.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import { failureBytes, messageBytes } from "../../auth/limits/sent-bytes.ts";
+import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
+import { callEngine } from "../../broker/engine-call.ts";
+import { ReceiptActions } from "../../broker/messages/receipt-actions.ts";
+import { Receiver, type ReceiverDeps } from "../../broker/messages/receiver.ts";
+import { Sender, type SenderDeps } from "../../broker/messages/sender.ts";
+import { QueueCalls } from "../../broker/queue-calls.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
+import type { Ticket } from "../call-frames.ts";
+import type {
+  BrokerArguments,
+  EdgeCalls,
+  NodeCalls,
+  PlainSendResults,
+  ProxiedCall,
+  RemoteContext,
+} from "../protocol.ts";
+import { fromPlainError, type Rpc } from "../rpc.ts";
+import type { EdgeAuthenticator } from "./edge-authenticator.ts";
+import type { NodeView } from "./node-view.ts";
+import { type RemoteEngine, TicketSignal } from "./remote-engine.ts";
+
+/** Dependencies of `createEdgeBroker`. */
+export interface EdgeBrokerDeps extends SenderDeps, ReceiverDeps {
+  readonly engine: RemoteEngine;
+  readonly view: NodeView;
+  readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
+  readonly authenticator: Pick<EdgeAuthenticator, "secretOf" | "forget">;
+}
+
+type Result<K extends keyof Broker> = Awaited<ReturnType<Broker[K]>>;
+
+/** Creates the broker that an edge's APIs call. */
+export function createEdgeBroker(deps: EdgeBrokerDeps): Broker {
+  const node = new NodeBroker(deps);
+  const proxied =
+    <K extends ProxiedCall>(name: K) =>
+    (context: CallContext, ...args: BrokerArguments<K>): Promise<Result<K>> =>
+      node.call(name, context, args);
+  return {
+    ...messageCalls(deps, node),
+    createQueue: proxied("createQueue"),
+    describeQueue: proxied("describeQueue"),
+    listQueues: proxied("listQueues"),
+    setQueueAttributes: proxied("setQueueAttributes"),
+    replaceText: proxied("replaceText"),
+    deleteQueue: proxied("deleteQueue"),
+    purgeQueue: proxied("purgeQueue"),
+    pauseQueue: proxied("pauseQueue"),
+    startMoveTask: proxied("startMoveTask"),
+    listMoveTasks: proxied("listMoveTasks"),
+    cancelMoveTask: proxied("cancelMoveTask"),
+    peekMessages: proxied("peekMessages"),
+    explainMessage: proxied("explainMessage"),
+    listQueueStats: proxied("listQueueStats"),
+    clusterStatus: proxied("clusterStatus"),
+  };
+}
+
+function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Omit<Broker, ProxiedCall> {
+  const calls = new QueueCalls(deps.engine);
+  const sender = new Sender(calls, deps);
+  const receiver = new Receiver(calls, deps);
+  const receipts = new ReceiptActions(calls);
+  const local = new LocalCalls(deps);
+  const isInDataGroup = (queue: string): boolean =>
+    (calls.directory.findLocal(queue)?.group ?? CATALOGUE) !== CATALOGUE;
+  /** Runs `call` once the queue's entry is in the cache. */
+  const loaded = <T>(queue: string, call: () => Promise<T>): Promise<T> =>
+    deps.view.load(queue)?.then(call) ?? call();
+  const run = <T>(
+    context: CallContext,
+    call: MessageCall,
+    work: (context: CallContext) => Promise<T>,
+  ): Promise<T> => loaded(call.queue, () => local.run(context, call, work));
+  return {
+    send: (context, queue, messages) =>
+      loaded(queue, () => {
+        if (!isInDataGroup(queue)) return node.send(context, [queue, messages]);
+        const call = { method: "send", queue, bytes: messageBytes(messages) } as const;
+        return local.run(context, call, (own) => sender.send(own, queue, messages));
+      }),
+    sendPacked: (context, queue, bodies) =>
+      loaded(queue, () => {
+        if (!isInDataGroup(queue)) return node.sendPacked(context, [queue, bodies]);
+        const call = { method: "sendPacked", queue, bytes: bodies.bytes.length } as const;
+        return local.run(context, call, (own) => sender.sendPacked(own, queue, bodies));
+      }),
+    receive: (context, queue, options) =>
+      run(context, { method: "receive", queue }, (own) => receiver.receive(own, queue, options)),
+    tombstone: (context, queue, handles) =>
+      run(context, { method: "tombstone", queue }, (own) =>
+        receipts.tombstone(own, queue, handles),
+      ),
+    tombstoneRuns: (context, queue, runs) =>
+      run(context, { method: "tombstoneRuns", queue }, (own) =>
+        receipts.tombstoneRuns(own, queue, runs),
+      ),
+    extend: (context, queue, entries, options) =>
+      run(context, { method: "extend", queue }, (own) =>
+        receipts.extend(own, queue, { entries, revives: options?.revives === true }),
+      ),
+    release: (context, queue, entries, options) =>
+      run(context, { method: "release", queue, bytes: failureBytes(entries) }, (own) =>
+        options?.notBegun === true
+          ? receipts.releaseUnprocessed(own, queue, entries)
+          : receipts.release(own, queue, entries),
+      ),
+  };
+}
+
+type MessageCall = Pick<Ticket, "method" | "queue"> & Partial<Pick<Ticket, "bytes">>;
+
+/** Runs message calls in the edge, each with a ticket for the node. */
+class LocalCalls {
+  readonly #deps: EdgeBrokerDeps;
+  #lastNumber = 0;
+
+  constructor(deps: EdgeBrokerDeps) {
+    this.#deps = deps;
+  }
+
+  async run<T>(
+    context: CallContext,
+    { method, queue, bytes = 0 }: MessageCall,
+    work: (context: CallContext) => Promise<T>,
+  ): Promise<T> {
+    const { authenticator, engine } = this.#deps;
+    this.#lastNumber += 1;
+    const signal = new TicketSignal(context.signal, {
+      number: this.#lastNumber,
+      isOpening: true,
+      method,
+      queue,
+      bytes,
+      principal: context.principal,
+      secret: authenticator.secretOf(context),
+      from: context.from,
+      isEncrypted: context.isEncrypted,
+      isFirstTry: context.isFirstTry === true && context.requestId !== undefined,
+      callId: context.signal.callId,
+    });
+    try {
+      try {
+        return await work({ ...context, signal });
+      } finally {
+        // A call that needed no engine request, such as an empty batch, reveals nothing unless it is authorized.
+        if (!signal.isPresented) {
+          await callEngine(engine, CATALOGUE, { kind: "find", name: queue, caller: signal });
+        }
+      }
+    } catch (error) {
+      if (signal.refusal?.code === "UNAUTHENTICATED") authenticator.forget(context.principal);
+      throw signal.refusal ?? error;
+    }
+  }
+}
+
+/** Makes calls on the node's broker. */
+class NodeBroker {
+  readonly #deps: EdgeBrokerDeps;
+  readonly #ids = new WeakMap<CallContext, number>();
+  #lastId = 0;
+
+  constructor(deps: EdgeBrokerDeps) {
+    this.#deps = deps;
+  }
+
+  async call<K extends ProxiedCall>(
+    name: K,
+    context: CallContext,
+    args: BrokerArguments<K>,
+  ): Promise<Result<K>> {
+    const result = await this.#call(context, "broker", (remote) => ({
+      name,
+      context: remote,
+      args,
+    }));
+    return decodeResult<K>(result);
+  }
+
+  async send(context: CallContext, args: BrokerArguments<"send">): ReturnType<Broker["send"]> {
+    return sendResults(await this.#call(context, "send", (remote) => ({ context: remote, args })));
+  }
+
+  async sendPacked(
+    context: CallContext,
+    args: BrokerArguments<"sendPacked">,
+  ): ReturnType<Broker["sendPacked"]> {
+    const sent = await this.#call(context, "sendPacked", (remote) => ({ context: remote, args }));
+    if (!("count" in sent)) return sendResults(sent);
+    return { firstSequence: sent.firstSequence, count: sent.count, messageIds: () => sent.ids };
+  }
+
+  async #call<K extends "broker" | "send" | "sendPacked">(
+    context: CallContext,
+    name: K,
+    inputOf: (context: RemoteContext) => NodeCalls[K][0],
+  ): Promise<NodeCalls[K][1]> {
+    const { authenticator, rpc } = this.#deps;
+    const { signal, currentPrincipal: _current, ...plain } = context;
+    this.#lastId += 1;
+    const id = this.#ids.get(context) ?? this.#lastId;
+    this.#ids.set(context, id);
+    const remote = { id, secret: authenticator.secretOf(context), callId: signal.callId, ...plain };
+    try {
+      return await rpc.call(name, inputOf(remote), signal);
+    } catch (error) {
+      if (KQueueyError.is(error) && error.code === "UNAUTHENTICATED") {
+        authenticator.forget(context.principal);
+      }
+      throw error;
+    }
+  }
+}
+
+/** Decodes the result of the broker call `K`, which is a structured clone of what the node's broker returned. */
+function decodeResult<K extends ProxiedCall>(result: unknown): Result<K> {
+  return result as Result<K>;
+}
+
+function sendResults(results: PlainSendResults): readonly SendResult[] {
+  return results.map((result) =>
+    result.ok ? result : { ok: false, error: fromPlainError(result.error) },
+  );
+}

@@ -1,0 +1,99 @@
+/**
+ * What an edge knows about its node: the state that the node publishes, and a cache of the queues that clients use. The
+ * cache stands in for the local replica of group 0. Like any replica it may be stale, which message calls detect.
+ */
+import { ByteReader, RecentMap } from "@kqueuey/base";
+import type { CatalogueEntry, QueueAttributes, QueueId } from "@kqueuey/queue";
+import { decodeReply } from "@kqueuey/replica";
+import type { LocalReplica } from "../../broker/call-engine.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
+import type { NodeState, QueueRecord } from "../protocol.ts";
+
+/** The number of cached queues. */
+const QUEUES_MAX = 20_000;
+
+interface CachedQueue {
+  readonly entry: CatalogueEntry | undefined;
+  readonly generation: number;
+}
+
+/** Holds the node's state and looks up queues. */
+export class NodeView {
+  /** Serves the reads of message calls from the cache. */
+  readonly catalogue: LocalReplica;
+  readonly #lookUp: (name: string) => Promise<QueueRecord>;
+  readonly #byName = new RecentMap<string, CachedQueue>(QUEUES_MAX);
+  readonly #attributes = new RecentMap<QueueId, QueueAttributes | undefined>(QUEUES_MAX);
+  readonly #sources = new RecentMap<QueueId, CatalogueEntry | undefined>(QUEUES_MAX);
+  /** The lookups in progress, of which each call waits for at most one. */
+  readonly #loading = new Map<string, Promise<void>>();
+  #state: NodeState;
+  #leaderUrls: ReadonlyMap<number, string | undefined>;
+  #secret: Uint8Array | undefined;
+
+  constructor(state: NodeState, lookUp: (name: string) => Promise<QueueRecord>) {
+    this.#state = state;
+    this.#leaderUrls = new Map(state.leaderUrls);
+    this.#lookUp = lookUp;
+    const secret = (): Uint8Array | undefined => this.#secret;
+    const machine: LocalReplica["machine"] = {
+      get secret() {
+        return secret();
+      },
+      findQueue: (name) => this.#byName.get(name)?.entry,
+      catalogueEntry: (id) => this.#sources.get(id),
+      attributes: (id) => this.#attributes.get(id),
+      // These two concern only queues in group 0. The node serves their sends, and checks their request ids.
+      nextSequence: () => undefined,
+      isKnownRequestHash: () => false,
+    };
+    this.catalogue = { isLeader: false, machine };
+  }
+
+  get state(): NodeState {
+    return this.#state;
+  }
+
+  update(state: NodeState): void {
+    // Streams announce the directory again whenever it is another object.
+    const { directory } = this.#state;
+    const isSame = JSON.stringify(directory) === JSON.stringify(state.directory);
+    this.#state = isSame ? { ...state, directory } : state;
+    this.#leaderUrls = new Map(state.leaderUrls);
+  }
+
+  /** Returns undefined if the cache has the queue's current entry. Otherwise it loads the entry. */
+  load(name: string): Promise<void> | undefined {
+    const cached = this.#byName.get(name);
+    if (cached?.entry !== undefined && cached.generation >= this.#state.generation)
+      return undefined;
+    const loading =
+      this.#loading.get(name) ?? this.#fetch(name).finally(() => this.#loading.delete(name));
+    this.#loading.set(name, loading);
+    return loading;
+  }
+
+  /** Remembers the queues that the dead letters of the next grant came from. */
+  addSourceQueues(entries: ReadonlyMap<QueueId, Uint8Array>): void {
+    for (const [id, bytes] of entries) this.#sources.set(id, decodeEntry(bytes));
+  }
+
+  /** Returns the client URL of the leader of a queue's group, or of group 0 if the queue is not cached. */
+  leaderUrl(queue?: string): string | undefined {
+    const entry = queue === undefined ? undefined : this.#byName.get(queue)?.entry;
+    return this.#leaderUrls.get(entry?.group ?? CATALOGUE);
+  }
+
+  async #fetch(name: string): Promise<void> {
+    const { attributes, clusterSecret, generation, entry: bytes } = await this.#lookUp(name);
+    const entry = decodeEntry(bytes);
+    this.#secret ??= clusterSecret && new Uint8Array(clusterSecret);
+    this.#byName.set(name, { entry, generation });
+    if (entry !== undefined) this.#attributes.set(entry.queueId, attributes);
+  }
+}
+
+function decodeEntry(bytes: Uint8Array): CatalogueEntry | undefined {
+  const reply = decodeReply(new ByteReader(bytes));
+  return reply?.kind === "found" ? reply.entry : undefined;
+}
