@@ -21,6 +21,9 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/examples/",
   "test/system/faults/",
   "test/system/lab/",
+  // These run the built program's edge processes.
+  "packages/server/test/edges/",
+  "test/system/edges/",
   // These build earlier releases from the git history.
   "test/system/versions/",
 ];

@@ -1,10 +1,16 @@
 /** Starts a node's real client port on an in-memory engine, for access control tests. */
 
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { monotonic } from "@kqueuey/base";
 import { PeerRelay } from "../../src/api/admin/peer-relay.ts";
 import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ServerConfig } from "../../src/config/spec.ts";
+import type { EdgeOptions } from "../../src/edge/node/edge-pool.ts";
 import { nodeClock } from "../../src/host/clock.ts";
 import { ClientPort } from "../../src/lifecycle/client-port.ts";
 import { Members } from "../../src/members/members.ts";
@@ -24,9 +30,13 @@ export interface GuardedNode extends AsyncDisposable {
 
 /** The node's place in its cluster: it is the only node, or it forwards every call on a queue to three other nodes. */
 export const TOPOLOGIES = ["a single node", "a node without replicas"] as const;
-export type Topology = (typeof TOPOLOGIES)[number];
+/** The last one is a single node whose connections are served by edge processes, which need the built program. */
+export type Topology = (typeof TOPOLOGIES)[number] | "a node with edges";
+
+const CLI = new URL("../../../cli/", import.meta.url);
 
 const STEP_MS = 20;
+const CLOCK = { monotonicMs: () => nodeClock.monotonicMs(), wallMs: () => nodeClock.nowMs() };
 
 /** Starts a node that requires an access key from every caller, unless `changes` overrides that. */
 export async function startGuardedNode(
@@ -36,29 +46,26 @@ export async function startGuardedNode(
   const flags = { clientListen: "127.0.0.1:0" };
   const loaded = loadConfig({ flags, env: {}, readFile: () => "" });
   const config: ServerConfig = { ...loaded.config, auth: "all", ...changes };
-  const isSingle = topology === "a single node";
+  const isSingle = topology !== "a node without replicas";
   const cluster = new MemoryCluster({ nodes: isSingle ? 1 : 3 });
   const { engine, settings } = isSingle ? cluster.node : await addNodeWithoutReplicas(cluster);
   // A follower learns of a commit with the leader's next heartbeat, and a change of a key or a pause waits for that.
   const ticker = isSingle ? undefined : setInterval(() => cluster.advance(STEP_MS), STEP_MS);
   const lines: string[] = [];
-  const logger = createLogger({
-    level: "info",
-    format: "json",
-    fields: {},
-    write: (line) => lines.push(line),
-  });
+  const write = (line: string): number => lines.push(line);
+  const logger = createLogger({ level: "info", format: "json", fields: {}, write });
   const conditions = new Conditions(logger, () => 0);
   const access = new NodeAccess(config, { engine, settings, conditions, logger });
-  const clock = { monotonicMs: () => nodeClock.monotonicMs(), wallMs: () => nodeClock.nowMs() };
   const members = new Members({
     clusterId: config.clusterId,
     engine,
     settings,
     security: access,
-    ...clock,
+    ...CLOCK,
   });
+  const edges = topology === "a node with edges" ? edgesOf(cluster) : undefined;
   const port = new ClientPort(config, {
+    edges,
     engine,
     settings,
     members,
@@ -73,7 +80,7 @@ export async function startGuardedNode(
       log: () => engine.log,
     },
     facts: {
-      version: "test",
+      version: edges?.version ?? "test",
       syncTimes: new Histogram(),
       commitTimes: new Histogram(),
       isPeerUp: () => true,
@@ -84,6 +91,26 @@ export async function startGuardedNode(
     onAcceptError: () => undefined,
   });
   const url = `http://127.0.0.1:${await port.open()}`;
+  // A node whose edges cannot start serves its connections itself, which would make a test of edges meaningless.
+  if (edges !== undefined) await edgesStarted(lines, edges.count);
   const close = (): Promise<void> => port.close(0).finally(() => clearInterval(ticker));
   return { url, keys: access.keys, cluster, lines, [Symbol.asyncDispose]: close };
+}
+
+async function edgesStarted(lines: readonly string[], count: number): Promise<void> {
+  while (lines.filter((line) => line.includes("edge.started")).length < count) {
+    assert.doesNotMatch(lines.join(""), /edge\.failed/);
+    await pause(STEP_MS);
+  }
+}
+
+function edgesOf({ time }: MemoryCluster): EdgeOptions & { readonly version: string } {
+  const { version } = JSON.parse(readFileSync(new URL("package.json", CLI), "utf8"));
+  return {
+    count: 2,
+    program: fileURLToPath(new URL("bundle/edge.js", CLI)),
+    version: String(version),
+    urlOfNode: () => undefined,
+    monotonicMs: () => monotonic(time.nowMs),
+  };
 }

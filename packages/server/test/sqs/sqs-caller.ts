@@ -97,7 +97,7 @@ export class SqsCaller {
       path: "/",
       query: isGet ? text : "",
       ...line,
-      header: headersOf({
+      ...headersOf({
         host: "sqs.test:9324",
         ...(isGet ? {} : { "content-type": "application/x-www-form-urlencoded; charset=utf-8" }),
         ...headers,
@@ -113,8 +113,8 @@ export class SqsCaller {
     headers: Readonly<Record<string, string>>,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<SqsReply> {
-    const header = headersOf(headers);
-    return this.request({ method: "POST", path: "/", query: "", header, body, signal });
+    const head = { method: "POST", path: "/", query: "", ...headersOf(headers) };
+    return this.request({ ...head, body, signal });
   }
 
   /** Sends an arbitrary request. */
@@ -153,8 +153,10 @@ export class SqsCaller {
   }
 }
 
-function headersOf(headers: Readonly<Record<string, string>>): PlainRequest["header"] {
-  return (name) => headers[name];
+function headersOf(
+  headers: Readonly<Record<string, string>>,
+): Pick<PlainRequest, "header" | "headers"> {
+  return { headers, header: (name) => headers[name] };
 }
 
 /** The JSON protocol's error body for `type` and `message`. */
