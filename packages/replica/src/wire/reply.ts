@@ -33,6 +33,12 @@ const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "dele
 /** Encodes a reply. */
 export function encodeReply(reply: EngineReply): Uint8Array {
   const writer = new ByteWriter();
+  writeReply(writer, reply);
+  return writer.take();
+}
+
+/** Appends the encoding of `encodeReply` to `writer`. */
+export function writeReply(writer: ByteWriter, reply: EngineReply): void {
   switch (reply.kind) {
     case "outcome":
       writer.u8(OUTCOME);
@@ -86,7 +92,6 @@ export function encodeReply(reply: EngineReply): Uint8Array {
       writer.u16(reply.leader);
       break;
   }
-  return writer.take();
 }
 
 function encodePartitionReply(

@@ -35,6 +35,12 @@ const HASH_BYTES = 16;
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
   const writer = new ByteWriter();
+  writeRequest(writer, request);
+  return writer.take();
+}
+
+/** Appends the encoding of `encodeRequest` to `writer`. */
+export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
   if (request.kind === "command" || request.kind === "receive") encodeRouting(writer, request);
   switch (request.kind) {
     case "command":
@@ -81,7 +87,6 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
       encodeInspectQuery(writer, request.query);
       break;
   }
-  return writer.take();
 }
 
 function encodeRouting(

@@ -10,6 +10,7 @@ import type {
 } from "@kqueuey/queue";
 import { PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
 import type { EngineReply, NodeEngine } from "@kqueuey/replica";
+import type { CallEngine } from "./call-engine.ts";
 import type { CallSignal } from "./call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
 
@@ -33,9 +34,9 @@ export type DirectoryEngine = Pick<NodeEngine, "replica" | "call" | "cancel">;
 
 /** Looks up queues in the catalogue. */
 export class QueueDirectory {
-  readonly #engine: DirectoryEngine;
+  readonly #engine: Pick<CallEngine, keyof DirectoryEngine>;
 
-  constructor(engine: DirectoryEngine) {
+  constructor(engine: Pick<CallEngine, keyof DirectoryEngine>) {
     this.#engine = engine;
   }
 

@@ -28,7 +28,7 @@ import type {
   ReceiptRun,
 } from "../broker.ts";
 import type { Holder } from "../partitions.ts";
-import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
+import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
@@ -70,9 +70,9 @@ interface Share<Item> {
 
 /** Serves the broker's calls that act on receipts. */
 export class ReceiptActions {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
 
-  constructor(calls: QueueCalls) {
+  constructor(calls: MessageCalls) {
     this.#calls = calls;
   }
 

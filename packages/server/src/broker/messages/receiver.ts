@@ -8,7 +8,7 @@ import { encodeReceive } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import { queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
 import { makeDelivery } from "./delivery.ts";
@@ -51,11 +51,11 @@ interface WaitTime {
 
 /** Serves the broker's receive call. */
 export class Receiver {
-  readonly #calls: QueueCalls;
+  readonly #calls: MessageCalls;
   readonly #deps: ReceiverDeps;
   readonly #contents = new ReceiveContents();
 
-  constructor(calls: QueueCalls, deps: ReceiverDeps) {
+  constructor(calls: MessageCalls, deps: ReceiverDeps) {
     this.#calls = calls;
     this.#deps = deps;
   }

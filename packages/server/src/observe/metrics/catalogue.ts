@@ -183,6 +183,11 @@ export const METRICS = {
     help: "Time that the engine's event loop has spent active and idle. A node whose loop is always active is saturated.",
     labels: ["state"],
   },
+  kqueuey_edges: { type: "gauge", help: "Number of edge processes that serve client connections." },
+  kqueuey_edge_failures_total: {
+    type: "counter",
+    help: "Number of times that an edge process failed to start, crashed or stopped responding.",
+  },
   kqueuey_loop_iteration_max_seconds: {
     type: "gauge",
     help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",
@@ -203,8 +208,14 @@ export const METRICS = {
     type: "gauge",
     help: "The V8 heap limit.",
   },
-  process_cpu_seconds_total: { type: "counter", help: "CPU time, user and system." },
-  process_resident_memory_bytes: { type: "gauge", help: "Resident memory." },
+  process_cpu_seconds_total: {
+    type: "counter",
+    help: "CPU time, user and system, including the edge processes.",
+  },
+  process_resident_memory_bytes: {
+    type: "gauge",
+    help: "Resident memory, including the edge processes.",
+  },
   process_start_time_seconds: { type: "gauge", help: "Start time of the process, in Unix time." },
 
   kqueuey_group_leader: {
