@@ -11,8 +11,14 @@ export interface LocalReplica {
   readonly isLeader: boolean;
   readonly machine: Pick<
     QueueMachine,
-    "secret" | "findQueue" | "catalogueEntry" | "attributes" | "nextSequence" | "isKnownRequestHash"
-  >;
+    | "level"
+    | "secret"
+    | "findQueue"
+    | "catalogueEntry"
+    | "attributes"
+    | "nextSequence"
+    | "isKnownRequestHash"
+  > & { readonly remoteQueues: Pick<QueueMachine["remoteQueues"], "parentOf"> };
 }
 
 /** Sends requests to the leaders of the Raft groups, and reads the local replicas. */

@@ -149,6 +149,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
 
   /** Confirms that a location lists every partition with messages, before a call that goes to each of them. */
   async confirmPartitions(
+    this: QueueCalls,
     context: CallContext,
     queue: string,
     location: QueueLocation,

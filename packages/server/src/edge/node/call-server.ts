@@ -167,7 +167,9 @@ export class CallServer {
     const entries = new Map<QueueId, Uint8Array>();
     for (const id of new Set(ids)) {
       if (id === 0) continue;
-      const entry = machine?.catalogueEntry(queueId(id));
+      const entry = machine?.catalogueEntry(
+        machine.remoteQueues.parentOf(queueId(id)) ?? queueId(id),
+      );
       entries.set(queueId(id), encodeReply({ kind: "found", entry }));
     }
     this.#deps.rpc.notify("sourceQueues", entries);

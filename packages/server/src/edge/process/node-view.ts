@@ -36,12 +36,18 @@ export class NodeView {
     this.#leaderUrls = new Map(state.leaderUrls);
     this.#lookUp = lookUp;
     const secret = (): Uint8Array | undefined => this.#secret;
+    const level = (): number => this.#state.featureLevel;
     const machine: LocalReplica["machine"] = {
+      get level() {
+        return level();
+      },
       get secret() {
         return secret();
       },
       findQueue: (name) => this.#byName.get(name)?.entry,
       catalogueEntry: (id) => this.#sources.get(id),
+      // The node has already resolved a partition's id to the entry of its queue.
+      remoteQueues: { parentOf: () => undefined },
       attributes: (id) => this.#attributes.get(id),
       // These two concern only queues in group 0. The node serves their sends, and checks their request ids.
       nextSequence: () => undefined,
