@@ -4,15 +4,13 @@
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Membership, Raft, RaftStatus, SoftState } from "@kqueuey/raft";
+import { hasEnoughVoters, VOTERS_MIN } from "../placement/cluster-view.ts";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
 /** A node that has lost a replica cannot tell whether the group still counts it as a voter. */
 const LEAVING_WITHOUT_DATA =
   "being removed: this node has no usable replica, and the group has not confirmed its removal yet";
-
-/** A group with fewer voters does not survive the restart of one. */
-const VOTERS_MIN = 3;
 
 /** The part of a replica that {@link GroupReadiness} reads. */
 export interface GroupReadinessReplica {
@@ -116,10 +114,7 @@ export class GroupReadiness {
     if (!isListed && status.probation) return LEAVING_WITHOUT_DATA;
     if (!isListed && own?.role !== "voter") {
       // The node that replaces this one may not know yet that the group relies on its copy.
-      const voters = status.membership.members.filter(({ role }) => role === "voter").length;
-      return voters < Math.min(VOTERS_MIN, placement.nodes.length)
-        ? LEAVING_WITHOUT_DATA
-        : undefined;
+      return hasEnoughVoters(status.membership, placement) ? undefined : LEAVING_WITHOUT_DATA;
     }
     if (status.probation) {
       return "in probation: the replica is new, or its data was corrupt or lost, and the group's leader has not admitted it yet";

@@ -43,6 +43,9 @@ export interface ClusterView {
   readonly deadAfterMs: number;
 }
 
+/** A group with fewer voters does not survive the restart of one. */
+export const VOTERS_MIN = 3;
+
 /** A copy onto a node is cancelled when the node has been down for this fraction of `deadAfterMs`. */
 const CANCEL_FRACTION = 0.1;
 
@@ -74,6 +77,12 @@ export function stayingCount(view: ClusterView): number {
 /** Returns true if the node is a voter in the membership. */
 export function isVoter(membership: Membership | undefined, node: NodeId): boolean {
   return membership?.members.some(({ id, role }) => id === node && role === "voter") === true;
+}
+
+/** Returns true if the group has enough voters to survive the restart of one, or as many as its placement allows. */
+export function hasEnoughVoters({ members }: Membership, { nodes }: GroupPlacement): boolean {
+  const voters = members.filter(({ role }) => role === "voter").length;
+  return voters >= Math.min(VOTERS_MIN, nodes.length);
 }
 
 /** Returns true if the group has applied this placement and all of the placement's nodes are committed voters. */

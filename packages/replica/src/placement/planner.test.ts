@@ -1,5 +1,6 @@
 /** Tests the planner's rules on a model cluster. */
 import { groupId, nodeId } from "@kqueuey/base";
+import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import {
   DEAD,
@@ -10,6 +11,7 @@ import {
   settledModel,
   UP,
 } from "../../test/placement-model.ts";
+import { isVoter } from "./cluster-view.ts";
 import { describePlan } from "./plan.ts";
 import { firstLayout } from "./planner.ts";
 import { applyStep, type MoveStep } from "./steps.ts";
@@ -176,6 +178,17 @@ describe("moving replicas", () => {
       model.groups.get(groupId(1))?.membership.members.some(({ id }) => id === 3) === true;
     for (; isMember(); model.progress()) expect(model.plan()).toEqual([]);
     expect(model.plan()[0]).toEqual({ kind: "confirm", group: 1, lastIncarnation: 4 });
+  });
+
+  test("a removal that leaves two voters is confirmed only when the new node votes", () => {
+    const model = movingModel();
+    const { epoch } = model.placement(1);
+    // Node 3 has lost its replica, so the group has removed it without waiting for node 4.
+    const two = bootstrapMembership([nodeId(1), nodeId(2)]);
+    model.groups.set(groupId(1), { epoch, membership: two });
+    const isVoting = (): boolean => isVoter(model.groups.get(groupId(1))?.membership, nodeId(4));
+    for (; !isVoting(); model.progress()) expect(model.plan()).toEqual([]);
+    expect(model.plan()[0]).toMatchObject({ kind: "confirm", group: 1 });
   });
 
   test("a drained node keeps its replicas and leads nothing, until the drain is undone", () => {

@@ -2,7 +2,7 @@
  * The planner: a pure function from the layout and a view of the cluster to the next change of the layout. See
  * docs/internals/groups/placement.md.
  */
-import { type ClusterView, isSettled } from "./cluster-view.ts";
+import { type ClusterView, hasEnoughVoters, isSettled } from "./cluster-view.ts";
 import { concludeFounding, nextFounding } from "./founding.ts";
 import type { GroupPlacement, Layout } from "./layout.ts";
 import { nextPreference } from "./leader-balance.ts";
@@ -43,5 +43,7 @@ function confirmRemoval(view: ClusterView, placement: GroupPlacement): RecordSte
   if (group.epoch !== placement.epoch) return undefined;
   const { members, lastIncarnation } = group.membership;
   if (members.some(({ id }) => placement.leaving.includes(id))) return undefined;
+  // The new node may not know yet that the group relies on it. Until it votes, the leaving node reports as not ready.
+  if (!hasEnoughVoters(group.membership, placement)) return undefined;
   return { kind: "confirm", group: placement.id, lastIncarnation };
 }
