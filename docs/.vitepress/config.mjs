@@ -19,7 +19,7 @@ const SECTIONS = {
   Migrating: ["migrate/sqs.md", "migrate/"],
   Operating: ["operate/install.md", "operate/security.md", "operate/"],
   Reference: ["api/cli.md", "reference/index.md", "api/"],
-  Internals: ["ARCHITECTURE.md", "STYLE.md", "internals/"],
+  Internals: ["ARCHITECTURE.md", "STYLE.md", "internals/", "internals/groups/"],
   Decisions: ["adr/"],
 };
 
