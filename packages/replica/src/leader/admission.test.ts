@@ -95,6 +95,8 @@ class Bench {
             return pending;
           },
           mayUndo: () => this.mayUndo,
+          watch: () => undefined,
+          knows: () => false,
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
           lastReceiveMs: () => undefined,
@@ -108,6 +110,7 @@ class Bench {
           if (pending !== undefined) this.proposed.push(pending);
         },
         isStorageFull: () => this.isFull,
+        clusterNow: () => 0,
         supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
       },
     );

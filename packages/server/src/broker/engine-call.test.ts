@@ -101,6 +101,7 @@ test("every rejection reason maps to the expected error code", () => {
     "not-as-expected": "UNAVAILABLE",
     "wrong-state": "UNAVAILABLE",
     "wrong-group": "UNAVAILABLE",
+    moved: "UNAVAILABLE",
     malformed: "INTERNAL",
   };
   const reasons = Object.keys(codes) as RejectionReason[];

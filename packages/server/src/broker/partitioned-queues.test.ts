@@ -9,6 +9,7 @@ import {
   numbered,
   PartitionBench,
 } from "../../test/partition-bench.ts";
+import type { PeekQuery } from "./inspect-api.ts";
 
 const BODIES = numbered("m", 24);
 
@@ -131,7 +132,7 @@ describe("a partitioned queue", () => {
     const ids = await bench.sendEach("q", BODIES);
     const peeked: string[] = [];
     for (let after: number | undefined = 0; after !== undefined; ) {
-      const query = { state: "all", after, limit: 5, bodyBytes: 100 } as const;
+      const query: PeekQuery = { state: "all", after, limit: 5, bodyBytes: 100 };
       const page = await bench.run((broker) => broker.peekMessages(context(), "q", query));
       expect(page.messages.length).toBeLessThanOrEqual(5);
       peeked.push(...bodiesOf(page.messages));
