@@ -88,9 +88,9 @@ export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
       "extended",
       [
         [BUILD],
-        [...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE],
-        [FRESH_SEEDS],
-        [PREPARE_TOOLS, DOCS_SITE],
+        // The installation mostly waits for downloads, so other checks run beside it.
+        [PREPARE_TOOLS, ...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE],
+        [DOCS_SITE, FRESH_SEEDS],
         [extended],
       ],
     ],
