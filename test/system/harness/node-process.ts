@@ -16,6 +16,9 @@ function programPath(): string {
 
 const OUTPUT_LINES_MAX = 400;
 
+/** The variables that a program does not inherit. Loading a machine's extra certificates also slows every start. */
+const NOT_INHERITED = /^(KQUEUEY_|NODE_EXTRA_CA_CERTS$)/;
+
 /** The running child processes. They are killed when the test process exits. */
 const alive = new Set<ChildProcess>();
 process.on("exit", () => {
@@ -35,7 +38,7 @@ export class Program {
   readonly #exit: Promise<ExitStatus>;
   #stdout = "";
 
-  /** Runs the CLI with `args`. Inherited `KQUEUEY_` variables are removed, so only those in `env` apply. */
+  /** Runs the CLI with `args`. Only the settings and extra certificates in `env` apply. */
   constructor(
     args: readonly string[],
     options: {
@@ -48,7 +51,7 @@ export class Program {
       readonly program?: string | undefined;
     } = {},
   ) {
-    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("KQUEUEY_"));
+    const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name));
     const [command = process.execPath, ...commandArgs] = [
       ...(options.enter ?? []),
       process.execPath,

@@ -28,6 +28,9 @@ afterAll(async () => {
   project.remove();
 });
 
+/** Checking the compiler's own declaration files would take most of its time. The client's are still checked. */
+const STRICT = ["--strict", "--noEmit", "--skipDefaultLibCheck"];
+
 const EXPECTED_OUTPUT = "order 1 true KQueueyError QUEUE_NOT_FOUND";
 
 describe("the installed client package", () => {
@@ -87,14 +90,14 @@ describe("the installed client package", () => {
     cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
     const files = ["order.ts", "order.mts"];
     for (const module of ["nodenext", "preserve"]) {
-      const flags = ["--strict", "--target", "es2022", "--noEmit", "--module", module];
+      const flags = [...STRICT, "--target", "es2022", "--module", module];
       expect(await project.run("node", tsc, ...files, ...flags)).toBe("");
     }
     writeFileSync(
       join(project.folder, "bare.ts"),
       'import { createClient } from "@kqueuey/client";\ncreateClient({ endpoints: [] }).close();\n',
     );
-    const bare = ["--strict", "--lib", "es2022", "--noEmit", "--module", "nodenext"];
+    const bare = [...STRICT, "--lib", "es2022", "--module", "nodenext"];
     expect(await project.run("node", tsc, "bare.ts", ...bare)).toBe("");
   });
 });
@@ -186,7 +189,7 @@ test("TypeScript 5.0 compiles the type declarations with every module resolution
   timeout: 240_000,
 }, async ({ skip }) => {
   const tools = modulesOf(TOOLS.oldTypeScript, skip);
-  const shared = ["--strict", "--noEmit", "--target", "es2022"];
+  const shared = [...STRICT, "--target", "es2022"];
   const modes = [
     ["--module", "commonjs", "--moduleResolution", "node"],
     ["--module", "node16", "--moduleResolution", "node16"],
