@@ -44,6 +44,18 @@ export function encodeEntry(
   });
 }
 
+/** Encodes an entry with one command that is already encoded. */
+export function entryOf(command: Uint8Array, timeMs: number): Uint8Array {
+  const valid = validateCommand(command);
+  if (!valid.ok) throw new Error(valid.error);
+  const builder = new EntryBuilder();
+  if (builder.append(command, valid.operations) !== 0) throw new Error("entry too large");
+  return builder.finish({
+    clusterTimeMs: clusterTime(timeMs),
+    wallTimeMs: wallTime(timeMs + WALL_AHEAD_MS),
+  });
+}
+
 /** Converts the typed arrays of an outcome to plain arrays. */
 export function plain(outcome: Outcome): PlainOutcome {
   return Object.fromEntries(
