@@ -7,6 +7,7 @@ import { clientCodecs } from "./targets/client-codecs.ts";
 import { clientPort } from "./targets/client-port.ts";
 import { commands } from "./targets/commands.ts";
 import { configuration } from "./targets/configuration.ts";
+import { edgeFrames } from "./targets/edge-frames.ts";
 import { handshake } from "./targets/handshake.ts";
 import { logEntries } from "./targets/log-entries.ts";
 import { peerFrames } from "./targets/peer-frames.ts";
@@ -25,6 +26,7 @@ import { wal } from "./targets/wal.ts";
 export const TARGETS: readonly Target[] = [
   canary,
   peerFrames,
+  edgeFrames,
   handshake,
   raftMessagesTarget,
   peerInjection,

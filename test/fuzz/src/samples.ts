@@ -16,6 +16,7 @@ import {
   DEFAULT_ATTRIBUTES,
   encodeBodyRecord,
   type GrantedOutcome,
+  PARTITIONED,
   queueId,
   sequence,
   sessionId,
@@ -111,6 +112,12 @@ export function engineRequests(): readonly EngineRequest[] {
     { kind: "describe", queueId: queueId(77) },
     { kind: "find", name: "orders" },
     { kind: "list", prefix: "or", after: "orders", limit: 1_000 },
+    { kind: "command", command: send, route: 0xdead_beef, isFirstTry: true },
+    { kind: "receive", command: receive, waitMs: 0, route: 7, mayBeRetry: true },
+    { kind: "locate", queueId: queueId(77) },
+    { kind: "watch", queueId: queueId(78), waitMs: 5_000 },
+    { kind: "knowsReceive", command: receive },
+    { kind: "drainStage", queueId: queueId(78) },
   ];
 }
 
@@ -137,11 +144,36 @@ export function engineReplies(): readonly EngineReply[] {
     { kind: "granted", grant: grantOf(records.length, true), records, checked: false },
     { kind: "granted", grant: grantOf(1, false), records: records.slice(0, 1), checked: false },
     { kind: "described", view: { ...about, ...texts, ...times, ...counters } },
+    { kind: "described", view: { isSealed: true, ...about, ...texts, ...times, ...counters } },
     { kind: "described", view: undefined },
+    ...partitionReplies(records),
     { kind: "found", entry: undefined },
     { kind: "listed", names: ["a", "b"] },
     { kind: "failed", code: "THROTTLED", message: "later" },
     { kind: "not-leader", leader: nodeId(3) },
+  ];
+}
+
+function partitionReplies(records: readonly Uint8Array[]): readonly EngineReply[] {
+  const group = groupId(2);
+  const common = { group, generation: 1, count: 2, firstNumber: 9, awaited: 1, confirmed: 1 };
+  const partitions = [0, 1].map((index) => ({
+    queueId: queueId(9 + index),
+    index,
+    stage: "open" as const,
+    ...common,
+  }));
+  const queue = { name: "orders", queueId: queueId(8), placement: 2, creation: undefined };
+  return [
+    { kind: "granted", group, grant: grantOf(records.length, false), records, checked: false },
+    { kind: "found", entry: { group: PARTITIONED, state: "active", partitions, ...queue } },
+    {
+      kind: "sentEach",
+      messages: [{ queueId: queueId(9), sequence: sequence(4), isDuplicate: true }],
+    },
+    { kind: "watched", receivable: 3 },
+    { kind: "drained", stage: "quiet" },
+    { kind: "outcome", outcome: { kind: "rejected", reason: "moved" } },
   ];
 }
 

@@ -2,7 +2,7 @@
  * The messages of the hot path between an edge and its node. They wrap the encodings that nodes use for forwarded
  * requests and their replies:
  *
- *     call:     u53 serial · u32 group · u8 flags · [u53 precondition] · [ticket] · request
+ *     call:     u53 serial · u16 group · u8 flags · [u53 precondition] · [ticket] · request
  *     ticket:   u53 number · u8 method · u53 bytes · text queue · text principal · [text secret] · [text from]
  *               · [text call id]
  *     reply:    u53 serial · u8 flags · reply
@@ -81,7 +81,7 @@ const REPLY = { held: 1, checked: 2, resent: 4 } as const;
 export function writeCall(writer: ByteWriter, { serial, group, ticket, request }: CallFrame): void {
   const precondition = "precondition" in request ? request.precondition : undefined;
   writer.u53(serial);
-  writer.u32(group);
+  writer.u16(group);
   writer.u8((precondition === undefined ? 0 : CALL.precondition) | flagsOf(ticket));
   if (precondition !== undefined) writer.u53(precondition);
   if (ticket !== undefined) {
@@ -113,7 +113,7 @@ function flagsOf(ticket: Ticket | undefined): number {
 /** Decodes a call, which shares memory with `reader`. Returns undefined if it is malformed. */
 export function readCall(reader: ByteReader): CallFrame | undefined {
   const serial = reader.u53();
-  const group = groupId(reader.u32());
+  const group = groupId(reader.u16());
   const flags = reader.u8();
   const precondition = (flags & CALL.precondition) === 0 ? undefined : reader.u53();
   const ticket = (flags & CALL.ticket) === 0 ? undefined : readTicket(reader, flags);

@@ -3,17 +3,21 @@
  * reaches the log. A valid one must apply with the same result on every replica, and the state must survive a
  * checkpoint and restore.
  */
-import { clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
+import { groupId, logIndex } from "@kqueuey/base";
 import {
   type DeadLetter,
-  EntryBuilder,
   type FifoAttributes,
   QueueMachine,
   queueId,
   validateCommand,
 } from "@kqueuey/queue";
 import { encodeCommand, type TestCommand } from "../../../../packages/queue/test/commands.ts";
-import { checkpoint, restore, type UnitStore } from "../../../../packages/queue/test/driver.ts";
+import {
+  checkpoint,
+  entryOf,
+  restore,
+  type UnitStore,
+} from "../../../../packages/queue/test/driver.ts";
 import {
   arriving,
   deliver,
@@ -24,6 +28,7 @@ import {
 } from "../../../../packages/queue/test/transfer-commands.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
+import { partitioning } from "../partition-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -72,7 +77,7 @@ function apply(input: Uint8Array): Machines {
     const valid = validateCommand(command);
     if (!valid.ok || valid.length !== command.length) continue;
     index += 1;
-    const data = entryOf(command, valid.operations, timeMs);
+    const data = entryOf(command, timeMs);
     let outcomes = 0;
     const sink = {
       outcome: () => {
@@ -88,16 +93,6 @@ function apply(input: Uint8Array): Machines {
   ensure(violation === undefined, `an invariant is violated: ${violation}`);
   ensure(leader.chainHash === follower.chainHash, "the leader and the follower diverged");
   return machines;
-}
-
-function entryOf(command: Uint8Array, operations: number, timeMs: number): Uint8Array {
-  const builder = new EntryBuilder();
-  const ordinal = builder.append(command, operations);
-  ensure(ordinal === 0, "an empty entry did not accept a valid command");
-  return builder.finish({
-    clusterTimeMs: clusterTime(timeMs),
-    wallTimeMs: wallTime(1_700_000_000_000 + timeMs),
-  });
 }
 
 function compareRestored(machine: QueueMachine): void {
@@ -191,6 +186,9 @@ function samples(): readonly Uint8Array[] {
   const creations = all.slice(0, CREATIONS);
   return [
     concatBytes(all),
+    ...[false, true].map((removes) =>
+      concatBytes(partitioning(removes).commands.map((command) => step(20, command))),
+    ),
     ...all.slice(CREATIONS).map((command) => concatBytes([...creations, command])),
   ];
 }

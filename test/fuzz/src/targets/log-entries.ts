@@ -5,9 +5,10 @@
 import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
 import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/commands/entry.ts";
-import { encodeEntry } from "../../../../packages/queue/test/driver.ts";
+import { encodeEntry, entryOf } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
+import { partitioning } from "../partition-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -92,11 +93,13 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([], 40_000),
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
   ];
-  const versions = scenario.map((entry) => readEntryHeader(entry)?.version);
+  const partitioned = partitioning(true).commands.map((command) => entryOf(command, 1_000));
+  const versions = [...scenario, ...partitioned].map((entry) => readEntryHeader(entry)?.version);
   ensure(versions.includes(ENTRY_VERSION_MAX), "no sample has the newest entry version");
   const entries = scenario.map(framed);
   return [
     concatBytes(entries),
+    concatBytes(partitioned.map(framed)),
     ...entries.map((entry) => concatBytes([...entries.slice(0, 3), entry])),
   ];
 }
