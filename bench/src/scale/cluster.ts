@@ -27,7 +27,7 @@ export async function foundWithoutGroups(cluster: Cluster): Promise<void> {
   if (commit === undefined) {
     throw new Error(`the git history lacks ${COMMIT_WITHOUT_GROUPS}: run "git fetch --unshallow"`);
   }
-  const program = await buildProgram(commit, (cleanUp) => process.once("exit", cleanUp));
+  const program = await buildProgram(commit);
   for (const { id } of cluster.nodes) cluster.install(id, program);
   cluster.startAll();
   await cluster.leader();

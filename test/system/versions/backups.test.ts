@@ -6,11 +6,11 @@ import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
-import { buildRelease, RELEASES } from "./earlier-program.ts";
+import { buildRelease, GROUPS_LEVEL, RELEASES } from "./earlier-program.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
-  "a backup of release $version restores with its message ids, and the release refuses a backup with data groups",
+  "a backup of release $version restores with its message ids, and the release refuses to restore a backup of a higher feature level",
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
     const source = await prepareCluster({ nodes: 1 });
@@ -46,12 +46,19 @@ test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
     const received = await client.queue("orders").receive({ maxMessages: 10 });
     expect(received.map(({ id, text }) => [id, text])).toEqual([[messageId, "first"]]);
 
-    // The earlier release fails to take a backup, and keeps the file that it would have replaced.
-    const refusal = /has version 2, this program reads 1/;
-    expect((await earlier.run(["backup", file, ...at], 2)).output).toMatch(refusal);
-    await earlier.run(["verify", file]);
-    await run(["backup", file, ...at]);
-    expect((await earlier.run(["verify", file], 2)).output).toMatch(refusal);
+    const readsFile = release.level >= GROUPS_LEVEL;
+    const refusal = readsFile ? /format 5.*newer version/ : /has version 2, this program reads 1/;
+    if (readsFile) {
+      // The format of the file has not changed, so the release still takes a complete backup.
+      await earlier.run(["backup", file, ...at]);
+      expect((await run(["verify", file])).stdout).toMatch(/1 message/);
+    } else {
+      // The release fails to take a backup, and keeps the file that it would have replaced.
+      expect((await earlier.run(["backup", file, ...at], 2)).output).toMatch(refusal);
+      await earlier.run(["verify", file]);
+      await run(["backup", file, ...at]);
+      expect((await earlier.run(["verify", file], 2)).output).toMatch(refusal);
+    }
     const refused = await prepareCluster({ nodes: 1 });
     const restore = await earlier.run(["restore", file, ...identityFlags(refused, 1)], 2);
     expect(restore.output).toMatch(refusal);

@@ -48,7 +48,7 @@ test.for(RELEASES)(
       return skip(`commit ${release.commit} is not in this clone's history`);
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-client-api-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-    extractClientTests(commit, folder);
+    const unchanged = extractClientTests(commit, folder);
     const { doubles = [], tests = [] } = KNOWN[release.version] ?? {};
 
     const errors = await compileErrors(folder);
@@ -60,6 +60,6 @@ test.for(RELEASES)(
     const isKnownFailure = (name: string): boolean =>
       tests.some(([file, title]) => name.startsWith(`${file} >`) && name.includes(title));
     expect([...failures].filter(([name]) => !isKnownFailure(name))).toEqual([]);
-    expect(passed).toBeGreaterThan(PASSED_MIN);
+    expect(passed + unchanged).toBeGreaterThan(PASSED_MIN);
   },
 );

@@ -1,6 +1,6 @@
 /**
  * Tests the client library and the command line of each earlier release against a new cluster with data groups. They
- * know only a node that has no replica of their queue's group.
+ * know only a node that has no replica of their queue's group. The library also uses the queue once it is partitioned.
  */
 import { type Client, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
@@ -12,16 +12,21 @@ import { buildRelease, RELEASES } from "./earlier-program.ts";
 const sharedCluster = shareCluster({ nodes: 4 });
 
 test.for(RELEASES)(
-  "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica",
+  "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions",
   async (release, { skip }) => {
     const library = await (await buildRelease(release, skip)).loadClient();
     const name = `library-${release.level}`;
     const endpoints = [await createQueues(await sharedCluster(), name)];
-    // With discovery, the client moves to the leader of group 0.
-    for (const discover of [false, true]) {
+    const use = async (discover: boolean): Promise<void> => {
       const client = library.createClient({ endpoints, discover, timeoutMs: 60_000 });
       await useQueue(client, name).finally(() => client.close());
-    }
+    };
+    await use(false);
+    // With discovery, the client moves to the leader of group 0, or follows leader hints.
+    await use(true);
+    await using current = createClient({ endpoints, timeoutMs: 60_000 });
+    await current.setQueueAttributes(name, { partitions: 3 });
+    await use(true);
   },
 );
 

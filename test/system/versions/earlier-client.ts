@@ -1,11 +1,19 @@
 /**
  * Extracts the client tests of an earlier commit, and compiles and runs them against the current packages. The tests
  * import the client's modules by relative path, so each module with public exports is replaced by a re-export of the
- * current package. Tests that import any other module test internals and are left out.
+ * current package. Tests that import any other module test internals and are left out. A file that has not changed
+ * since that commit is only compiled, because it already runs as a unit test.
  */
 import { execFile, execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -21,14 +29,19 @@ const PUBLIC_MODULES: Readonly<Record<string, string>> = {
   "standard-schema.ts": "@kqueuey/client",
   "transport.ts": "@kqueuey/client",
   "types.ts": "@kqueuey/client",
+  "api/client-types.ts": "@kqueuey/client",
+  "api/new-message.ts": "@kqueuey/client",
+  "api/standard-schema.ts": "@kqueuey/client",
+  "api/transport.ts": "@kqueuey/client",
+  "api/types.ts": "@kqueuey/client",
   "testing/index.ts": "@kqueuey/client/testing",
 };
 
 /** This file tests only the wording of errors for invalid arguments, which no working program passes. */
 const INVALID_ARGUMENTS_TEST = "arguments.test.ts";
 
-/** Writes the public-API tests of `commit` to `folder`, and returns their paths. */
-export function extractClientTests(commit: string, folder: string): string[] {
+/** Writes the public-API tests of `commit` to `folder`. Returns the number of tests in files that have not changed. */
+export function extractClientTests(commit: string, folder: string): number {
   const release = join(folder, "release");
   mkdirSync(release);
   const archive = execFileSync("git", ["archive", `${commit}:packages/client/src`], {
@@ -37,21 +50,27 @@ export function extractClientTests(commit: string, folder: string): string[] {
   });
   execFileSync("tar", ["-x", "-C", release], { input: archive });
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
-  mkdirSync(join(folder, "tests", "testing"), { recursive: true });
-  for (const [path, name] of Object.entries(PUBLIC_MODULES)) {
-    writeFileSync(join(folder, "tests", path), `export * from "${name}";\n`);
-  }
+  const write = (path: string, text: string): void => {
+    mkdirSync(dirname(join(folder, "tests", path)), { recursive: true });
+    writeFileSync(join(folder, "tests", path), text);
+  };
+  for (const [path, name] of Object.entries(PUBLIC_MODULES))
+    write(path, `export * from "${name}";\n`);
   const tests = readdirSync(release, { recursive: true, encoding: "utf8" }).filter(
     (path) =>
       path.endsWith(".test.ts") &&
-      path !== INVALID_ARGUMENTS_TEST &&
+      basename(path) !== INVALID_ARGUMENTS_TEST &&
       usesOnlyPublicApi(release, path),
   );
+  const changed: string[] = [];
+  let unchangedTests = 0;
   for (const path of tests) {
     const source = readFileSync(join(release, path), "utf8");
-    writeFileSync(join(folder, "tests", path), withoutErrorWording(source));
+    write(path, withoutErrorWording(source));
+    if (source !== currentSource(path)) changed.push(`tests/${path}`);
+    else unchangedTests += source.match(/^ *(test|it)\b/gm)?.length ?? 0;
   }
-  writeFileSync(join(folder, "tests", "doubles.ts"), doublesProgram(release));
+  write("doubles.ts", doublesProgram(release));
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const compilerOptions = {
     composite: false,
@@ -67,7 +86,8 @@ export function extractClientTests(commit: string, folder: string): string[] {
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(tsconfig));
   const vitest = {
     test: {
-      include: ["tests/**/*.test.ts"],
+      include: changed,
+      passWithNoTests: true,
       isolate: false,
       maxWorkers: 1,
       testTimeout: 180_000,
@@ -76,7 +96,7 @@ export function extractClientTests(commit: string, folder: string): string[] {
     },
   };
   writeFileSync(join(folder, "vitest.config.js"), `export default ${JSON.stringify(vitest)};\n`);
-  return tests;
+  return unchangedTests;
 }
 
 /** Compiles the extracted tests, and returns each error as `file: source line`. */
@@ -106,6 +126,11 @@ export async function runClientTests(
     failures.set(title, details);
   }
   return { passed: output.match(/^ok \d+/gm)?.length ?? 0, failures };
+}
+
+function currentSource(path: string): string | undefined {
+  const file = join(ROOT, "packages", "client", "src", path);
+  return existsSync(file) ? readFileSync(file, "utf8") : undefined;
 }
 
 function usesOnlyPublicApi(release: string, path: string): boolean {

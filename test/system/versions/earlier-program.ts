@@ -1,15 +1,27 @@
 /** Builds the `kqueuey` program and the client library of an earlier release from the repository's history. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { createClient } from "@kqueuey/client";
 import { build } from "esbuild";
-import { onTestFinished, type TestContext } from "vitest";
+import type { TestContext } from "vitest";
 import { Program } from "../harness/node-process.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+/** Holds one folder per built commit. `npm ci` deletes it together with the dependencies that were bundled. */
+const CACHE = join(ROOT, "node_modules", ".cache", "kqueuey-versions");
+const PROGRAM = "packages/cli/dist/main.js";
+const CLIENT = "packages/client/dist/index.js";
 
 /** The same banner as in scripts/bundle.mjs, which lets bundled CommonJS code call `require`. */
 const REQUIRE =
@@ -36,10 +48,14 @@ export interface BuiltRelease {
   loadClient(): Promise<{ readonly createClient: typeof createClient }>;
 }
 
+/** The feature level from which a cluster has data groups, and its backup files have version 2. */
+export const GROUPS_LEVEL = 3;
+
 /** Every release so far. */
 export const RELEASES: readonly Release[] = [
   { version: "0.1.0", commit: "ec621ad", level: 1, hasBackups: false },
   { version: "0.2.0", commit: "ac25d5c", level: 2, hasBackups: true },
+  { version: "0.3.0", commit: "e9cec4c1", level: 3, hasBackups: true },
 ];
 
 /** Resolves a commit name. Returns undefined if the history does not contain it, as in a shallow clone. */
@@ -55,18 +71,15 @@ export function findCommit(name: string): string | undefined {
   }
 }
 
-/**
- * Bundles a release with the currently installed dependencies, for the duration of the current test. Skips the test if
- * the clone lacks the release's commit.
- */
+/** Bundles a release with the installed dependencies. Skips the test if the clone lacks the release's commit. */
 export async function buildRelease(
   release: Release,
   skip: TestContext["skip"],
 ): Promise<BuiltRelease> {
   const commit = findCommit(release.commit);
   if (commit === undefined) return skip(`commit ${release.commit} is not in this clone's history`);
-  const folder = extract(commit);
-  const program = await bundle(folder, "cli", "main");
+  const folder = await buildOnce(commit);
+  const program = join(folder, PROGRAM);
   return {
     program,
     async run(args, code = 0) {
@@ -75,22 +88,34 @@ export async function buildRelease(
       if (exit.code === code) return command;
       throw new Error(`kqueuey ${args.join(" ")} exited with ${exit.code}: ${command.output}`);
     },
-    loadClient: async () => await import(await bundle(folder, "client", "index")),
+    loadClient: async () => await import(join(folder, CLIENT)),
   };
 }
 
-/** Registers a function that deletes temporary files. By default it runs at the end of the current test. */
-type OnFinished = (cleanUp: () => void) => void;
-
-/** Bundles only the program of `commit`, and returns its entry file. */
-export async function buildProgram(commit: string, onFinished?: OnFinished): Promise<string> {
-  return await bundle(extract(commit, onFinished), "cli", "main");
+/** Bundles the program of `commit`, which must be a full hash, and returns its entry file. */
+export async function buildProgram(commit: string): Promise<string> {
+  return join(await buildOnce(commit), PROGRAM);
 }
 
-/** Writes the packages of `commit` to a temporary folder, and returns that folder. */
-function extract(commit: string, onFinished: OnFinished = onTestFinished): string {
-  const folder = mkdtempSync(join(tmpdir(), "kqueuey-version-"));
-  onFinished(() => rmSync(folder, { recursive: true, force: true }));
+/** Returns the folder with the bundles of `commit`. It appears atomically, because test files run in parallel. */
+async function buildOnce(commit: string): Promise<string> {
+  const folder = join(CACHE, commit);
+  if (existsSync(folder)) return folder;
+  mkdirSync(CACHE, { recursive: true });
+  const staging = mkdtempSync(`${folder}-`);
+  try {
+    extract(commit, staging);
+    await Promise.all([PROGRAM, CLIENT].map((path) => bundle(staging, path)));
+    renameSync(staging, folder);
+  } catch (error) {
+    rmSync(staging, { recursive: true, force: true });
+    if (!existsSync(folder)) throw error;
+  }
+  return folder;
+}
+
+/** Writes the packages of `commit` to `folder`. */
+function extract(commit: string, folder: string): void {
   const archive = execFileSync("git", ["archive", commit, "packages"], {
     cwd: ROOT,
     maxBuffer: 512 * 1_048_576,
@@ -99,19 +124,17 @@ function extract(commit: string, onFinished: OnFinished = onTestFinished): strin
   const scopeFolder = join(folder, "node_modules", "@kqueuey");
   mkdirSync(scopeFolder, { recursive: true });
   for (const name of readdirSync(join(folder, "packages"))) {
-    symlinkSync(join(folder, "packages", name), join(scopeFolder, name));
+    symlinkSync(join("..", "..", "packages", name), join(scopeFolder, name));
   }
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
-  return folder;
 }
 
-/** Bundles one module of a package in `folder`, and returns the path of the bundle. */
-async function bundle(folder: string, name: string, module: string): Promise<string> {
-  const outfile = join(folder, "packages", name, "dist", `${module}.js`);
+/** Bundles the source file that corresponds to `output`, a path within `folder`. */
+async function bundle(folder: string, output: string): Promise<void> {
   await build({
     absWorkingDir: folder,
-    entryPoints: [`packages/${name}/src/${module}.ts`],
-    outfile,
+    entryPoints: [output.replace(/dist\/(\w+)\.js$/, "src/$1.ts")],
+    outfile: output,
     bundle: true,
     format: "esm",
     platform: "node",
@@ -123,5 +146,4 @@ async function bundle(folder: string, name: string, module: string): Promise<str
     external: ["bufferutil", "utf-8-validate"],
     logLevel: "error",
   });
-  return outfile;
 }

@@ -1,6 +1,7 @@
 /**
  * Tests a rolling upgrade from each earlier release to the current version, a rollback and a second upgrade, all under
- * load. After the feature level is raised, the cluster must use data groups, and the release must refuse to start.
+ * load. After the feature level is raised, the cluster must use data groups, its existing queues must accept
+ * partitions, and the release must refuse to start.
  */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -16,7 +17,13 @@ import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
-import { buildRelease, RELEASES } from "./earlier-program.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  GROUPS_LEVEL,
+  RELEASES,
+  type Release,
+} from "./earlier-program.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 /** The highest feature level of the current version. */
@@ -30,7 +37,7 @@ interface Kept {
 }
 
 test.for(RELEASES)(
-  "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade, and then uses data groups",
+  "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade, and then uses data groups and partitions",
   { timeout: 600_000 },
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
@@ -51,6 +58,10 @@ test.for(RELEASES)(
     await rollTo(cluster, undefined, waitForMoreSends);
     // The earlier release must be able to read a queue that the current version has created.
     await client.createQueue("old-dead");
+    await expect(client.setQueueAttributes("work", { partitions: 2 })).rejects.toMatchObject({
+      code: "UNSAFE",
+    });
+    if (release.hasBackups) await writeCheckpoints(cluster, client, earlier);
     await rollTo(cluster, earlier.program, waitForMoreSends);
     await rollTo(cluster, undefined, waitForMoreSends);
 
@@ -63,8 +74,12 @@ test.for(RELEASES)(
     workloads.push(await startWorkload(cluster, "new-work"));
     await waitForMoreSends();
     expect((await client.describeQueue("new-work")).raftGroup).toBeGreaterThan(0);
-    expect((await client.describeQueue("work")).raftGroup).toBeUndefined();
+    const { raftGroup = 0 } = await client.describeQueue("work");
+    expect(raftGroup > 0).toBe(release.level >= GROUPS_LEVEL);
 
+    // The messages and the receipt of `kept` stay in its old partition, which is in group 0 for the first releases.
+    await expectPartitioning(client, "work", 3);
+    await expectPartitioning(client, "kept", release.level < GROUPS_LEVEL ? 1 : 2);
     await expectRefusalToStart(cluster, earlier.program);
     await waitForMoreSends();
     await client.createQueue("new");
@@ -96,12 +111,7 @@ test.for(RELEASES.flatMap((release) => [[1], [2, 3]].map((ids) => ({ ...release,
     await cluster.leader();
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     const kept = await storeMessages(client);
-    for (const url of cluster.endpoints) {
-      const workload = new Workload({ endpoints: [url], queue: "work" });
-      await workload.createQueue();
-      await workload.send(1);
-      expect(await workload.tombstone(await workload.receive(1))).toEqual(["effective"]);
-    }
+    await expectForwarding(cluster, client, release);
     const current = cluster.url(ids.includes(1) ? 2 : 1);
     const level = async (): Promise<number> =>
       numberAt(await call(current, "ClusterService/Status", {}), "level");
@@ -127,6 +137,53 @@ async function storeMessages(client: Client): Promise<Kept> {
   const [held] = await queue.receive({ waitMs: 10_000 });
   const { messageId } = await queue.send("waiting");
   return { receiptHandle: held?.receiptHandle ?? "", waitingId: messageId };
+}
+
+/** Expects that every node serves a queue of every group, so that each version forwards calls to the other. */
+async function expectForwarding(cluster: Cluster, client: Client, release: Release): Promise<void> {
+  const hasGroups = release.level >= GROUPS_LEVEL;
+  if (hasGroups) await waitForGroups(client, 3);
+  for (const queue of hasGroups ? ["one", "two", "three"] : ["one"]) {
+    for (const url of cluster.endpoints) {
+      const workload = new Workload({ endpoints: [url], queue });
+      await workload.createQueue();
+      await workload.send(1);
+      expect(await workload.depth()).toMatchObject({ available: 1 });
+      expect(await workload.tombstone(await workload.receive(1))).toEqual(["effective"]);
+    }
+  }
+  if (!hasGroups) return;
+  for (const url of cluster.endpoints) {
+    await using caller = createClient({ endpoints: [url], discover: false, timeoutMs: 60_000 });
+    expect((await caller.listQueueStats()).queues).toHaveLength(5);
+  }
+}
+
+/**
+ * Makes every node write checkpoints, by serving a backup to the earlier release. They include a deduplication key and a
+ * move task, which higher feature levels store differently.
+ */
+async function writeCheckpoints(
+  cluster: Cluster,
+  client: Client,
+  earlier: BuiltRelease,
+): Promise<void> {
+  await client.createQueue("keyed");
+  await client.queue("keyed").send({ body: "once", deduplicationId: "key" });
+  await client.createQueue("moved");
+  await client.startMoveTask("keyed", { destination: "moved" });
+  for (const url of cluster.endpoints) {
+    await earlier.run(["backup", join(cluster.folder, "backup.kq"), "--endpoint", url]);
+  }
+}
+
+/** Partitions a queue that has messages, and expects that its new partitions are in data groups. */
+async function expectPartitioning(client: Client, queue: string, count: number): Promise<void> {
+  await client.setQueueAttributes(queue, { partitions: count });
+  const { partitions = [] } = await client.describeQueue(queue);
+  const [old, ...added] = partitions;
+  expect(old).toMatchObject({ generation: 0, isDraining: true });
+  expect(added.filter((each) => each.raftGroup > 0 && !each.isDraining)).toHaveLength(count);
 }
 
 async function startWorkload(cluster: Cluster, queue: string): Promise<Workload> {
@@ -162,7 +219,7 @@ async function expectRefusalToStart(cluster: Cluster, program: string): Promise<
   const before = digestsOf(directory);
   const rolledBack = startWith(cluster, follower, program);
   expect((await rolledBack.ended()).code).not.toBe(0);
-  expect(rolledBack.output).toMatch(/format 3.*run the newer/);
+  expect(rolledBack.output).toMatch(/format 4.*run (the|a) newer/);
   expect(digestsOf(directory)).toEqual(before);
   startWith(cluster, follower, undefined);
   await cluster.leader();
