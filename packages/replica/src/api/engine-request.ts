@@ -34,7 +34,7 @@ export type EngineRequest =
   | { readonly kind: "find"; readonly name: string }
   /** Asks whether a command with this request id hash was applied. It is sent only to data groups. */
   | { readonly kind: "isKnown"; readonly hash: Uint8Array }
-  /** Like `find`, by id. This request and the next three need feature level 4. */
+  /** Like `find`, by the id of the queue or of a partition. This request and the next three need feature level 4. */
   | { readonly kind: "locate"; readonly queueId: QueueId }
   /** Waits until a partition has messages to receive, for at most `waitMs`. */
   | { readonly kind: "watch"; readonly queueId: QueueId; readonly waitMs: number }

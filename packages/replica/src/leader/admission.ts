@@ -374,8 +374,10 @@ export class RequestAdmission {
         return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
       case "find":
         return { kind: "found", entry: machine.findQueue(request.name) };
-      case "locate":
-        return { kind: "found", entry: machine.catalogueEntry(request.queueId) };
+      case "locate": {
+        const id = machine.remoteQueues.parentOf(request.queueId) ?? request.queueId;
+        return { kind: "found", entry: machine.catalogueEntry(id) };
+      }
       case "isKnown":
         return { kind: "known", isKnown: machine.isKnownRequestHash(request.hash) };
       case "list":

@@ -199,11 +199,14 @@ function machineMicros(): number {
   return Number(process.hrtime.bigint() / 1_000n);
 }
 
-/** Undoes a grant that no client will see, unless an earlier attempt of the receive may have delivered it. */
+/**
+ * Undoes a grant that no client will see, unless an earlier attempt of the receive may have delivered it. `called` is
+ * the group to which the receive was addressed.
+ */
 export function undoGrant(
   engine: Pick<NodeEngine, "call" | "released">,
-  group: GroupId,
-  { grant, records }: Granted,
+  called: GroupId,
+  { grant, records, group = called }: Granted,
 ): void {
   engine.released(records);
   if (grant.count === 0 || grant.replayed) return;

@@ -6,10 +6,18 @@ import { Duplex } from "node:stream";
 import { monotonic } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
+import {
+  bodiesOf,
+  FIFO,
+  numbered,
+  PartitionBench,
+  message as textMessage,
+} from "../../test/partition-bench.ts";
 import { until } from "../../test/until.ts";
+import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import { NodeAccess } from "../auth/node-access.ts";
-import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
+import type { Broker, CallContext, NewMessage, ReceivedMessage } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
 import { loadConfig } from "../config/load.ts";
 import { nodeClock } from "../host/clock.ts";
@@ -17,7 +25,7 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
-import { MemoryCluster, type MemoryClusterOptions } from "../testing/memory-cluster.ts";
+import type { MemoryCluster, MemoryClusterOptions } from "../testing/memory-cluster.ts";
 import { Channel, MESSAGE } from "./channel.ts";
 import { openEdgeLink } from "./node/edge-link.ts";
 import type { NodeServices } from "./node/node-services.ts";
@@ -41,22 +49,25 @@ function message(bytes = 1): NewMessage {
 
 /** A node with the queue "q", and an edge that never learns of changes of the node's state. */
 class Fixture {
+  readonly bench: PartitionBench;
   readonly cluster: MemoryCluster;
   readonly access: NodeAccess;
   readonly edge: Broker;
+  readonly view: NodeView;
   /** What the edge reports as the secret of its callers. */
   secret: string | undefined;
   readonly nodeEnd: Duplex = this.#pipeTo(() => this.edgeEnd);
   readonly edgeEnd: Duplex = this.#pipeTo(() => this.nodeEnd);
 
-  static async open(options?: MemoryClusterOptions): Promise<Fixture> {
-    const fixture = new Fixture(new MemoryCluster(options));
-    await fixture.edge.createQueue(context(), "q", { attributes: {}, extra: {}, tags: {} });
+  static async open(options?: MemoryClusterOptions, partitions = 1): Promise<Fixture> {
+    const fixture = new Fixture(new PartitionBench({ nodes: 1, ...options }));
+    await fixture.bench.create("q", partitions === 1 ? {} : { partitions });
     return fixture;
   }
 
-  constructor(cluster: MemoryCluster) {
-    this.cluster = cluster;
+  constructor(bench: PartitionBench) {
+    const { cluster } = bench;
+    [this.bench, this.cluster] = [bench, cluster];
     const { engine, settings } = cluster.node;
     const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
     const logger = createLogger({ level: "silent", format: "json", fields: {}, write: ignore });
@@ -72,11 +83,11 @@ class Fixture {
       clientUrl: () => "",
       directory: () => ({ identity: "", memberUrls: [] }),
     };
-    const state = new StatePublisher({ services, urlOfNode: ignore, publish: ignore });
+    const state = new StatePublisher({ services, urlOfNode: String, publish: ignore });
     const monotonicMs = (): ReturnType<typeof monotonic> => monotonic(cluster.time.nowMs);
     const deps = { services, monotonicMs, publishChanges: () => state.publishChanges() };
     openEdgeLink(this.nodeEnd, deps, { socketReceived: ignore, socketClosed: ignore });
-    this.edge = this.#startEdge(state.publish());
+    [this.edge, this.view] = this.#startEdge(state.publish());
   }
 
   /** Starts a long poll at the edge, and lets the node grant it a message while the edge does not read. */
@@ -84,19 +95,44 @@ class Fixture {
     caller: CallContext,
   ): Promise<{ readonly poll: ReturnType<Broker["receive"]> }> {
     const poll = this.edge.receive(caller, "q", ONE);
-    await until(() => this.cluster.node.waiting === 1);
+    await this.nextReceiveAdmitted();
     this.edgeEnd.pause();
     await this.cluster.broker.send(context(), "q", [message()]);
     await until(() => this.edgeEnd.readableLength > 0);
     return { poll };
   }
 
-  /** Waits for the next message, and returns its receive count. */
-  async nextReceiveCount(): Promise<number | undefined> {
-    return (await this.cluster.broker.receive(context(), "q", ONE)).messages[0]?.receiveCount;
+  /** Waits until the node has passed a receive to its engine. */
+  async nextReceiveAdmitted(): Promise<void> {
+    const call = vi.spyOn(this.cluster.node.engine, "call");
+    await until(() => call.mock.calls.some(([, { kind }]) => kind === "receive"));
+    call.mockRestore();
   }
 
-  #startEdge(state: EdgeCalls["update"][0]): Broker {
+  /** Waits for the next message, and returns its receive count. */
+  async nextReceiveCount(): Promise<number | undefined> {
+    return (await this.bench.receive("q", ONE))[0]?.receiveCount;
+  }
+
+  /** Receives at the edge until the queue appears empty. */
+  async receiveAll(queue: string): Promise<readonly ReceivedMessage[]> {
+    const options = { maxMessages: 10, waitMs: 0, visibilityTimeoutMs: 600_000 };
+    const { messages } = await this.bench.finish(this.edge.receive(context(), queue, options));
+    return messages.length === 0 ? [] : [...messages, ...(await this.receiveAll(queue))];
+  }
+
+  /** Acknowledges messages of "q" at the edge, and returns the distinct results. */
+  async acknowledge(messages: readonly ReceivedMessage[]): Promise<readonly string[]> {
+    const handles = messages.map(({ receiptHandle }) => receiptHandle);
+    const results = await this.bench.finish(this.edge.tombstone(context(), "q", handles));
+    const names = results.map((each) => {
+      if (!each.ok) return each.error.code;
+      return each.effective ? "effective" : each.reason;
+    });
+    return [...new Set(names)];
+  }
+
+  #startEdge(state: EdgeCalls["update"][0]): [Broker, NodeView] {
     const channel = new Channel(this.edgeEnd, {
       schedule: setImmediate,
       onMessage: (kind, payload) =>
@@ -108,7 +144,8 @@ class Fixture {
     };
     const rpc: Rpc<EdgeCalls, NodeCalls> = new Rpc<EdgeCalls, NodeCalls>(channel, {
       ...{ start: unused, update: unused, renew: unused, closeConnection: unused, goAway: unused },
-      ...{ writeHead: unused, write: unused, report: unused, close: unused, sourceQueues: unused },
+      ...{ writeHead: unused, write: unused, report: unused, close: unused },
+      sourceQueues: (entries) => view.addSourceQueues(entries),
       refuse: ({ serial, error }) => engine.onRefused(serial, fromPlainError(error)),
     });
     const monotonicMs = nodeClock.monotonicMs.bind(nodeClock);
@@ -118,10 +155,11 @@ class Fixture {
       catalogue: view.catalogue,
       monotonicMs,
     });
-    return createEdgeBroker({
+    const broker = createEdgeBroker({
       ...{ engine, view, rpc, monotonicMs, crc32: nodeCrc32, wallMs: () => nodeClock.nowMs() },
       authenticator: { secretOf: () => this.secret, forget: ignore },
     });
+    return [broker, view];
   }
 
   #pipeTo(other: () => Duplex): Duplex {
@@ -135,22 +173,33 @@ class Fixture {
   }
 }
 
-test("a grant that crosses the cancellation of its receive is undone", async () => {
-  const node = await Fixture.open();
-  const signal = new CallAborter();
-  const { poll } = await node.grantUnread(context({ signal }));
-  signal.abort();
-  await expect(poll).rejects.toMatchObject({ code: "CANCELLED" });
-  node.edgeEnd.resume();
-  expect(await node.nextReceiveCount()).toBe(1);
-});
+test.each([1, 3])(
+  "a grant that crosses the cancellation of its receive is undone, with %i partitions",
+  async (partitions) => {
+    const node = await Fixture.open({}, partitions);
+    const signal = new CallAborter();
+    const { poll } = await node.grantUnread(context({ signal }));
+    signal.abort();
+    await expect(poll).rejects.toMatchObject({ code: "CANCELLED" });
+    node.edgeEnd.resume();
+    expect(await node.nextReceiveCount()).toBe(1);
+  },
+);
 
-test("a delivery that an edge could not write is undone", async () => {
-  const node = await Fixture.open();
-  await node.edge.send(context(), "q", [message()]);
-  (await node.edge.receive(context(), "q", ONE)).undelivered();
-  expect(await node.nextReceiveCount()).toBe(1);
-});
+test.each([1, 3])(
+  "a delivery that an edge could not write is undone, with %i partitions",
+  async (partitions) => {
+    const node = await Fixture.open({}, partitions);
+    await node.edge.send(context(), "q", [message()]);
+    const delivery = await node.edge.receive(context(), "q", {
+      visibilityTimeoutMs: 600_000,
+      ...ONE,
+    });
+    expect(delivery.stillFresh()).toBe(true);
+    delivery.undelivered();
+    expect(await node.nextReceiveCount()).toBe(1);
+  },
+);
 
 test("a large response counts against the node's budget until it is written or its edge exits", async () => {
   const node = await Fixture.open();
@@ -188,27 +237,31 @@ test("no part of a call with an expired secret runs, whether it makes several en
   expect(await node.cluster.broker.describeQueue(context(), "q")).toMatchObject({ available: 0 });
 });
 
-test("a long poll whose key is revoked while it waits gets no message", async () => {
-  const node = await Fixture.open();
-  await node.access.keys.secure("admin", "test");
-  node.secret = (await node.access.keys.create("worker", ["all"], "test")).secret;
-  const poll = node.edge
-    .receive(context({ principal: "worker" }), "q", ONE)
-    .catch(KQueueyError.from);
-  await until(() => node.cluster.node.waiting === 1);
-  await node.access.keys.revoke("worker");
-  await node.cluster.broker.send(context(), "q", [message()]);
-  expect(await poll).toMatchObject({ code: "UNAUTHENTICATED" });
-  expect(await node.nextReceiveCount()).toBe(1);
-});
+test.each([1, 3])(
+  "a long poll whose key is revoked while it waits gets no message, with %i partitions",
+  async (partitions) => {
+    const node = await Fixture.open({}, partitions);
+    await node.access.keys.secure("admin", "test");
+    node.secret = (await node.access.keys.create("worker", ["all"], "test")).secret;
+    const poll = node.edge
+      .receive(context({ principal: "worker" }), "q", ONE)
+      .catch(KQueueyError.from);
+    await node.nextReceiveAdmitted();
+    await node.access.keys.revoke("worker");
+    await node.cluster.broker.send(context(), "q", [message()]);
+    expect(await poll).toMatchObject({ code: "UNAUTHENTICATED" });
+    expect(await node.nextReceiveCount()).toBe(1);
+  },
+);
 
 test.each([
-  ["a data group", true],
-  ["group 0", false],
+  ["a data group", true, 1],
+  ["three partitions", true, 3],
+  ["group 0", false, 1],
 ])(
   "an edge tells retries from two callers with one request id, for a queue in %s",
-  async (_group, groups) => {
-    const { edge } = await Fixture.open({ groups });
+  async (_group, groups, partitions) => {
+    const { edge } = await Fixture.open({ groups }, partitions);
     const [first, retry] = [true, false].map((isFirstTry) =>
       context({ requestId: "a", isFirstTry }),
     );
@@ -231,4 +284,71 @@ test("an edge with a stale cache sends to a queue that was created again", async
   await cluster.broker.createQueue(context(), "q", { attributes: {}, extra: {}, tags: {} });
   await edge.send(context(), "q", [message()]);
   expect(await edge.describeQueue(context(), "q")).toMatchObject({ available: 1 });
+});
+
+test("an edge with a stale cache follows a queue through two changes of its partitions", async () => {
+  const node = await Fixture.open();
+  const { bench, edge } = node;
+  const sendEach = async (bodies: readonly string[]): Promise<void> => {
+    for (const body of bodies) {
+      await bench.finish(edge.send(context({ requestId: body }), "q", [textMessage(body)]));
+    }
+  };
+  const bodies = numbered("m", 12);
+  await sendEach(bodies.slice(0, 4));
+  await bench.set("q", { partitions: 4 });
+  await sendEach(bodies.slice(0, 8));
+  await bench.set("q", { partitions: 2 });
+  await sendEach(bodies);
+  const { partitions = [] } = await bench.finish(edge.describeQueue(context(), "q"));
+  expect(partitions.reduce((sum, { available }) => sum + available, 0)).toBe(bodies.length);
+  const received = await node.receiveAll("q");
+  expect(bodiesOf(received).toSorted()).toEqual(bodies.toSorted());
+  expect(await node.acknowledge(received)).toEqual(["effective"]);
+  bench.awaitRetirement("q");
+  expect(await node.acknowledge(received)).toEqual(["gone"]);
+  await sendEach(["after the cached queue is removed"]);
+  expect(await node.acknowledge(await node.receiveAll("q"))).toEqual(["effective"]);
+});
+
+test.each([1, 2])(
+  "an edge rejects the receipt of a queue with %i partitions that it has never used",
+  async (partitions) => {
+    const node = await Fixture.open({}, 2);
+    await node.bench.create("other", { partitions });
+    await node.bench.sendEach("other", ["a"]);
+    expect(await node.acknowledge(await node.bench.receive("other"))).toEqual(["RECEIPT_INVALID"]);
+  },
+);
+
+test("an edge returns a result for each message of a FIFO batch that spans partitions", async () => {
+  const node = await Fixture.open();
+  await node.bench.create("f.fifo", { partitions: 4, ...FIFO });
+  const batch = numbered("g", 8).map((groupId) => textMessage(groupId, { groupId }));
+  const sent = await node.bench.finish(node.edge.send(context(), "f.fifo", batch));
+  const received = await node.receiveAll("f.fifo");
+  const idOf = new Map(received.map(({ groupId, messageId }) => [groupId, messageId]));
+  expect(sent).toMatchObject(
+    batch.map(({ groupId }) => ({ ok: true, messageId: idOf.get(groupId) })),
+  );
+});
+
+test("an edge names the partitioned queue that a dead letter came from", async () => {
+  const node = await Fixture.open();
+  const { bench } = node;
+  await bench.create("source", { partitions: 2, deadLetter: { queue: "q", maximumReceives: 1 } });
+  await bench.sendEach("source", ["a"]);
+  await bench.receive("source", { visibilityTimeoutMs: 0 });
+  bench.awaitTransfers();
+  expect(await node.receiveAll("q")).toMatchObject([{ deadLetterSource: "source" }]);
+});
+
+test("an edge names the same leader of a partition as its node", async () => {
+  const { view, cluster } = await Fixture.open({ nodes: 3 }, 3);
+  cluster.advance(200);
+  await view.load("q");
+  const keys = numbered("call ", 12);
+  const expected = keys.map((key) => String(leaderOfQueue(cluster.node.engine, "q", key)));
+  expect(new Set(expected).size).toBeGreaterThan(1);
+  expect(keys.map((key) => view.leaderUrl("q", key))).toEqual(expected);
 });

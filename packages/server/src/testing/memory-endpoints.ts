@@ -3,7 +3,7 @@
  * with optional fault injection.
  */
 import { randomUUID } from "node:crypto";
-import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
+import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
@@ -127,10 +127,11 @@ export class MemoryEndpoints {
         clusterId: "memory",
         nodeId: node.id,
         clientUrl: () => clientUrl(node.id),
-        leaderUrl: (queue) => {
-          const leader = node.isUp ? leaderOfQueue(node.engine, queue) : 0;
+        leaderUrl: (queue, key) => {
+          const leader = node.isUp ? leaderOfQueue(node.engine, queue, key) : 0;
           return leader === 0 ? undefined : clientUrl(leader);
         },
+        partitionsOf: (queue) => openPartitionsOf(node.engine, queue),
         featureLevel: () => node.engine.replica(CATALOGUE)?.machine.level ?? 1,
       },
       monotonicMs: () => this.#cluster.time.nowMs,

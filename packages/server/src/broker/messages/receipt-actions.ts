@@ -32,7 +32,7 @@ import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
-import { holderOf, isDraining } from "./receipt-holders.ts";
+import { hasDrained, holderOf, isDraining } from "./receipt-holders.ts";
 
 /** One action on a batch of receipts. */
 interface ReceiptAction {
@@ -67,6 +67,9 @@ interface Share<Item> {
   readonly items: Item[];
   readonly positions: number[];
 }
+
+/** The receipts without a holder by position. Each has the id of its issuer, or undefined if it is malformed. */
+type Unheld = ReadonlyMap<number, QueueId | undefined>;
 
 /** Serves the broker's calls that act on receipts. */
 export class ReceiptActions {
@@ -176,8 +179,8 @@ export class ReceiptActions {
     return this.#calls.onQueue(context, queue, async (location) => {
       const call = { context, queue, location };
       const grants = runs.map((run) => receipts.readRun(run));
-      const { shares, unheld } = this.#divide(location, grants);
-      if (unheld.size > 0) await this.#calls.confirmLocation(context, queue, location);
+      const { shares, unheld } = divide(location, grants);
+      const drained = unheld.size > 0 ? await this.#drainedAmong(call, unheld) : undefined;
       const counts = runs.map(({ parts }) => parts.length / RECEIPT_PART_BYTES);
       const starts: number[] = [];
       let total = 0;
@@ -186,10 +189,10 @@ export class ReceiptActions {
         total += count;
       }
       const results = new Array<ReceiptResult>(total);
-      for (const [at, isGone] of unheld) {
+      for (const [at, id] of unheld) {
         const start = starts[at] ?? 0;
         results.fill(
-          isGone ? GONE : { ok: false, error: invalidReceipt() },
+          drained?.has(id) === true ? GONE : { ok: false, error: invalidReceipt() },
           start,
           start + (counts[at] ?? 0),
         );
@@ -237,10 +240,12 @@ export class ReceiptActions {
     return this.#calls.onQueue(context, queue, async (location) => {
       const results: ReceiptResult[] = [];
       const read = handles.map((handle) => receipts.read(handle));
-      const { shares, unheld } = this.#divide(location, read);
-      if (unheld.size > 0) await this.#calls.confirmLocation(context, queue, location);
-      for (const [at, isGone] of unheld) {
-        results[at] = isGone ? GONE : { ok: false, error: invalidReceipt(handles[at]) };
+      const { shares, unheld } = divide(location, read);
+      if (unheld.size > 0) {
+        const drained = await this.#drainedAmong({ context, queue, location }, unheld);
+        for (const [at, id] of unheld) {
+          results[at] = drained.has(id) ? GONE : { ok: false, error: invalidReceipt(handles[at]) };
+        }
       }
       if (shares.length === 0) return results;
       const id = this.#calls.ids.make(context, action, queue, (crc) =>
@@ -264,32 +269,19 @@ export class ReceiptActions {
     });
   }
 
-  /**
-   * Divides verified receipts among the partitions that issued them. `unheld` has the positions of the others, with
-   * true if the receipt's partition has drained and false if the receipt is invalid.
-   */
-  #divide<Item extends { readonly queueId: QueueId }>(
-    location: QueueLocation,
-    items: readonly (Item | undefined)[],
-  ): { readonly shares: readonly Share<Item>[]; readonly unheld: ReadonlyMap<number, boolean> } {
-    const shares: Share<Item>[] = [];
-    const unheld = new Map<number, boolean>();
-    items.forEach((item, at) => {
-      let share = shares.find(({ holder }) => holder.queueId === item?.queueId);
-      const holder =
-        share?.holder ?? (item && holderOf(this.#calls.directory, location, item.queueId));
-      if (item === undefined || holder === undefined || holder === "gone") {
-        unheld.set(at, holder === "gone");
-        return;
-      }
-      if (share === undefined) {
-        share = { holder, items: [], positions: [] };
-        shares.push(share);
-      }
-      share.items.push(item);
-      share.positions.push(at);
-    });
-    return { shares, unheld };
+  /** Confirms that the receipts have no holder, and returns the ids among them that belong to drained partitions. */
+  async #drainedAmong(
+    { context, queue, location }: ReceiptCall,
+    unheld: Unheld,
+  ): Promise<ReadonlySet<QueueId | undefined>> {
+    await this.#calls.confirmLocation(context, queue, location);
+    const { signal } = context;
+    const drained = new Set<QueueId>();
+    for (const id of new Set(unheld.values())) {
+      if (id === undefined) continue;
+      if (await hasDrained(this.#calls.directory, location, { id, signal })) drained.add(id);
+    }
+    return drained;
   }
 
   /** Proposes a command, and then `fallback` if the leader rejects the first one with "wrong-state". */
@@ -310,6 +302,30 @@ export class ReceiptActions {
       throw error;
     }
   }
+}
+
+/** Divides verified receipts among the partitions that issued them. */
+function divide<Item extends { readonly queueId: QueueId }>(
+  location: QueueLocation,
+  items: readonly (Item | undefined)[],
+): { readonly shares: readonly Share<Item>[]; readonly unheld: Unheld } {
+  const shares: Share<Item>[] = [];
+  const unheld = new Map<number, QueueId | undefined>();
+  items.forEach((item, at) => {
+    let share = shares.find(({ holder }) => holder.queueId === item?.queueId);
+    const holder = share?.holder ?? (item && holderOf(location, item.queueId));
+    if (item === undefined || holder === undefined) {
+      unheld.set(at, item?.queueId);
+      return;
+    }
+    if (share === undefined) {
+      share = { holder, items: [], positions: [] };
+      shares.push(share);
+    }
+    share.items.push(item);
+    share.positions.push(at);
+  });
+  return { shares, unheld };
 }
 
 /** Runs `action` for all shares at once. Nearly every call has only one. */

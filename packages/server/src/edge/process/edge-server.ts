@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import { isErrorCode, STREAM_PATH } from "@kqueuey/contract";
 import { ClientApis, GO_AWAY_REASON } from "../../api/client-apis.ts";
+import { openPartitionsOf } from "../../api/rpc/leader-hint.ts";
 import type { StreamEndpoint } from "../../api/rpc/stream-endpoint.ts";
 import { isServerFault } from "../../broker/call-id.ts";
 import { nodeClock } from "../../host/clock.ts";
@@ -66,7 +67,8 @@ export class EdgeServer {
     });
     this.#stream = apis.stream({
       clientUrl: () => view.state.clientUrl,
-      leaderUrl: (queue) => view.leaderUrl(queue),
+      leaderUrl: (queue, key) => view.leaderUrl(queue, key),
+      partitionsOf: (queue) => openPartitionsOf(engine, queue),
       featureLevel: () => view.state.featureLevel,
       directory: () => view.state.directory,
     });

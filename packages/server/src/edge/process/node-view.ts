@@ -3,10 +3,11 @@
  * cache stands in for the local replica of group 0. Like any replica it may be stale, which message calls detect.
  */
 import { ByteReader, RecentMap } from "@kqueuey/base";
+import type { PartitionKey } from "@kqueuey/contract";
 import type { CatalogueEntry, QueueAttributes, QueueId } from "@kqueuey/queue";
 import { decodeReply } from "@kqueuey/replica";
+import { groupOfCall } from "../../api/rpc/leader-hint.ts";
 import type { LocalReplica } from "../../broker/call-engine.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { NodeState, QueueRecord } from "../protocol.ts";
 
 /** The number of cached queues. */
@@ -84,10 +85,13 @@ export class NodeView {
     for (const [id, bytes] of entries) this.#sources.set(id, decodeEntry(bytes));
   }
 
-  /** Returns the client URL of the leader of a queue's group, or of group 0 if the queue is not cached. */
-  leaderUrl(queue?: string): string | undefined {
-    const entry = queue === undefined ? undefined : this.#byName.get(queue)?.entry;
-    return this.#leaderUrls.get(entry?.group ?? CATALOGUE);
+  /** Returns the client URL of the leader that serves a call. A queue that is not cached counts as being in group 0. */
+  leaderUrl(queue?: string, key?: PartitionKey): string | undefined {
+    const group = groupOfCall(
+      queue === undefined ? undefined : this.#byName.get(queue)?.entry,
+      key,
+    );
+    return group === undefined ? undefined : this.#leaderUrls.get(group);
   }
 
   async #fetch(name: string): Promise<void> {
