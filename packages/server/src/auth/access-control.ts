@@ -133,7 +133,10 @@ export class AccessControl implements Authorizer {
       return id;
     }
     if (authorization !== undefined && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
-    if (this.auth !== "all") return ANONYMOUS;
+    if (this.auth !== "all") {
+      this.#countConnection(ANONYMOUS, credentials.connection);
+      return ANONYMOUS;
+    }
     const what =
       authorization === undefined
         ? "no access key was provided"
@@ -302,6 +305,7 @@ export class AccessControl implements Authorizer {
   #countConnection(id: string, connection: Connection | undefined): void {
     if (connection === undefined || this.auth === "off") return;
     const max = this.#deps.keys.get(id)?.limits?.connections;
+    if (max === undefined) this.#connections.keep(connection);
     const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection);
     if (rejection !== undefined) throw rejection;
   }

@@ -3,6 +3,9 @@
  * runs them on a server with one security check disabled, and expects them to fail.
  */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { Agent, request } from "node:http";
+import type { Socket } from "node:net";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { authorizationOf } from "@kqueuey/contract";
 import type { WebSocket } from "ws";
@@ -74,8 +77,8 @@ export class AccessFixture implements AsyncDisposable {
   async prepare(): Promise<void> {
     const attributes = { deadLetter: { queue: "q", maximumReceives: 3 } };
     for (const queue of ["q", "source"]) {
-      const request = { queue, attributes: { partitions: this.#partitions } };
-      assert.equal((await this.call("CreateQueue", "owner", request))["code"], undefined);
+      const input = { queue, attributes: { partitions: this.#partitions } };
+      assert.equal((await this.call("CreateQueue", "owner", input))["code"], undefined);
     }
     await this.call("SetQueueAttributes", "owner", { queue: "source", attributes });
   }
@@ -121,6 +124,23 @@ export class AccessFixture implements AsyncDisposable {
   [Symbol.asyncDispose](): PromiseLike<void> {
     return this.node[Symbol.asyncDispose]();
   }
+}
+
+/** Lists the queues on a connection of `agent`, and returns the status and that connection. */
+function listOn(
+  url: string,
+  key: TestKey,
+  agent: Agent | undefined,
+): Promise<{ readonly status: number | undefined; readonly socket: Socket }> {
+  const headers = { "content-type": "application/json", authorization: authorizationOf(key) };
+  return new Promise((resolve, reject) => {
+    const options = { agent, method: "POST", headers };
+    const call = request(`${url}/kqueuey.v1.QueueService/ListQueues`, options, (response) => {
+      const { socket, statusCode: status } = response;
+      response.resume().once("end", () => resolve({ status, socket }));
+    });
+    call.once("error", reject).end("{}");
+  });
 }
 
 const SEND = NATIVE.send[1] ?? {};
@@ -253,12 +273,31 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     assert.equal(await call("SetQueueAttributes", "wide-1", 2), undefined);
   },
 
-  // The node closes the throttled connection a second later, so the checks that reuse connections come before this one.
   "a key's connections are limited": async (fixture) => {
     const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
     await fixture.onStream(key, async () => {
       assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
     });
+  },
+
+  "a throttled connection is closed only if no other key uses it": async (fixture) => {
+    const key = await fixture.makeKey("crowded", ["all"], { connections: 1 });
+    const agents = Array.from({ length: 3 }, () => new Agent({ keepAlive: true }));
+    const [before, after, alone] = agents;
+    const [{ url }, owner] = [fixture.node, fixture.key("owner")];
+    // Every edge learns the owner's secret, and then accepts that key without asking its node.
+    await Promise.all(agents.map(() => listOn(url, owner, new Agent())));
+    await fixture.onStream(key, async () => {
+      const first = await listOn(url, owner, before);
+      const second = await listOn(url, key, after);
+      assert.equal((await listOn(url, key, before)).status, 429);
+      assert.equal((await listOn(url, owner, after)).status, 200);
+      const { socket } = await listOn(url, key, alone);
+      await once(socket, "close");
+      assert.equal((await listOn(url, owner, before)).socket, first.socket);
+      assert.equal((await listOn(url, owner, after)).socket, second.socket);
+    });
+    for (const agent of agents) agent.destroy();
   },
 
   "joining the cluster requires a valid token": async ({ node }) => {

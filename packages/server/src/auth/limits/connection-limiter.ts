@@ -12,6 +12,13 @@ const LINGER_MS = 1_000;
 export class ConnectionLimiter {
   readonly #open = new Map<string, number>();
   readonly #keyIds = new WeakMap<Connection, Set<string>>();
+  /** The connections on which any caller has been admitted, with or without a limit. */
+  readonly #inUse = new WeakSet<Connection>();
+
+  /** Records a caller without a connection limit, so that another key's rejection does not close its connection. */
+  keep(connection: Connection): void {
+    this.#inUse.add(connection);
+  }
 
   /** Counts the connection for the key. Returns THROTTLED if the key already has `max` other connections. */
   admit(id: string, max: number, connection: Connection): KQueueyError | undefined {
@@ -21,10 +28,11 @@ export class ConnectionLimiter {
     if (keyIds.has(id)) return undefined;
     const open = this.#open.get(id) ?? 0;
     if (open >= max) {
-      if (keyIds.size === 0) this.#closeAfterLinger(connection, keyIds);
+      if (!this.#inUse.has(connection)) this.#closeAfterLinger(connection);
       const text = `the access key ${id} has reached its limit of ${max} connections per node: reuse an open connection, or retry after one is closed`;
       return new KQueueyError("THROTTLED", text, { details: { retryAfterMs: LINGER_MS } });
     }
+    this.keep(connection);
     keyIds.add(id);
     this.#open.set(id, open + 1);
     return undefined;
@@ -43,10 +51,10 @@ export class ConnectionLimiter {
     return keyIds;
   }
 
-  /** Closes the connection after a delay, unless a call with another access key has been admitted on it by then. */
-  #closeAfterLinger(connection: Connection, keyIds: ReadonlySet<string>): void {
+  /** Closes the connection after a delay, unless a call has been admitted on it by then. */
+  #closeAfterLinger(connection: Connection): void {
     setTimeout(() => {
-      if (keyIds.size === 0) connection.destroy();
+      if (!this.#inUse.has(connection)) connection.destroy();
     }, LINGER_MS).unref();
   }
 }

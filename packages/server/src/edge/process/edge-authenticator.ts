@@ -20,7 +20,7 @@ import type { RequestProxy } from "./request-proxy.ts";
 /** Dependencies of `EdgeAuthenticator`. */
 export interface EdgeAuthenticatorDeps {
   readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
-  readonly proxy: Pick<RequestProxy, "requestOf" | "credentialsOf">;
+  readonly proxy: Pick<RequestProxy, "requestOf" | "credentialsOf" | "keep">;
   state(): NodeState;
 }
 
@@ -62,16 +62,16 @@ export class EdgeAuthenticator {
 
   /** Identifies the caller of the native API. Rejects as `AccessControl.identify` does. */
   identify(credentials: RequestCredentials): Identity | Promise<Identity> {
-    const { authorization, connection, from, isEncrypted } = credentials;
+    const { connection, from, isEncrypted } = credentials;
     const identityOf = ({ principal, currentPrincipal }: Signer): Identity => {
       return { principal, currentPrincipal, from, isEncrypted };
     };
-    if (authorization === undefined && this.auth !== "all") return identityOf(this.#anonymous);
-    const { id, secret } = parseAuthorization(authorization ?? "");
-    const cached = this.#cached(id);
-    const found = hasSecret(cached, secret) ? signerOn(connection, cached, secret) : undefined;
-    if (found !== undefined) return identityOf(found);
     const { proxy, rpc } = this.#deps;
+    const found = this.#identifyLocally(credentials);
+    if (found !== undefined) {
+      proxy.keep(connection);
+      return identityOf(found);
+    }
     return rpc
       .call("identify", proxy.credentialsOf(credentials))
       .then((key) => identityOf(key === undefined ? this.#anonymous : this.#add(key, connection)));
@@ -91,8 +91,11 @@ export class EdgeAuthenticator {
     const { connection } = request;
     const local = await this.#verifyLocally?.(request).catch(ignoreSignatureError);
     const found = local && signerOn(connection, this.#cached(local.principal), local.secret);
-    if (found !== undefined) return found;
     const { proxy, rpc } = this.#deps;
+    if (found !== undefined) {
+      proxy.keep(connection);
+      return found;
+    }
     const result = await rpc.call("authenticate", proxy.requestOf(request));
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
@@ -104,6 +107,13 @@ export class EdgeAuthenticator {
     });
     return signer;
   };
+
+  #identifyLocally({ authorization, connection }: RequestCredentials): Signer | undefined {
+    if (authorization === undefined && this.auth !== "all") return this.#anonymous;
+    const { id, secret } = parseAuthorization(authorization ?? "");
+    const cached = this.#cached(id);
+    return hasSecret(cached, secret) ? signerOn(connection, cached, secret) : undefined;
+  }
 
   #cached(id: string): readonly CachedSecret[] {
     const cached = this.#keys.get(id) ?? [];

@@ -19,6 +19,7 @@ export class RequestProxy {
   /** The entries of both maps are removed when their connection closes. */
   readonly #connections = new Map<number, Connection>();
   readonly #responses = new Map<number, NodeResponse>();
+  readonly #inUse = new WeakSet<Connection>();
   #lastNumber = 0;
 
   constructor(rpc: Rpc<EdgeCalls, NodeCalls>, origins: Origins) {
@@ -56,8 +57,15 @@ export class RequestProxy {
     return { ...credentials, connection: this.#numberOf(credentials.connection) };
   }
 
+  /** Records that the edge has accepted a caller on a connection, which the node does not learn. */
+  keep(connection: Connection | undefined): void {
+    if (connection !== undefined) this.#inUse.add(connection);
+  }
+
+  /** Closes a connection that exceeds the limit of an access key, unless another caller uses it. */
   closeConnection(number: number): void {
-    this.#connections.get(number)?.destroy();
+    const connection = this.#connections.get(number);
+    if (connection !== undefined && !this.#inUse.has(connection)) connection.destroy();
   }
 
   writeHead({ response, status, headers }: EdgeCalls["writeHead"][0]): void {
