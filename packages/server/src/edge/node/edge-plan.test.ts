@@ -53,3 +53,8 @@ test("a program that embeds the server has no edges, and cannot ask for any with
 test.each(["-1", "65", "1.5", "many"])("%s is rejected as the number of edges", (edges) => {
   expect(() => configOf({ edges })).toThrow(/edges.*auto or/);
 });
+
+test("auto leaves the node all the memory that it has not reserved for the edges", () => {
+  const plan = planEdges(configOf({}), "edge.js", () => ({ cores: 4, memoryBytes: 2 * GIB }));
+  expect(plan).toEqual({ count: 2, program: "edge.js", nodeBytesMax: 1.25 * GIB });
+});

@@ -5,7 +5,7 @@
 import { isLoopback } from "../../config/parse.ts";
 import type { ServerConfig } from "../../config/spec.ts";
 import { configInvalid } from "../../config/startup-errors.ts";
-import { usableCores } from "../../host/cpu-limit.ts";
+import { usableCores } from "../../host/control-group.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { EDGE_BYTES, memoryBudgetOf } from "../../observe/metrics/memory-budget.ts";
 
@@ -14,6 +14,8 @@ export interface EdgePlan {
   readonly count: number;
   /** The script that an edge process runs. */
   readonly program: string;
+  /** The node stops its edges if its own resident memory exceeds this. There is no such limit by default. */
+  readonly nodeBytesMax?: number;
 }
 
 /** What the machine or the container offers this process. */
@@ -29,7 +31,11 @@ const AUTO_MIN = 2;
 const AUTO_MAX = 4;
 
 /** Returns undefined if the node has no edges. Throws CONFIG_INVALID if it must have some but cannot start them. */
-export function planEdges(config: ServerConfig, program: string | undefined): EdgePlan | undefined {
+export function planEdges(
+  config: ServerConfig,
+  program: string | undefined,
+  resources: () => Resources = hostResources,
+): EdgePlan | undefined {
   const { edges = "auto" } = config;
   if (program === undefined) {
     if (edges === "auto" || edges === 0) return undefined;
@@ -37,11 +43,17 @@ export function planEdges(config: ServerConfig, program: string | undefined): Ed
       `edges is ${edges}, but this program cannot start edge processes: set edges to 0, or pass edgeProgram to startServer`,
     );
   }
-  const count =
-    edges === "auto"
-      ? autoEdges(config, { cores: usableCores(), memoryBytes: memoryLimits().processBytes })
-      : edges;
-  return count === 0 ? undefined : { count, program };
+  if (edges !== "auto") return edges === 0 ? undefined : { count: edges, program };
+  const { cores, memoryBytes } = resources();
+  const count = autoEdges(config, { cores, memoryBytes });
+  // Stored messages need memory too, and the limit may have been chosen for them before there were edges.
+  return count === 0
+    ? undefined
+    : { count, program, nodeBytesMax: memoryBytes - count * EDGE_BYTES };
+}
+
+function hostResources(): Resources {
+  return { cores: usableCores(), memoryBytes: memoryLimits().processBytes };
 }
 
 /** Returns the number of edges that `auto` stands for. */

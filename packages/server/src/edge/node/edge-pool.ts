@@ -51,6 +51,8 @@ const START_WAIT_MS = 10_000;
 const RESTART_DELAY = { firstMs: 100, maxMs: 30_000, stableMs: 60_000 };
 /** How long a scrape, or a shutdown after its grace period, waits for an edge. */
 const RESPONSE_WAIT_MS = 1_000;
+/** The grace period when the node needs the memory of its edges. It is longer than a long poll. */
+const RETIRE_GRACE_MS = 25_000;
 
 /** Runs the edges of a node behind its client port. */
 export class EdgePool implements Listener {
@@ -63,7 +65,8 @@ export class EdgePool implements Listener {
   readonly #edges = new Set<EdgeProcess>();
   readonly #timers = new Set<NodeJS.Timeout>();
   #certificate: Certificate | undefined;
-  #isStopping = false;
+  /** Once true, edges get no new connections and are not replaced. */
+  #areEdgesStopping = false;
   #failures = 0;
   #cpuSeconds = 0;
 
@@ -92,10 +95,7 @@ export class EdgePool implements Listener {
   async listen(): Promise<{ readonly host: string; readonly port: number }> {
     const { host, port } = this.#options.config.clientListen;
     this.#state.start();
-    const check = (): void => {
-      for (const edge of this.#edges) edge.check();
-    };
-    this.#timers.add(setInterval(check, CHECK_INTERVAL_MS).unref());
+    this.#timers.add(setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref());
     const starting = Array.from({ length: this.#options.count }, () => this.#start(0));
     await waitAtMost(START_WAIT_MS, starting);
     const server = this.#server;
@@ -149,15 +149,32 @@ export class EdgePool implements Listener {
 
   async stop(graceMs: number): Promise<void> {
     if (this.#server.listening) this.#server.close();
-    this.#isStopping = true;
+    await Promise.all([this.#accept.listener.stop(graceMs), this.#stopEdges(graceMs)]);
+  }
+
+  async #stopEdges(graceMs: number): Promise<void> {
+    this.#areEdgesStopping = true;
     for (const timer of this.#timers) clearTimeout(timer);
     const stopEdge = async (edge: EdgeProcess): Promise<void> => {
       if (edge.isServing) await waitAtMost(graceMs + RESPONSE_WAIT_MS, [edge.drain(graceMs)]);
-      edge.kill("the node is stopping");
+      edge.kill("the node is stopping its edges");
       await edge.exited;
     };
-    await Promise.all([this.#accept.listener.stop(graceMs), ...[...this.#edges].map(stopEdge)]);
+    await Promise.all([...this.#edges].map(stopEdge));
     this.#state.stop();
+  }
+
+  #check(): void {
+    for (const edge of this.#edges) edge.check();
+    const { nodeBytesMax } = this.#options;
+    if (nodeBytesMax === undefined) return;
+    const residentBytes = process.memoryUsage.rss();
+    if (residentBytes <= nodeBytesMax) return;
+    const advice =
+      "the node needs the memory of its edges and now serves its clients itself: raise its memory limit and restart it";
+    this.#services.logger.warn("edges.stopped", { residentBytes, advice });
+    this.goAway();
+    void this.#stopEdges(RETIRE_GRACE_MS);
   }
 
   #onConnection(socket: Socket): void {
@@ -171,7 +188,7 @@ export class EdgePool implements Listener {
     for (const edge of this.#edges) {
       if (edge.isAvailable && edge.connections < (chosen?.connections ?? Infinity)) chosen = edge;
     }
-    if (chosen === undefined) {
+    if (chosen === undefined || this.#areEdgesStopping) {
       this.#accept.listener.adopt(socket);
       return;
     }
@@ -219,7 +236,7 @@ export class EdgePool implements Listener {
     fields: { readonly pid?: number | undefined; readonly why: string },
     failures: number,
   ): void {
-    if (this.#isStopping) return;
+    if (this.#areEdgesStopping) return;
     this.#failures += 1;
     const restartInMs = Math.min(RESTART_DELAY.maxMs, RESTART_DELAY.firstMs * 2 ** failures);
     this.#services.logger.error("edge.failed", { ...fields, restartInMs });

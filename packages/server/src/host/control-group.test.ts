@@ -1,6 +1,6 @@
-/** Tests reading CPU quotas from both versions of control groups. */
+/** Tests reading CPU and memory limits from both versions of control groups. */
 import { expect, test } from "vitest";
-import { cpuQuota } from "./cpu-limit.ts";
+import { cpuQuota, memoryQuota } from "./control-group.ts";
 
 const V1 = "/sys/fs/cgroup/cpu";
 
@@ -38,4 +38,27 @@ test.each<[string, string, Record<string, string>, number]>([
   expect(cpuQuota((path) => (path === "/proc/self/cgroup" ? groups : (files[path] ?? "")))).toBe(
     cores,
   );
+});
+
+test.each<[string, string, Record<string, string>, number]>([
+  ["a version 2 group without a limit", "0::/\n", { "memory.max": "max\n" }, Infinity],
+  [
+    "a version 2 service in a slice with a limit",
+    "0::/a.slice/b.service\n",
+    { "a.slice/memory.max": "4096\n", "a.slice/b.service/memory.max": "max\n" },
+    4096,
+  ],
+  [
+    "a version 1 container in a task with a limit",
+    "5:memory:/task/1\n4:cpu:/\n",
+    {
+      "memory/task/memory.limit_in_bytes": "4096\n",
+      "memory/task/1/memory.limit_in_bytes": "9223372036854771712\n",
+    },
+    4096,
+  ],
+])("the memory limit of %s is found", (_what, groups, files, bytes) => {
+  const read = (path: string): string =>
+    path === "/proc/self/cgroup" ? groups : (files[path.replace("/sys/fs/cgroup/", "")] ?? "");
+  expect(memoryQuota(read)).toBe(bytes);
 });
