@@ -1,8 +1,9 @@
-/** Tests a secured cluster whose nodes have edges: calls through followers, revocation, limits and metrics. */
+/** Tests a secured cluster whose nodes have edges: forwarded calls, partitions, revocation, limits and metrics. */
 import {
   CreateQueueCommand,
   DeleteMessageCommand,
   ReceiveMessageCommand,
+  SendMessageBatchCommand,
   SendMessageCommand,
   SQSClient,
 } from "@aws-sdk/client-sqs";
@@ -86,10 +87,56 @@ test("signed SQS calls pass through a follower's edges, and its metrics count th
   });
 });
 
-test("the native client's workers process every message through the edges of all nodes", async () => {
-  const client = createClient({ endpoints: cluster.endpoints, accessKey: admin });
-  onTestFinished(() => client.close());
-  await client.ensureQueue("jobs");
+test("a FIFO queue that is repartitioned under load keeps its order through the edges of all nodes", async () => {
+  await using client = createClient({ endpoints: cluster.endpoints, accessKey: admin });
+  const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: true } as const;
+  await client.ensureQueue("jobs.fifo", { attributes: { fifo } });
+  const queue = client.queue("jobs.fifo");
+  const groups = Array.from({ length: 12 }, (_, at) => `g${at}`);
+  const seen = new Map(groups.map((group) => [group, new Set<unknown>()]));
+  const worker = queue.work(({ groupId = "", data }) => void seen.get(groupId)?.add(data));
+  // Even positions are sent with the native client and odd ones with the AWS SDK, each in batches that span partitions.
+  const sqs = sdk(admin);
+  let sent = 0;
+  const sendRound = async (): Promise<void> => {
+    const Entries = groups.map((Id) => ({ Id, MessageGroupId: Id, MessageBody: String(sent) }));
+    if (sent % 2 === 0)
+      await Promise.all(groups.map((groupId) => queue.send({ data: sent, groupId })));
+    else {
+      for (const half of [Entries.slice(0, 6), Entries.slice(6)]) {
+        const batch = new SendMessageBatchCommand({ QueueUrl: "jobs.fifo", Entries: half });
+        expect((await sqs.send(batch)).Failed ?? []).toEqual([]);
+      }
+    }
+    sent += 1;
+  };
+  const sendRounds = async (count: number): Promise<void> => {
+    for (let round = 0; round < count; round++) await sendRound();
+  };
+  await sendRounds(8);
+  for (const partitions of [6, 2]) {
+    const change = { isDone: false };
+    const changing = client.setQueueAttributes("jobs.fifo", { partitions }).finally(() => {
+      change.isDone = true;
+    });
+    while (!change.isDone) await sendRound();
+    await changing;
+    await sendRounds(8);
+  }
+  await until(() => worker.stats().completed >= sent * groups.length, {
+    what: "all jobs to complete",
+  });
+  // A set keeps the order of the first deliveries.
+  const positions = Array.from({ length: sent }, (_, position) => position);
+  for (const [group, received] of seen) expect([...received], group).toEqual(positions);
+  await expect
+    .poll(() => client.describeQueue("jobs.fifo"))
+    .toMatchObject({ available: 0, inFlight: 0, attributes: { partitions: 2 } });
+});
+
+test("the native client's workers process every message of a standard queue", async () => {
+  await using client = createClient({ endpoints: cluster.endpoints, accessKey: admin });
+  await client.ensureQueue("jobs", { attributes: { partitions: 3 } });
   const queue = client.queue("jobs");
   await Promise.all(Array.from({ length: 500 }, (_, job) => queue.send({ data: job })));
   const seen = new Set<unknown>();

@@ -4,15 +4,35 @@ import { connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
+import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { run } from "../harness/commands.ts";
-import { prepareCluster, shareCluster, startCluster } from "../harness/fixture.ts";
+import { startCluster } from "../harness/fixture.ts";
 import { listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Connection, edgesOf, isAlive, metric, pauseEdge } from "./edge-processes.ts";
 
-const withOneEdge = shareCluster({ nodes: 1, flags: ["--edges", "1"] });
 const MESSAGE = { messages: [{ text: "x" }] };
+
+let shared: Cluster;
+
+beforeAll(async () => {
+  shared = await createCluster({ nodes: 1, flags: ["--edges", "2"] });
+  const out = join(shared.folder, "first");
+  await run(["certs", "--out", out, "1"]);
+  shared.start(1, {
+    KQUEUEY_CLIENT_TLS_DIRECTORY: join(out, "node-1"),
+    KQUEUEY_TLS_OPTIONAL: "true",
+  });
+  await shared.leader();
+});
+afterAll(() => shared.stop());
+
+/** Returns the shared node, which serves both HTTP and HTTPS. The last test stops it. */
+function withTwoEdges(): Cluster {
+  onTestFailed(() => console.log(shared.logs()));
+  return shared;
+}
 
 function waitForPolls(url: string, count: number): Promise<boolean> {
   return until(async () => (await metric(url, "kqueuey_receives_waiting")) === count, {
@@ -25,7 +45,7 @@ function messagesOf({ body }: { readonly body: string }): readonly unknown[] {
 }
 
 test("a killed edge costs only its own connections, its long poll is cancelled, and it is replaced", async () => {
-  const cluster = await startCluster({ nodes: 1, flags: ["--edges", "2"] });
+  const cluster = withTwoEdges();
   const url = cluster.url(1);
   const [victim = 0, survivor] = await edgesOf(cluster, 1, 2);
   await new Connection(url).call("CreateQueue", { queue: "q" });
@@ -49,15 +69,10 @@ test("a killed edge costs only its own connections, its long poll is cancelled, 
   expect(received).toHaveLength(left);
   expect(await metric(url, "kqueuey_edges ")).toBe(2);
   expect(await metric(url, "kqueuey_edge_failures_total")).toBe(1);
-
-  const edges = await edgesOf(cluster, 1, 2);
-  // The edges share the node's standard error, so this returns only when they have exited too.
-  await cluster.kill(1);
-  await until(() => !edges.some(isAlive), { what: "the edges to exit with their killed node" });
 });
 
-test("a grant that waited for a paused edge is not delivered, and the node serves new connections meanwhile", async () => {
-  const cluster = await withOneEdge();
+test("a grant that waited for a paused edge is not delivered, the node serves new connections meanwhile, and the edge exits with its node", async () => {
+  const cluster = await startCluster({ nodes: 1, flags: ["--edges", "1"] });
   const url = cluster.url(1);
   const [edge = 0] = await edgesOf(cluster, 1, 1);
   const worker = new Connection(url);
@@ -85,10 +100,14 @@ test("a grant that waited for a paused edge is not delivered, and the node serve
   expect(messagesOf(await poll)).toEqual([]);
   const again = await worker.call("Receive", { queue: "stale", maxMessages: 1, waitMs: 20_000 });
   expect(messagesOf(again)).toHaveLength(1);
+
+  // The edge shares the node's standard error, so this returns only when it has exited too.
+  await cluster.kill(1);
+  await until(() => !isAlive(edge), { what: "the edge to exit with its killed node" });
 });
 
 test("messages larger than the response budget pass through an edge, and so does their backup", async () => {
-  const cluster = await withOneEdge();
+  const cluster = withTwoEdges();
   const client = createClient({ endpoints: cluster.endpoints });
   onTestFinished(() => client.close());
   await client.ensureQueue("large");
@@ -104,12 +123,10 @@ test("messages larger than the response budget pass through an edge, and so does
 });
 
 test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain a long poll on SIGTERM", async () => {
-  const cluster = await prepareCluster({ nodes: 1, flags: ["--edges", "2"] });
+  const cluster = withTwoEdges();
+  const node = cluster.program(1);
   const [first, second] = [join(cluster.folder, "first"), join(cluster.folder, "second")];
-  for (const out of [first, second]) await run(["certs", "--out", out, "1"]);
-  const env = { KQUEUEY_CLIENT_TLS_DIRECTORY: join(first, "node-1"), KQUEUEY_TLS_OPTIONAL: "true" };
-  const node = cluster.start(1, env);
-  await cluster.leader();
+  await run(["certs", "--out", second, "1"]);
   const edges = await edgesOf(cluster, 1, 2);
   const [oldCa, newCa] = [first, second].map((folder) => readFileSync(join(folder, "ca.crt")));
   /** Opens several connections at once, so that every edge gets some. */
@@ -136,13 +153,15 @@ test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain a long p
 
   const url = cluster.url(1);
   const worker = new Connection(url);
-  await worker.call("CreateQueue", { queue: "q" });
-  const poll = worker.call("Receive", { queue: "q", maxMessages: 1, waitMs: 20_000 });
+  await worker.call("CreateQueue", { queue: "drained" });
+  const poll = worker.call("Receive", { queue: "drained", maxMessages: 1, waitMs: 20_000 });
   await waitForPolls(url, 1);
+  const failures = (): number => node.stdout.split("edge.failed").length;
+  const failuresBefore = failures();
   // systemd and a terminal signal all of a node's processes.
   for (const pid of [...edges, node.pid]) process.kill(pid, "SIGTERM");
   expect(await poll).toMatchObject({ status: 200 });
   expect(await node.ended()).toEqual({ code: 0, signal: null });
   expect(edges.filter(isAlive)).toEqual([]);
-  expect(node.stdout).not.toContain("edge.failed");
+  expect(failures()).toBe(failuresBefore);
 });

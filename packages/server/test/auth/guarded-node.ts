@@ -108,6 +108,7 @@ function edgesOf({ time }: MemoryCluster): EdgeOptions & { readonly version: str
   const { version } = JSON.parse(readFileSync(new URL("package.json", CLI), "utf8"));
   return {
     count: 2,
+    nodeBytesMax: Number.MAX_SAFE_INTEGER,
     program: fileURLToPath(new URL("bundle/edge.js", CLI)),
     version: String(version),
     urlOfNode: () => undefined,
