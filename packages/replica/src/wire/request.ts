@@ -109,6 +109,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   if (bytes[0] !== ROUTED) return readRequest(reader, precondition);
   reader.skip(1);
   const [flags, route] = [reader.u8(), reader.u32()];
+  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY)) return undefined;
   const request = readRequest(reader, precondition);
   if (request?.kind !== "command" && request?.kind !== "receive") return undefined;
   const mayBeRetry = (flags & MAY_BE_RETRY) === 0 ? undefined : true;
