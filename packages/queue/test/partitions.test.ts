@@ -128,6 +128,26 @@ test("a late copy of an earlier version neither unseals a partition nor recreate
   expect(groups.apply(1, late)).toEqual({ kind: "rejected", reason: "queue-deleted" });
 });
 
+test("a generation opens only when all its partitions have the queue's latest change", () => {
+  const groups = new Groups();
+  groups.apply(0, partitionQueue(1, 2));
+  groups.sync(2, 1);
+  groups.apply(0, encodeCommand({ op: "purge", queue: 1 }));
+  groups.sync(3, 2);
+  expect(groups.stages).toEqual(["open", "creating", "creating"]);
+  groups.sync(2, 1);
+  expect(groups.stages).toEqual(["sealing", "open", "open"]);
+});
+
+test("group 0 does not describe a queue that has left it as empty", () => {
+  const groups = new Groups();
+  groups.partition();
+  groups.apply(0, advancePartition(1, "finished"));
+  groups.apply(0, groups.syncOf(1));
+  expect(groups.machine(0).nextSequence(QUEUE)).toBeUndefined();
+  expect(groups.machine(0).describe(QUEUE)).toMatchObject({ isSealed: true });
+});
+
 test("an open partition cannot be finished", () => {
   const groups = new Groups();
   groups.partition();

@@ -1,7 +1,8 @@
 /** An in-memory cluster for the tests of partitioned queues, whose calls advance the time until they complete. */
-import { ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
-import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL } from "@kqueuey/queue";
-import { candidateGroups, FEATURES } from "@kqueuey/replica";
+import { ByteWriter, decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
+import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL, type Partition } from "@kqueuey/queue";
+import { candidateGroups, type EngineReply, FEATURES, type NodeEngine } from "@kqueuey/replica";
+import { vi } from "vitest";
 import type {
   Broker,
   CallContext,
@@ -46,13 +47,34 @@ export function numbered(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 }
 
+/** Replaces the replies to some of a node's engine calls, which are then not made. "held" stands for no reply at all. */
+export function intercept(
+  { engine }: MemoryNode,
+  replyTo: (
+    group: GroupId,
+    request: Parameters<NodeEngine["call"]>[1],
+  ) => EngineReply | "held" | undefined,
+): { readonly end: () => void } {
+  const call = engine.call.bind(engine);
+  const spy = vi.spyOn(engine, "call").mockImplementation((group, request, done) => {
+    const reply = replyTo(group, request);
+    if (reply === undefined) return call(group, request, done);
+    if (reply !== "held") done(reply);
+    return 0;
+  });
+  return { end: () => spy.mockRestore() };
+}
+
 /** A cluster whose running nodes take turns serving the calls. */
 export class PartitionBench {
   readonly cluster: MemoryCluster;
   #turn = 0;
 
-  constructor(options: MemoryClusterOptions = {}) {
-    this.cluster = new MemoryCluster({ nodes: 3, drainWindows: WINDOWS, ...options });
+  constructor(from: MemoryClusterOptions | MemoryCluster = {}) {
+    this.cluster =
+      from instanceof MemoryCluster
+        ? from
+        : new MemoryCluster({ nodes: 3, drainWindows: WINDOWS, ...from });
   }
 
   /** Makes a call, by default at the next running node. */
@@ -158,10 +180,14 @@ export class PartitionBench {
     );
   }
 
-  /** Returns the stages of a queue's partitions at the leader of group 0. */
-  stagesOf(queue: string): readonly string[] {
+  /** Returns a queue's partitions at the leader of group 0. */
+  partitionsOf(queue: string): readonly Partition[] {
     const metadata = this.cluster.leader.engine.replica(CATALOGUE);
-    return metadata?.machine.findQueue(queue)?.partitions?.map(({ stage }) => stage) ?? [];
+    return metadata?.machine.findQueue(queue)?.partitions ?? [];
+  }
+
+  stagesOf(queue: string): readonly string[] {
+    return this.partitionsOf(queue).map(({ stage }) => stage);
   }
 
   /** Advances the time until a queue has only the partitions of its newest generation. */

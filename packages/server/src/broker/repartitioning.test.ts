@@ -1,16 +1,21 @@
 /** Tests changing the number of partitions of a queue that is in use. */
+import { setImmediate } from "node:timers/promises";
 import { must } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { COMMAND, queueIdOf } from "@kqueuey/queue";
+import { describe, expect, test, vi } from "vitest";
 import {
   bodiesOf,
   context,
   FIFO,
+  intercept,
   message,
   numbered,
   PartitionBench,
   WINDOWS,
 } from "../../test/partition-bench.ts";
+import type { MemoryNode } from "../testing/memory-node.ts";
 import type { ReceivedMessage } from "./broker.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 
 const BODIES = numbered("m", 12);
 
@@ -111,6 +116,65 @@ describe("changing the partitions", () => {
     expect(results.map(({ duplicate }) => duplicate)).toEqual([undefined, true, undefined]);
     expect(bodiesOf(await bench.drain("q.fifo"))).toEqual(["b2"]);
     expect(bodiesOf(await bench.receive("q.fifo", { waitMs: 10_000 }))).toEqual(["a1", "a2"]);
+  });
+
+  test("a sealed partition deduplicates new messages per message group, and still knows the earlier ones", async () => {
+    const bench = new PartitionBench({ nodes: 1 });
+    await bench.create("q.fifo", { fifo: { ...FIFO.fifo, deduplicationScope: "queue" } });
+    const duplicates = async (...pairs: (readonly [string, string])[]) => {
+      const batch = pairs.map(([groupId, body]) => message(body, { groupId }));
+      return (await bench.send("q.fifo", batch)).map(({ duplicate }) => duplicate === true);
+    };
+    await duplicates(["a", "first"], ["b", "second"]);
+    await bench.set("q.fifo", { partitions: 2, ...FIFO });
+    expect(await duplicates(["a", "first"], ["a", "same"])).toEqual([true, false]);
+    expect(await duplicates(["b", "same"], ["a", "same"])).toEqual([false, true]);
+    expect((await bench.describe("q.fifo")).partitions?.[0]).toMatchObject({ available: 4 });
+  });
+
+  test("a backlog in the oldest generation does not starve the other draining one", async () => {
+    const bench = new PartitionBench({ nodes: 1 });
+    await bench.create("q");
+    await bench.send(
+      "q",
+      numbered("old", 50).map((body) => message(body)),
+    );
+    await bench.set("q", { partitions: 2 });
+    await bench.sendEach("q", BODIES);
+    await bench.set("q", { partitions: 3 });
+    for (const id of numbered("receive", 6)) await bench.receive("q", { maxMessages: 1 }, id);
+    const { partitions = [] } = await bench.describe("q");
+    const served = partitions.filter(({ inFlight }) => inFlight > 0);
+    expect(new Set(served.map(({ generation }) => generation))).toEqual(new Set([0, 1]));
+  });
+
+  test("nodes with different lists of partitions read the same attributes during a change", async () => {
+    const bench = new PartitionBench();
+    const { cluster } = bench;
+    await bench.create("q", { partitions: 2, delayMs: 0 });
+    const stale = cluster.follower;
+    const { machine } = must(stale.engine.replica(CATALOGUE), "group 0");
+    cluster.advance(200);
+    const entry = { ...must(machine.findQueue("q"), "the queue") };
+    const old = bench.partitionsOf("q").map(({ queueId }) => queueId);
+    // The old partitions miss their seal, and with it the change that follows.
+    intercept(cluster.leader, (_, request) =>
+      request.kind === "command" &&
+      request.command[0] === COMMAND.syncQueue &&
+      old.includes(queueIdOf(request.command))
+        ? "held"
+        : undefined,
+    );
+    vi.spyOn(machine, "catalogueEntry").mockReturnValue(entry);
+    for (const attributes of [{ partitions: 3 }, { delayMs: 7_000 }]) {
+      void cluster.leader.broker.setQueueAttributes(context(), "q", { attributes, extra: {} });
+      await setImmediate();
+      cluster.advance(500);
+    }
+    expect(bench.stagesOf("q")).toEqual(["sealing", "sealing", "open", "open", "open"]);
+    const delayAt = async (node: MemoryNode) =>
+      (await bench.run((broker) => broker.describeQueue(context(), "q"), node)).attributes.delayMs;
+    expect([await delayAt(cluster.leader), await delayAt(stale)]).toEqual([0, 0]);
   });
 
   test("dead letters follow a dead-letter queue that leaves the group of its source", async () => {
