@@ -180,7 +180,7 @@ class ClusterClient implements KQueueyClient {
       tracing: tracingOf(options.openTelemetry),
       workers: new Set(),
       featureLevel: () => this.#pool.featureLevel,
-      describe: (queue) => this.#admin.describeQueue(queue, {}),
+      describe: (queue) => this.#admin.describeAttributes(queue, {}),
       send: (queue, message) => this.queue(queue).send(message),
     };
   }

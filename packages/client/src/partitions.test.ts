@@ -1,6 +1,8 @@
 /** Tests partitioned queues through the client, on the in-process cluster. */
-import { expect, onTestFinished, test } from "vitest";
+import { MemoryCluster } from "@kqueuey/server/testing";
+import { assert, expect, onTestFinished, test, vi } from "vitest";
 import { type StartTestClusterOptions, startTestCluster } from "./testing/index.ts";
+import { DeadLetter } from "./worker/dead-letters.ts";
 
 const PER_GROUP = { deduplicationScope: "messageGroup", contentBasedDeduplication: true } as const;
 
@@ -80,4 +82,29 @@ test("a FIFO worker keeps every group in order while the partitions change and f
   }
   await kq.until(() => [...seen.values()].every(({ size }) => size === bodies.length));
   expect([...seen.values()].map((each) => [...each])).toEqual(groups.map(() => bodies));
+});
+
+test("ensureQueue and DeadLetter work while the partitions cannot be counted", async () => {
+  const step = vi.spyOn(MemoryCluster.prototype, "step");
+  const { kq, client } = await start();
+  const [cluster] = step.mock.contexts;
+  step.mockRestore();
+  assert(cluster instanceof MemoryCluster);
+  const { engine } = cluster.node;
+  await client.createQueue("dead");
+  const attributes = { partitions: 2, deadLetter: { queue: "dead", maximumReceives: 5 } };
+  await client.createQueue("q", { attributes });
+  const call = engine.call.bind(engine);
+  vi.spyOn(engine, "call").mockImplementation((group, request, done) => {
+    if (group === 0 || request.kind !== "describe") return call(group, request, done);
+    done({ kind: "failed", code: "UNAVAILABLE", message: "the group has no quorum" });
+    return 0;
+  });
+  expect(await client.ensureQueue("q", { attributes })).toEqual({ created: false, changed: [] });
+  await client.queue("q").send("invalid");
+  client
+    .queue("q")
+    .work(() => Promise.reject(new DeadLetter("invalid")), { onError: () => undefined });
+  await kq.advance("1s");
+  expect(await client.queue("dead").receive()).toMatchObject([{ text: "invalid" }]);
 });

@@ -114,7 +114,7 @@ export interface QueueDeps {
   readonly workers: Set<QueueWorker>;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
-  describe(queue: string): Promise<QueueDescription>;
+  describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
   send(queue: string, message: NewMessage): Promise<unknown>;
 }
 

@@ -92,7 +92,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 15,
-    schemas: "8cc00f72b5083102",
+    schemas: "e9659b7708ddbc2c",
     summary: "Partitioned queues.",
   },
 ];

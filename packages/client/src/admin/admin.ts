@@ -108,13 +108,29 @@ export class Admin {
     return { created };
   }
 
-  async describeQueue(queue: string, options: CallOptions): Promise<QueueDescription> {
+  describeQueue(queue: string, options: CallOptions): Promise<QueueDescription> {
+    return this.#describe({ queue, omitCounts: false }, options);
+  }
+
+  /** Returns a queue's attributes. Unlike `describeQueue`, it works while a partition of the queue is unavailable. */
+  describeAttributes(
+    queue: string,
+    options: CallOptions,
+  ): Promise<Pick<QueueDescription, "attributes">> {
+    return this.#describe({ queue, omitCounts: true }, options);
+  }
+
+  async #describe(
+    request: { readonly queue: string; readonly omitCounts: boolean },
+    options: CallOptions,
+  ): Promise<QueueDescription> {
+    const { queue } = request;
     const result = await this.exchange(
       {
         method: "describeQueue",
         queue,
         mutates: false,
-        request: [DescribeQueueRequestSchema, create(DescribeQueueRequestSchema, { queue })],
+        request: [DescribeQueueRequestSchema, create(DescribeQueueRequestSchema, request)],
         response: DescribeQueueResponseSchema,
       },
       options,

@@ -37,7 +37,9 @@ export async function ensureQueue(
   let created = false;
   // Another client may delete the queue between steps any number of times. The timeout bounds this loop.
   for (;;) {
-    const found = await ignoringError("QUEUE_NOT_FOUND", () => admin.describeQueue(name, step()));
+    const found = await ignoringError("QUEUE_NOT_FOUND", () =>
+      admin.describeAttributes(name, step()),
+    );
     if (found === undefined) {
       const attributes = withoutNull(wanted);
       // A concurrent creator may use different attributes. The next iteration detects that.

@@ -51,7 +51,7 @@ export interface DeadLettersDeps {
   readonly timers: Timers;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
-  describe(queue: string): Promise<QueueDescription>;
+  describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
   send(queue: string, message: NewMessage): Promise<unknown>;
 }
 

@@ -135,15 +135,22 @@ export class FifoSend {
   /** A rejection promises that nothing was stored, which does not hold if another partition has stored its part. */
   #fail(reply: EngineReply): void {
     const isPartial = this.#results.some((result) => result !== undefined);
-    const isDefinite = reply.kind === "failed" && !isUncertain(reply);
-    if (!isPartial || !(isDefinite || isRejected(reply, "limit-reached"))) {
+    const why = isPartial ? reasonOfRejection(reply) : undefined;
+    if (why === undefined) {
       this.#call.end(reply);
       return;
     }
-    const why = reply.kind === "failed" ? reply.message : "a partition has reached a limit";
     const text = `${why}; the messages for other partitions were stored: retry the whole batch`;
     this.#call.end(failure("UNAVAILABLE", text));
   }
+}
+
+/** Returns undefined unless the caller could take the reply for a rejection of the whole batch. */
+function reasonOfRejection(reply: EngineReply): string | undefined {
+  if (reply.kind === "failed") return isUncertain(reply) ? undefined : reply.message;
+  // The caller would validate the batch against the new attributes, which may reject it.
+  if (reply.kind === "described") return "the attributes of the queue are being changed";
+  return isRejected(reply, "limit-reached") ? "a partition has reached a limit" : undefined;
 }
 
 function isUncertain(reply: EngineReply): boolean {

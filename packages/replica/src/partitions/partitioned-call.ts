@@ -1,5 +1,6 @@
 /** One call to a partitioned queue, which makes several calls to Raft groups and ends them all when it ends itself. */
 import type { GroupId, NodeId } from "@kqueuey/base";
+import { partitionName } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition, QueueId, RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
@@ -105,8 +106,8 @@ export function rejected(reason: RejectionReason): EngineReply {
 }
 
 /** Adds the partition to the text of a failure that says it is unavailable. */
-export function naming({ index, count, group }: Partition, reply: EngineReply): EngineReply {
+export function naming(partition: Partition, reply: EngineReply): EngineReply {
   if (reply.kind !== "failed" || reply.code !== "UNAVAILABLE") return reply;
-  const which = `partition ${index + 1} of ${count}, in group ${group},`;
+  const which = `partition ${partitionName(partition)}, in group ${partition.group},`;
   return failure("UNAVAILABLE", `${which} is unavailable: ${reply.message}`);
 }

@@ -4,7 +4,7 @@
  * because the state machine, which moves the messages later, knows no callers.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext } from "../broker/broker.ts";
+import { type Broker, type CallContext, OMIT_COUNTS } from "../broker/broker.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 
@@ -68,7 +68,7 @@ async function deadLetterQueueOf(
   queue: string,
 ): Promise<string | undefined> {
   try {
-    return (await broker.describeQueue(context, queue)).attributes.deadLetter?.queue;
+    return (await broker.describeQueue(context, queue, OMIT_COUNTS)).attributes.deadLetter?.queue;
   } catch (error) {
     if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
     throw error;

@@ -88,6 +88,18 @@ export interface QueueDescription {
   readonly partitions?: readonly PartitionDescription[];
 }
 
+/** The options of `describeQueue`. */
+export interface DescribeOptions {
+  /**
+   * True if the caller reads neither the message counts nor the list of partitions. A partitioned queue is then
+   * described by group 0 alone, with counts of 0, so the call succeeds while a partition is unavailable.
+   */
+  readonly omitCounts: boolean;
+}
+
+/** Asks `describeQueue` only for the attributes and tags of a queue. */
+export const OMIT_COUNTS: DescribeOptions = { omitCounts: true };
+
 /** One partition of a queue, and its message counts. */
 export interface PartitionDescription {
   /** Increases with each change of the number of partitions. */
@@ -367,7 +379,11 @@ export interface Broker extends InspectApi {
       readonly tags: Readonly<Record<string, string>>;
     },
   ): Promise<{ readonly created: boolean }>;
-  describeQueue(context: CallContext, name: string): Promise<QueueDescription>;
+  describeQueue(
+    context: CallContext,
+    name: string,
+    options?: DescribeOptions,
+  ): Promise<QueueDescription>;
   /** Returns at most `limit` queue names in byte order, starting after `after`. */
   listQueues(
     context: CallContext,

@@ -33,6 +33,7 @@ import { POLICY_ATTRIBUTE, withLocalPolicy } from "./queues/local-policy.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
 import { groupsForNewQueue } from "./queues/new-queue-groups.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
+import { namingUnavailablePartition } from "./queues/queue-partitions.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import { clusterIdentity } from "./settings/cluster-identity.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
@@ -84,8 +85,8 @@ export class EngineBroker implements Broker {
     );
   }
 
-  describeQueue(context: CallContext, name: string): Promise<QueueDescription> {
-    return this.#admin.describe(context, name);
+  describeQueue(...args: Parameters<Broker["describeQueue"]>): Promise<QueueDescription> {
+    return this.#admin.describe(...args);
   }
 
   async listQueues(
@@ -120,7 +121,7 @@ export class EngineBroker implements Broker {
   }
 
   deleteQueue(context: CallContext, name: string): Promise<void> {
-    return this.#admin.delete(context, name);
+    return this.#change(name, this.#admin.delete(context, name));
   }
 
   purgeQueue(
@@ -128,11 +129,11 @@ export class EngineBroker implements Broker {
     name: string,
     options: Parameters<Broker["purgeQueue"]>[2] = {},
   ): Promise<boolean> {
-    return this.#admin.purge(context, name, options.intervalMs);
+    return this.#change(name, this.#admin.purge(context, name, options.intervalMs));
   }
 
   pauseQueue(context: CallContext, name: string, isPaused: boolean): Promise<boolean> {
-    return this.#pauses.set(context, name, isPaused);
+    return this.#change(name, this.#pauses.set(context, name, isPaused));
   }
 
   peekMessages(...args: Parameters<Broker["peekMessages"]>): ReturnType<Broker["peekMessages"]> {
@@ -256,6 +257,10 @@ export class EngineBroker implements Broker {
 
   #withPolicy<T>(queue: string, policy: string | undefined, change: () => Promise<T>): Promise<T> {
     const node = { engine: this.#engine, settings: this.#deps.settings };
-    return withLocalPolicy(node, { queue, policy }, change);
+    return this.#change(queue, withLocalPolicy(node, { queue, policy }, change));
+  }
+
+  #change<T>(queue: string, result: Promise<T>): Promise<T> {
+    return result.catch(namingUnavailablePartition(this.#engine, queue));
   }
 }

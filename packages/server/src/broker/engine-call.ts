@@ -145,6 +145,23 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
   }
 }
 
+/**
+ * A `catch` handler for a send of which some messages are stored, or may be. An error that promises that nothing was
+ * stored becomes UNAVAILABLE.
+ */
+export function throwAsPartial(error: unknown): never {
+  if (!isNothingStored(error)) throw error;
+  const text = `${error.message}; some messages may have been stored: retry the whole batch`;
+  throw new KQueueyError("UNAVAILABLE", text);
+}
+
+/** Returns true if a leader has rejected a valid command, and has stored none of its messages. */
+export function isNothingStored(error: unknown): error is KQueueyError {
+  if (!KQueueyError.is(error)) return false;
+  const { code } = error;
+  return code === "THROTTLED" || code === "STORAGE_FULL" || code === "LIMIT_REACHED";
+}
+
 /** Creates the QUEUE_NOT_FOUND error for `queue`. */
 export function queueNotFound(queue: string): KQueueyError {
   return new KQueueyError("QUEUE_NOT_FOUND", `queue ${queue} does not exist: create it first`);

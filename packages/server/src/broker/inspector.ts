@@ -184,27 +184,32 @@ export class Inspector implements InspectApi {
     return { response: { ...response, why, message }, where: there.where };
   }
 
-  /** Asks every partition of a queue about a message, and returns the response that says the most. */
+  /**
+   * Asks every partition of a queue about a message, and returns the response that says the most. If one partition has
+   * the message, the others need not respond.
+   */
   async #search(
     context: CallContext,
     { queue, location }: { readonly queue: string; readonly location: QueueLocation },
     id: Uint8Array,
   ): Promise<FoundMessage> {
-    const all = await Promise.all(
-      holdersOf(location).map(async (where): Promise<FoundMessage> => {
-        const response = await this.#query(context, where, {
-          kind: "explain",
-          queueId: where.queueId,
-          id,
-        });
-        if (response.kind !== "explained") throw unexpectedResponse(response, queue);
-        return { response, where };
-      }),
+    const responses = holdersOf(location).map(async (where): Promise<FoundMessage> => {
+      const response = await this.#query(context, where, {
+        kind: "explain",
+        queueId: where.queueId,
+        id,
+      });
+      if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+      return { response, where };
+    });
+    const withMessage = await firstMatch(
+      responses,
+      ({ response }) => response.message !== undefined,
     );
+    if (withMessage !== undefined) return withMessage;
+    const all = await Promise.all(responses);
     return (
-      all.find(({ response }) => response.message !== undefined) ??
-      all.find(({ response }) => response.why.fate !== undefined) ??
-      must(all.at(-1), "a partition")
+      all.find(({ response }) => response.why.fate !== undefined) ?? must(all.at(-1), "a partition")
     );
   }
 
@@ -290,6 +295,20 @@ export function checkStatsQuery(query: QueueStatsQuery): (typeof QUEUE_STATS_SOR
   if (sort !== undefined) return sort;
   const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/** Resolves with the first value that matches, or with undefined once all promises have settled without one. */
+function firstMatch<T>(
+  promises: readonly Promise<T>[],
+  matches: (value: T) => boolean,
+): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const checks = promises.map(async (promise) => {
+      const value = await promise;
+      if (matches(value)) resolve(value);
+    });
+    void Promise.allSettled(checks).then(() => resolve(undefined));
+  });
 }
 
 function unexpectedResponse(

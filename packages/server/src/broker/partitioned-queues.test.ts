@@ -186,7 +186,11 @@ describe("a partitioned queue", () => {
     }
     await expect(bench.describe("q")).rejects.toMatchObject({
       code: "UNAVAILABLE",
-      message: expect.stringMatching(/^partition \d of 5, in group \d, is unavailable/),
+      message: expect.stringMatching(/^partition 1-\d, in group \d, is unavailable/),
+    });
+    await expect(bench.set("q", { delayMs: 0 })).rejects.toMatchObject({
+      code: "UNAVAILABLE",
+      message: expect.stringMatching(/^partition 1-\d, in group \d, is unavailable/),
     });
     await expect(bench.sendEach("q", BODIES)).rejects.toMatchObject({ retryable: true });
     await bench.send("q", [message("without a request id")]);

@@ -1,7 +1,7 @@
 /** What the broker's calls need to know about the partitions of a queue. */
 import type { GroupId } from "@kqueuey/base";
 import { routeOfRequestId } from "@kqueuey/contract";
-import { type QueueId, usablePartitions } from "@kqueuey/queue";
+import { partitionsOnRoute, type QueueId, usablePartitions } from "@kqueuey/queue";
 import type { CallContext } from "./call-context.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 
@@ -14,6 +14,12 @@ export interface Holder {
 /** Returns the partitions that may have messages, oldest generation first, or else the queue itself. */
 export function holdersOf(location: QueueLocation): readonly Holder[] {
   return location.partitions === undefined ? [location] : usablePartitions(location.partitions);
+}
+
+/** Like `holdersOf`, but with only the partition of each generation that a route selects. */
+export function holdersOnRoute(location: QueueLocation, route: number): readonly Holder[] {
+  const { partitions } = location;
+  return partitions === undefined ? [location] : partitionsOnRoute(partitions, route);
 }
 
 /** Returns the number of partitions to which the queue was last set. */

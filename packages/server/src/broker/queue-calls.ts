@@ -11,7 +11,14 @@ import type {
   RejectionReason,
   RequestId,
 } from "@kqueuey/queue";
-import { COMMAND, hashAtPartition, isKeyHash, MOVED_SEQUENCE, PARTITIONED } from "@kqueuey/queue";
+import {
+  COMMAND,
+  hashAtPartition,
+  isKeyHash,
+  MOVED_SEQUENCE,
+  PARTITIONED,
+  routeOfKey,
+} from "@kqueuey/queue";
 import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import type { CallEngine } from "./call-engine.ts";
@@ -25,9 +32,10 @@ import {
   queueNotFound,
   rejectionError,
   type SuccessReply,
+  throwAsPartial,
   unexpectedReply,
 } from "./engine-call.ts";
-import { holdersOf, routeOf } from "./partitions.ts";
+import { type Holder, holdersOf, holdersOnRoute, routeOf } from "./partitions.ts";
 import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
 import { isFirstTryAt, RequestIds } from "./request-ids.ts";
 
@@ -167,7 +175,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     if (location.group === CATALOGUE) return this.ids.isRetry(id);
     const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
     if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
-    const answers = holdersOf(location).map(async ({ group, queueId }) => {
+    const answers = this.#mayKnow(context, location, id.hash).map(async ({ group, queueId }) => {
       const hash = hashAtPartition(id.hash, location.queueId, queueId);
       const reply = await callEngine(this.engine, group, {
         kind: "isKnown",
@@ -178,6 +186,13 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
       return reply.isKnown;
     });
     return (await Promise.all(answers)).includes(true);
+  }
+
+  /** Returns the partitions to which a send with this request id hash can have gone. */
+  #mayKnow(context: CallContext, location: QueueLocation, hash: Uint8Array): readonly Holder[] {
+    const attributes = this.directory.localAttributes(location);
+    if (attributes === undefined || attributes.fifo !== undefined) return holdersOf(location);
+    return holdersOnRoute(location, isKeyHash(hash) ? routeOfKey(hash) : (routeOf(context) ?? 0));
   }
 
   /**
@@ -191,7 +206,10 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   ): Promise<SuccessReply> {
     if (group === PARTITIONED) return this.#callPartitions(context, request);
     return callEngine(this.engine, group, request).then((reply) => {
-      return wasTurnedAway(reply) ? this.#callPartitions(context, request) : reply;
+      if (!wasTurnedAway(reply)) return reply;
+      const rest = this.#callPartitions(context, request);
+      const isPartial = reply.kind === "outcome" && reply.outcome.kind === "sent";
+      return isPartial ? rest.catch(throwAsPartial) : rest;
     });
   }
 

@@ -18,9 +18,10 @@ export function withPartitions(broker: Broker, partitions: number): Broker {
       const extra = { ...options.extra, ...displayed };
       return broker.createQueue(context, name, { ...options, attributes, extra });
     },
-    describeQueue: async (context, name) => {
-      const { partitions: found, ...description } = await broker.describeQueue(context, name);
-      if (found?.length !== partitions) throw new Error(`queue ${name} is not partitioned`);
+    describeQueue: async (...args) => {
+      const { partitions: _, ...description } = await broker.describeQueue(...args);
+      const { name, attributes } = description;
+      if (attributes.partitions !== partitions) throw new Error(`queue ${name} is not partitioned`);
       return description;
     },
   };

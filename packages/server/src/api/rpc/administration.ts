@@ -106,7 +106,7 @@ export function createAdministration(broker: Broker): Administration {
       return createQueue(broker, caller, fromCreateQueueRequest(request));
     },
     async describeQueue(caller, request) {
-      return toDescribeQueueResponse(await describeQueue(broker, caller, request.queue));
+      return toDescribeQueueResponse(await describeQueue(broker, caller, request));
     },
     async listQueues(caller, request) {
       const { queues, nextAfter } = await listQueues(broker, caller, request);

@@ -406,9 +406,9 @@ export function startMoveTask(
 export function describeQueue(
   broker: Broker,
   caller: Caller,
-  queue: string,
+  { queue, omitCounts }: { readonly queue: string; readonly omitCounts: boolean },
 ): Promise<QueueDescription> {
-  return broker.describeQueue(contextFor(caller, queue, ""), queue);
+  return broker.describeQueue(contextFor(caller, queue, ""), queue, { omitCounts });
 }
 
 const ATTRIBUTE_RANGES = [

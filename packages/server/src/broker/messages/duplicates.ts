@@ -10,14 +10,15 @@ import {
   fencingToken,
   hashAtPartition,
   ID_END,
-  partitionsOnRoute,
+  routeOfKey,
   sequence,
   withContent,
 } from "@kqueuey/queue";
 import type { CallContext, SendResult } from "../broker.ts";
-import { routeOf } from "../partitions.ts";
+import { holdersOnRoute } from "../partitions.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
+import { deduplicationRequestId } from "../request-ids.ts";
 
 /** One attempt of a send call. */
 export interface SendCall {
@@ -59,15 +60,18 @@ export class DuplicateDetector {
   /**
    * Resolves with true if no earlier attempt of a call to a standard queue was executed. The commands of keyed messages
    * do not carry the call's request id, so a marker does: a command without effect that every version accepts. The
-   * caller must propose the messages after calling this, so that they follow the marker in the log.
+   * caller must propose the messages after calling this, so that they follow the marker in the log. In a partitioned
+   * queue, the marker goes where the call's first key goes, so the call needs no other partition for it.
    */
-  async isFirstAttempt({ context, queue, location, requestId }: SendCall): Promise<boolean> {
+  async isFirstAttempt(
+    { context, queue, location, requestId }: SendCall,
+    firstKey: string,
+  ): Promise<boolean> {
     if (context.requestId === undefined) return true;
     if (requestId.kind !== "hash") return false;
     const marker = withContent(requestId.hash, MARKER_CONTENT);
-    const { partitions } = location;
-    const holders = partitions ? partitionsOnRoute(partitions, routeOf(context) ?? 0) : [location];
-    const answers = holders.map(({ group, queueId }) => {
+    const route = location.partitions === undefined ? 0 : routeOfFirstKey(location, firstKey);
+    const answers = holdersOnRoute(location, route).map(({ group, queueId }) => {
       const writer = new ByteWriter(64);
       const hash = hashAtPartition(marker, location.queueId, queueId);
       encodeTombstone(writer, { requestId: { kind: "hash", hash }, queueId, leases: [NO_LEASE] });
@@ -79,6 +83,11 @@ export class DuplicateDetector {
     });
     return !(await Promise.all(answers)).includes(false);
   }
+}
+
+function routeOfFirstKey({ queueId }: QueueLocation, key: string): number {
+  const id = deduplicationRequestId(queueId, key);
+  return id.kind === "hash" ? routeOfKey(id.hash) : 0;
 }
 
 /** Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. */

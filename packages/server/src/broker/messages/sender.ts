@@ -19,6 +19,7 @@ import {
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
+import { isNothingStored, throwAsPartial } from "../engine-call.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
@@ -158,7 +159,8 @@ export class Sender {
     attributes: QueueAttributes,
   ): Promise<readonly SendResult[]> {
     const { queueId } = sent.location;
-    const isFirstAttempt = this.#duplicates.isFirstAttempt(sent);
+    const first = messages.find(({ deduplicationId }) => deduplicationId !== undefined);
+    const isFirstAttempt = this.#duplicates.isFirstAttempt(sent, first?.deduplicationId ?? "");
     // The messages may go to other partitions than the marker, so no log orders them after it.
     if (sent.location.partitions !== undefined) await isFirstAttempt;
     const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
@@ -171,6 +173,8 @@ export class Sender {
       const requestId = deduplicationRequestId(queueId, key);
       return [store({ ...sent, requestId, isFirstAttempt }, [message])];
     });
+    if (sent.location.partitions !== undefined)
+      await rejectIfPartial(others.length > 0 ? [ofOthers, ...ofEach] : ofEach);
     const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
     const results = { plain: plain.values(), keyed: keyed.flat().values() };
     const merged = messages.map(({ deduplicationId }): SendResult => {
@@ -310,6 +314,14 @@ export class Sender {
     });
     return stored?.mayRepeat === true ? markRepeats(results) : results;
   }
+}
+
+/** Waits for the commands of one call, and rejects if some partitions have rejected theirs but others have not. */
+async function rejectIfPartial(commands: readonly Promise<unknown>[]): Promise<void> {
+  const rejections = (await Promise.allSettled(commands)).flatMap((result) =>
+    result.status === "rejected" && isNothingStored(result.reason) ? [result.reason] : [],
+  );
+  if (rejections.length > 0 && rejections.length < commands.length) throwAsPartial(rejections[0]);
 }
 
 /** A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before. */

@@ -25,8 +25,15 @@ import {
   encodeSetQueue,
   PARTITIONS_LEVEL,
   queueId as queueIdOf,
+  usablePartitions,
 } from "@kqueuey/queue";
-import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
+import type {
+  Broker,
+  CallContext,
+  DescribeOptions,
+  QueueAttributeChanges,
+  QueueDescription,
+} from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
 import {
   AppliedToDeletedQueueError,
@@ -59,6 +66,9 @@ type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
  * it.
  */
 const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
+
+/** Group 0 may hold one partition of a queue, whose counts must not pass for those of the whole queue. */
+const NO_COUNTS = { available: 0, inFlight: 0, delayed: 0, noisyGroups: 0, availableQuiet: 0 };
 
 /** The steps of a creation or deletion that have no arguments, by the action from which their request id is derived. */
 const STEPS = {
@@ -154,8 +164,14 @@ export class QueueAdmin {
     return { created: isOurs || reserved.created };
   }
 
-  describe(context: CallContext, name: string): Promise<QueueDescription> {
+  describe(
+    context: CallContext,
+    name: string,
+    options?: DescribeOptions,
+  ): Promise<QueueDescription> {
     return this.#calls.onQueue(context, name, async (location) => {
+      if (options?.omitCounts === true && location.partitions !== undefined)
+        return this.#definition(context, name);
       const { view, depths } = await this.#calls.directory.describe(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
       const description = await this.#description(view, context.signal);
@@ -170,6 +186,19 @@ export class QueueAdmin {
         ? description
         : { raftGroup: location.group, ...description };
     });
+  }
+
+  /** Describes a partitioned queue without asking its partitions. */
+  async #definition({ signal }: CallContext, name: string): Promise<QueueDescription> {
+    const { directory } = this.#calls;
+    const location = await directory.findAtLeader(name, signal);
+    const view = await directory.definitionAtLeader(location, signal);
+    if (view === undefined) throw queueNotFound(name);
+    const description = await this.#description({ ...view, ...NO_COUNTS }, signal);
+    // A generation that is still being created does not count yet, as in a full description.
+    const partitions = usablePartitions(location.partitions ?? []).at(-1)?.count;
+    if (partitions === undefined) return description;
+    return { ...description, attributes: { partitions, ...description.attributes } };
   }
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {

@@ -1,6 +1,6 @@
 /** Changes the number of a queue's partitions, and describes how far such a change has come. */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, partitionName } from "@kqueuey/contract";
 import {
   encodePartitionQueue,
   GENERATION_MAX,
@@ -8,7 +8,7 @@ import {
   PARTITIONS_LEVEL,
   PARTITIONS_MAX,
 } from "@kqueuey/queue";
-import type { PartitionDepth } from "@kqueuey/replica";
+import type { NodeEngine, PartitionDepth } from "@kqueuey/replica";
 import type { CallContext, PartitionDescription, QueueAttributeChanges } from "../broker.ts";
 import {
   callEngine,
@@ -82,6 +82,25 @@ export async function changePartitions(
     throw new KQueueyError("LIMIT_REACHED", text);
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));
+}
+
+/**
+ * Returns a `catch` handler for a change of a queue. Group 0 responds only when every partition has the change, so its
+ * timeout is replaced by an error that names a partition without a leader, if there is one.
+ */
+export function namingUnavailablePartition(
+  engine: Pick<NodeEngine, "replica" | "leaderOf">,
+  queue: string,
+): (error: unknown) => never {
+  return (error) => {
+    const isUnavailable = KQueueyError.is(error) && error.code === "UNAVAILABLE";
+    if (!isUnavailable || engine.leaderOf(CATALOGUE) === 0) throw error;
+    const { partitions = [] } = engine.replica(CATALOGUE)?.machine.findQueue(queue) ?? {};
+    const down = partitions.find(({ group }) => engine.leaderOf(group) === 0);
+    if (down === undefined) throw error;
+    const text = `partition ${partitionName(down)}, in group ${down.group}, is unavailable: it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;
+    throw new KQueueyError("UNAVAILABLE", text);
+  };
 }
 
 /** Converts the counts of the partitions for a queue's description. */

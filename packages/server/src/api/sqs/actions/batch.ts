@@ -3,7 +3,7 @@
  * unique id. An error in the batch itself rejects the whole request; an error in one entry fails only that entry.
  */
 import { must } from "@kqueuey/base";
-import type { ReceiptResult } from "../../../broker/broker.ts";
+import { OMIT_COUNTS, type ReceiptResult } from "../../../broker/broker.ts";
 import { echo } from "../../../http/echo.ts";
 import type { SqsCall, SqsResult } from "../call.ts";
 import { missingParameter, SqsError } from "../errors.ts";
@@ -79,7 +79,8 @@ export async function performEach<T, Outcome>(
   perform: (valid: readonly T[]) => Promise<readonly Outcome[]>,
 ): Promise<readonly (Outcome | SqsError)[]> {
   const valid = items.filter((item): item is T => !(item instanceof SqsError));
-  if (valid.length === 0) await target.call.broker.describeQueue(target.call.context, target.queue);
+  if (valid.length === 0)
+    await target.call.broker.describeQueue(target.call.context, target.queue, OMIT_COUNTS);
   const outcomes = valid.length === 0 ? [] : await perform(valid);
   if (outcomes.length === items.length) return outcomes;
   let at = 0;

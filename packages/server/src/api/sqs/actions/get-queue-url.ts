@@ -1,4 +1,6 @@
 /** The SQS GetQueueUrl action. */
+
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import type { SqsAction } from "../call.ts";
 import { queueDoesNotExist } from "../errors.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
@@ -10,6 +12,6 @@ import { requiredString } from "../validation/input.ts";
 export const getQueueUrl: SqsAction = async (call, input) => {
   const name = requiredString(input, "QueueName");
   if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();
-  await call.broker.describeQueue(call.context, name);
+  await call.broker.describeQueue(call.context, name, OMIT_COUNTS);
   return { output: { QueueUrl: queueUrl(call, name) } };
 };

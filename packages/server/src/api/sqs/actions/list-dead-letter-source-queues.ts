@@ -1,5 +1,6 @@
 /** The SQS ListDeadLetterSourceQueues action. */
 import { KQueueyError } from "@kqueuey/contract";
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
 import { queueNameOf, queueUrl } from "../queue-url.ts";
 import { readPage, toPage } from "../validation/paging.ts";
@@ -15,7 +16,7 @@ const SCAN_PAGE_SIZE = 100;
 export const listDeadLetterSourceQueues: SqsAction = async (call, input) => {
   const target = queueNameOf(input);
   const page = readPage(input);
-  await call.broker.describeQueue(call.context, target);
+  await call.broker.describeQueue(call.context, target, OMIT_COUNTS);
   const { limit, after } = page;
   const found = await sourcesOf(call, target, { after, limit: limit + 1 });
   const { names, token } = toPage(found, page);

@@ -1,6 +1,7 @@
 /** Shared logic of AddPermission and RemovePermission, which edit the statements of a queue's access policy. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { POLICY_BYTES_MAX, type Policy } from "../../../auth/policy/policy-document.ts";
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import type { SqsCall } from "../call.ts";
 import { SqsError } from "../errors.ts";
@@ -25,7 +26,7 @@ export async function editPolicy(
   edit: (policy: string) => string,
 ): Promise<void> {
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    const { extra } = await call.broker.describeQueue(call.context, queue);
+    const { extra } = await call.broker.describeQueue(call.context, queue, OMIT_COUNTS);
     const { Policy: from = "" } = extra;
     const change = { name: "Policy", from, to: edit(from) };
     if (await call.broker.replaceText(call.context, queue, change)) return;

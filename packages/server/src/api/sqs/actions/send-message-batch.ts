@@ -1,6 +1,6 @@
 /** The SQS SendMessageBatch action. */
 import { encodeUtf8, must } from "@kqueuey/base";
-import { NO_DEDUPLICATION_ID, type SendResult } from "../../../broker/broker.ts";
+import { NO_DEDUPLICATION_ID, OMIT_COUNTS, type SendResult } from "../../../broker/broker.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import type { SqsLimits } from "../limits.ts";
@@ -72,7 +72,7 @@ async function checkDeduplicationIds(
     ({ input }) => optionalString(input, "MessageDeduplicationId") !== undefined,
   );
   if (hasAll) return;
-  const { attributes } = await call.broker.describeQueue(call.context, queue);
+  const { attributes } = await call.broker.describeQueue(call.context, queue, OMIT_COUNTS);
   if (attributes.fifo?.contentBasedDeduplication !== false) return;
   throw new SqsError("InvalidParameterValue", NO_DEDUPLICATION_ID);
 }

@@ -1,4 +1,6 @@
 /** The SQS SetQueueAttributes action. */
+
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "../call.ts";
 import { missingParameter } from "../errors.ts";
 import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
@@ -35,5 +37,5 @@ async function readChanges(
   if (!isFifoQueueName(name)) return readAttributeChanges(call.limits, texts);
   const changes = readAttributeChanges(call.limits, texts, "fifo");
   if (Object.keys(changes.fifo).length === 0) return changes;
-  return asFifoChange(changes, await call.broker.describeQueue(call.context, name));
+  return asFifoChange(changes, await call.broker.describeQueue(call.context, name, OMIT_COUNTS));
 }

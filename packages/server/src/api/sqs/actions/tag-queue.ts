@@ -1,4 +1,6 @@
 /** The SQS TagQueue action. */
+
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { missingParameter } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
@@ -12,7 +14,7 @@ export const tagQueue: SqsAction = async (call, input) => {
   if (added.size === 0) throw missingParameter("Tags");
   checkTags(added);
   const tags = Object.fromEntries(added);
-  const queue = await call.broker.describeQueue(call.context, name);
+  const queue = await call.broker.describeQueue(call.context, name, OMIT_COUNTS);
   checkAllTags(name, { ...queue.tags, ...tags });
   await call.broker.setQueueAttributes(call.context, name, { attributes: {}, extra: {}, tags });
   return NO_OUTPUT;

@@ -1,4 +1,6 @@
 /** The SQS UntagQueue action. */
+
+import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { missingParameter, SqsError } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
@@ -16,7 +18,7 @@ export const untagQueue: SqsAction = async (call, input) => {
       : missingParameter("TagKeys");
   }
   for (const key of keys) checkTagKey(key);
-  const queue = await call.broker.describeQueue(call.context, name);
+  const queue = await call.broker.describeQueue(call.context, name, OMIT_COUNTS);
   const known = keys.filter((key) => Object.hasOwn(queue.tags, key));
   if (known.length === 0) return NO_OUTPUT;
   const tags = Object.fromEntries(known.map((key) => [key, undefined]));

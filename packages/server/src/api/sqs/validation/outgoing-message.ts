@@ -1,7 +1,12 @@
 /** Reads a message for SendMessage or SendMessageBatch: validates its members and computes its digests and size. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import type { MessageAttribute, NewMessage, SendResult } from "../../../broker/broker.ts";
+import {
+  type MessageAttribute,
+  type NewMessage,
+  OMIT_COUNTS,
+  type SendResult,
+} from "../../../broker/broker.ts";
 import { sqsErrorOf } from "../broker-errors.ts";
 import type { SqsCall } from "../call.ts";
 import { invalidParameter, missingParameter, SqsError } from "../errors.ts";
@@ -149,7 +154,9 @@ export async function rejectedMessageError(
   // even if the queue cannot be described.
   const known = error === "too-large" ? undefined : error.details["maximum"];
   const maximum =
-    known ?? (await call.broker.describeQueue(call.context, queue)).attributes.maximumMessageBytes;
+    known ??
+    (await call.broker.describeQueue(call.context, queue, OMIT_COUNTS)).attributes
+      .maximumMessageBytes;
   const what = inBatch ? "cannot be validated" : "are invalid";
   return new SqsError(
     "InvalidParameterValue",

@@ -2,10 +2,11 @@
 import { KQueueyError, RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
 import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
-import type {
-  QueueAttributeChanges,
-  QueueAttributes,
-  QueueDescription,
+import {
+  OMIT_COUNTS,
+  type QueueAttributeChanges,
+  type QueueAttributes,
+  type QueueDescription,
 } from "../../../broker/broker.ts";
 import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
@@ -251,17 +252,22 @@ export async function checkDeadLetterTarget(
   }
 }
 
-/** Describes a queue, or returns undefined if it does not exist. */
+/** Describes a queue without its message counts, or returns undefined if it does not exist. */
 export async function findQueue(
   call: SqsCall,
   name: string,
 ): Promise<QueueDescription | undefined> {
   try {
-    return await call.broker.describeQueue(call.context, name);
+    return await call.broker.describeQueue(call.context, name, OMIT_COUNTS);
   } catch (error) {
     if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
     throw error;
   }
+}
+
+/** Returns true if any of these attributes is a message count. */
+export function includesCounts(names: readonly string[]): boolean {
+  return names.some((name) => name === "All" || name.startsWith("ApproximateNumberOf"));
 }
 
 /** Returns the attributes in `names` that have a value. "All" selects every attribute. Throws InvalidAttributeName. */
