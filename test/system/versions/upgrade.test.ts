@@ -160,8 +160,8 @@ async function expectForwarding(cluster: Cluster, client: Client, release: Relea
 }
 
 /**
- * Makes every node write checkpoints, by serving a backup to the earlier release. They include a deduplication key and a
- * move task, which higher feature levels store differently.
+ * Makes every node write checkpoints, by serving a backup to the earlier release. They include a deduplication key and
+ * a move task, which higher feature levels store differently.
  */
 async function writeCheckpoints(
   cluster: Cluster,

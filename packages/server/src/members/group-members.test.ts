@@ -1,5 +1,6 @@
 /** Tests the membership operations in a cluster with data groups. */
 import { monotonic, must } from "@kqueuey/base";
+import { LEVEL_MAX } from "@kqueuey/queue";
 import { LEAVING, REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { putZone } from "../broker/settings/zone-settings.ts";
@@ -95,9 +96,11 @@ test("a node joins as a learner, and only if it supports the cluster's level", a
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.create({ node: id, replaces, endsMs: cluster.nowMs() + 60_000 });
   const request = { token, directory: "a", peerAddress: "127.0.0.4:9325" };
-  await expect(members.join(request)).rejects.toThrow("feature level 3");
-  await expect(members.join({ level: 2, ...request })).rejects.toThrow("feature level 3");
-  await members.join({ level: 3, ...request });
+  await expect(members.join(request)).rejects.toThrow(`feature level ${LEVEL_MAX}`);
+  await expect(members.join({ level: LEVEL_MAX - 1, ...request })).rejects.toThrow(
+    `feature level ${LEVEL_MAX}`,
+  );
+  await members.join({ level: LEVEL_MAX, ...request });
   const { membership } = new MemberChanges(cluster.leader.engine).status();
   expect(membership.members.find((member) => member.id === id)?.role).toBe("learner");
   expect(members.list().find((member) => member.id === replaces)?.role).toBe("leaving");

@@ -1,5 +1,6 @@
 /** Tests the membership operations, mainly under concurrent and repeated requests. */
 import { monotonic, must, nodeId } from "@kqueuey/base";
+import { LEVEL_MAX } from "@kqueuey/queue";
 import { LEAVING, REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -84,7 +85,7 @@ async function inviteFourth(groups: boolean) {
   const endsMs = cluster.nowMs() + 60_000;
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.create({ node: newcomer, replaces: replaced, endsMs });
-  const request = { token, directory: "a", peerAddress: "10.0.0.4:9325", level: 3 };
+  const request = { token, directory: "a", peerAddress: "10.0.0.4:9325", level: LEVEL_MAX };
   return { cluster, newcomer, replaced, request };
 }
 
@@ -192,7 +193,12 @@ test.each([true, false])(
     for (const { id } of newcomers) {
       await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(id) }]);
       const token = await invitations.create({ node: id, endsMs: cluster.nowMs() + 60_000 });
-      request.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325", level: 3 });
+      request.push({
+        token,
+        directory: `of ${id}`,
+        peerAddress: "127.0.0.4:9325",
+        level: LEVEL_MAX,
+      });
     }
     // Wait until the leader has dropped both removed nodes.
     cluster.advance(5_000);

@@ -1,4 +1,4 @@
-/** A move task of a partitioned queue consists of one task with the same id in each partition. This file merges them. */
+/** Merges the tasks that make up a move task of a partitioned queue: one with the same id in each partition. */
 import { equalBytes } from "@kqueuey/base";
 import { MOVE_TASKS_MAX, type MoveStatus, type MoveTaskView } from "@kqueuey/queue";
 
