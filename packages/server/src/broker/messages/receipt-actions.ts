@@ -71,6 +71,8 @@ interface Share<Item> {
 /** The receipts without a holder by position. Each has the id of its issuer, or undefined if it is malformed. */
 type Unheld = ReadonlyMap<number, QueueId | undefined>;
 
+const NONE_UNHELD: Unheld = new Map();
+
 /** Serves the broker's calls that act on receipts. */
 export class ReceiptActions {
   readonly #calls: MessageCalls;
@@ -310,11 +312,12 @@ function divide<Item extends { readonly queueId: QueueId }>(
   items: readonly (Item | undefined)[],
 ): { readonly shares: readonly Share<Item>[]; readonly unheld: Unheld } {
   const shares: Share<Item>[] = [];
-  const unheld = new Map<number, QueueId | undefined>();
+  let unheld: Map<number, QueueId | undefined> | undefined;
   items.forEach((item, at) => {
-    let share = shares.find(({ holder }) => holder.queueId === item?.queueId);
+    let share = shareOf(shares, item?.queueId);
     const holder = share?.holder ?? (item && holderOf(location, item.queueId));
     if (item === undefined || holder === undefined) {
+      unheld ??= new Map();
       unheld.set(at, item?.queueId);
       return;
     }
@@ -325,7 +328,16 @@ function divide<Item extends { readonly queueId: QueueId }>(
     share.items.push(item);
     share.positions.push(at);
   });
-  return { shares, unheld };
+  return { shares, unheld: unheld ?? NONE_UNHELD };
+}
+
+/** This runs for every receipt, so it allocates no callback. */
+function shareOf<Item>(
+  shares: readonly Share<Item>[],
+  id: QueueId | undefined,
+): Share<Item> | undefined {
+  for (const share of shares) if (share.holder.queueId === id) return share;
+  return undefined;
 }
 
 /** Runs `action` for all shares at once. Nearly every call has only one. */
