@@ -63,6 +63,14 @@ export class RemoteQueuesView {
     });
   }
 
+  /** Returns the ids of the active queues whose first partition, which had the queue's own id, no longer exists. */
+  idsWithoutPartition(): readonly QueueId[] {
+    const { parents } = this.#catalogue.remotes;
+    return [...new Set(parents.values())]
+      .filter((id) => !parents.has(id) && this.#catalogue.byId(id)?.state === "active")
+      .sort((one, other) => one - other);
+  }
+
   /** Returns the command that brings the group of a queue or partition to the current version. */
   syncCommand(queueId: QueueId): SyncQueueCommand | undefined {
     const { record, partition } = this.#catalogue.holder(queueId) ?? {};

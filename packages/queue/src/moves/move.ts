@@ -60,7 +60,7 @@ export function applyStartMove(core: Core, call: Call): void {
     reject(core, call, "task-running");
     return;
   }
-  if (core.moves.running.length >= MOVES_RUNNING_MAX) {
+  if (!hasFreeSlot(core, source)) {
     reject(core, call, "limit-reached");
     return;
   }
@@ -82,6 +82,13 @@ export function applyStartMove(core: Core, call: Call): void {
   core.moves.start(source.id, task);
   hashTaskStatus(core, source.id, "running");
   completeWithTask(call, task);
+}
+
+/** The tasks in the partitions of one queue are one task to the user, so they share a slot. */
+function hasFreeSlot(core: Core, source: QueueState): boolean {
+  const queueOfSource = (id: number): number => core.queues.get(id)?.partition?.parent ?? id;
+  const queues = new Set(core.moves.running.map((tasks) => queueOfSource(tasks.source)));
+  return queues.size < MOVES_RUNNING_MAX || queues.has(queueOfSource(source.id));
 }
 
 /** Applies `cancelMove`. */

@@ -42,6 +42,7 @@ export function refoundingOf(placement: GroupPlacement, source: RefoundingSource
   };
   const commands: Encoder[] = [
     ...definitions(placement, metadata),
+    ...retirements(metadata),
     (writer) => encodeRecoverGroup(writer, recover),
   ];
   return { term, incarnation, batch: entriesOf(commands, wallMs) };
@@ -69,6 +70,16 @@ function entriesOf(commands: Iterable<Encoder>, wallMs: WallTimeMs): readonly Ui
   }
   batch.push(builder.finish(stamp));
   return batch;
+}
+
+/**
+ * A survivor may still have a drained partition with the id of its queue. `recoverGroup` would list that id as deleted,
+ * and the group would send no more dead letters to the queue.
+ */
+function* retirements({ remoteQueues }: RefoundingSource["metadata"]): Iterable<Encoder> {
+  const retirement = { version: 1, createdBelow: 0, queue: undefined, isRetirement: true } as const;
+  for (const queueId of remoteQueues.idsWithoutPartition())
+    yield (writer) => encodeSyncQueue(writer, { queueId, ...retirement });
 }
 
 function* definitions(

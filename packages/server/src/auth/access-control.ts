@@ -49,8 +49,11 @@ export interface AccessControlDeps {
   readonly settings: ClusterSettings;
   /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
-  /** Returns the names of the queues that have a running move task, in the Raft group of `queue`. */
-  readonly runningMoveSources: (context: CallContext, queue: string) => Promise<readonly string[]>;
+  /** Returns the names of the queues that have a running move task, for each Raft group of `queue`. */
+  readonly runningMoveSources: (
+    context: CallContext,
+    queue: string,
+  ) => Promise<readonly (readonly string[])[]>;
   readonly partitionsOf: QueueQuota["partitionsOf"];
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
@@ -283,8 +286,10 @@ export class AccessControl implements Authorizer {
     const isOwn = this.manages(context, queue)
       ? (source: string) => this.manages(context, source)
       : (source: string) => this.authorize(context, "startMoveTask", source) === undefined;
-    const running = await this.#deps.runningMoveSources(context, queue);
-    return checkMoveShare(context.principal, { queue, running, isOwn });
+    const byGroup = await this.#deps.runningMoveSources(context, queue);
+    return byGroup
+      .map((running) => checkMoveShare(context.principal, { queue, running, isOwn }))
+      .find((rejection) => rejection !== undefined);
   }
 
   queueQuotaOf({ principal }: CallContext): QueueQuota | undefined {

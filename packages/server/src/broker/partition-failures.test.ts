@@ -121,6 +121,28 @@ describe("while one partition does not respond", () => {
     expect(await completed(sendEach(large))).toBe(expected);
   });
 
+  test("the dead letters for the other partition arrive, and the rest follow later", async () => {
+    const bench = new PartitionBench({ nodes: 2 });
+    const { cluster } = bench;
+    await bench.create("dead", { partitions: 2 });
+    await bench.create("q", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+    const { raftGroup } = await bench.describe("q");
+    const faults = cluster.nodes.map((node) =>
+      intercept(node, (group, { kind }) =>
+        kind === "command" && ![0, PARTITIONED, raftGroup].includes(group)
+          ? UNAVAILABLE
+          : undefined,
+      ),
+    );
+    await bench.sendEach("q", numbered("m", 10));
+    await bench.receive("q", { visibilityTimeoutMs: 0 });
+    cluster.advance(1_000);
+    expect((await bench.describe("dead")).available).toBe(5);
+    for (const fault of faults) fault.end();
+    bench.awaitTransfers();
+    expect((await bench.describe("dead")).available).toBe(10);
+  });
+
   test("the SQS actions that need no message counts succeed", async () => {
     const { bench, node, silence, completed } = await start();
     const sqs = new SqsCaller({ cluster: bench.cluster, through: [node] });

@@ -180,7 +180,7 @@ test("peek, explain and the list of running move tasks reach a dead-letter queue
     messages: [{ messageId, deadLetterSource: "q" }],
   });
   await broker.startMoveTask(call, "failed", { messagesPerSecond: 1 });
-  expect(await runningMoveSources(engine, "failed", call.signal)).toEqual(["failed"]);
+  expect(await runningMoveSources(engine, "failed", call.signal)).toEqual([["failed"]]);
 });
 
 test("an upgraded cluster keeps the ids and receipts of its old queues, and puts new ones in data groups", async () => {

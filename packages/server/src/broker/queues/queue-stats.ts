@@ -97,24 +97,24 @@ function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats>
   return sums;
 }
 
-/** Returns the names of the queues whose running move tasks count against the same limit as a task of `queue`. */
+/** Returns, for each Raft group that holds messages of `queue`, the names of its queues with a running move task. */
 export async function runningMoveSources(
   engine: DirectoryEngine,
   queue: string,
   signal: CallSignal,
-): Promise<readonly string[]> {
+): Promise<readonly (readonly string[])[]> {
   const machine = engine.replica(CATALOGUE)?.machine;
   const local = machine?.runningMoveSources() ?? [];
-  if (machine?.layout === undefined) return local;
+  if (machine?.layout === undefined) return [local];
   const location = await new QueueDirectory(engine).findAtLeader(queue, signal);
-  if (location.group === CATALOGUE) return local;
+  if (location.group === CATALOGUE) return [local];
   const order = { sort: "name", descending: false, offset: 0, limit: 0 } as const;
   const query = { kind: "stats", search: "", names: [queue], ...order } as const;
   const groups = new Set(holdersOf(location).map(({ group }) => group));
   const results = await Promise.all(
     [...groups].map((group) => askLeader(engine, group, query, signal)),
   );
-  return [...new Set(results.flatMap(({ details }) => details?.moveSources ?? []))];
+  return results.map(({ details }) => [...new Set(details?.moveSources)]);
 }
 
 /** Adds up statistics. */
