@@ -1,4 +1,5 @@
 /** Tests partitioned queues through the client, on the in-process cluster. */
+import { setImmediate } from "node:timers/promises";
 import { MemoryCluster } from "@kqueuey/server/testing";
 import { assert, expect, onTestFinished, test, vi } from "vitest";
 import { type StartTestClusterOptions, startTestCluster } from "./testing/index.ts";
@@ -83,6 +84,22 @@ test("a FIFO worker keeps every group in order while the partitions change and f
   await kq.until(() => [...seen.values()].every(({ size }) => size === bodies.length));
   expect([...seen.values()].map((each) => [...each])).toEqual(groups.map(() => bodies));
 });
+
+test.each([1, 3])(
+  "the clock of a cluster of %i stands still while a worker waits on a partitioned queue",
+  async (nodes) => {
+    const { kq, client } = await start({ nodes });
+    await client.createQueue("q", { attributes: { partitions: 2 } });
+    const handled = new Promise((resolve) => client.queue("q").work(resolve));
+    await kq.advance("1s");
+    const before = kq.now();
+    // A clock that advances by itself takes a step in every few iterations of the event loop.
+    for (let turn = 0; turn < 50; turn++) await setImmediate();
+    expect(kq.now()).toEqual(before);
+    await client.queue("q").send("wakes the worker");
+    await handled;
+  },
+);
 
 test("ensureQueue and DeadLetter work while the partitions cannot be counted", async () => {
   const step = vi.spyOn(MemoryCluster.prototype, "step");

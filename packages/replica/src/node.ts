@@ -58,11 +58,12 @@ export class NodeEngine {
   readonly groups: GroupTable = new GroupTable();
   /** Captures all groups at one instant, for a backup. */
   readonly backups: BackupCoordinator;
+  /** Serves the calls to partitioned queues, and holds their long polls. */
+  readonly partitions: PartitionRouter;
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
   readonly #router: Router;
-  readonly #partitions: PartitionRouter;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
   readonly #readiness: NodeReadiness;
@@ -112,7 +113,7 @@ export class NodeEngine {
         served: (call) => events.served?.(call),
       },
     );
-    this.#partitions = createPartitionRouter(config, this, () => ports.wake());
+    this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
     this.#statusReporter = new StatusReporter(config, {
       net: ports.net,
       features: this.#features,
@@ -199,14 +200,11 @@ export class NodeEngine {
       return 0;
     }
     this.#ports.wake();
-    if (group === PARTITIONED) return this.#partitions.call(request, done);
+    if (group === PARTITIONED) return this.partitions.call(request, done);
     return this.#router.call(group, request, done);
   }
 
-  /**
-   * Releases the memory that a receive's body records occupy in the response budget, after they were sent or are no
-   * longer needed.
-   */
+  /** Releases a receive's body records from the response budget, after they were sent or are no longer needed. */
   released(records: readonly Uint8Array[]): void {
     if (!this.#responseBudget.holds(records)) return;
     this.#later(() => this.#responseBudget.release(records));
@@ -215,7 +213,7 @@ export class NodeEngine {
 
   /** Cancels a call whose caller has gone. */
   cancel(handle: RequestHandle): void {
-    if (handle < 0) this.#partitions.cancel(handle);
+    if (handle < 0) this.partitions.cancel(handle);
     else this.#router.cancel(handle);
     this.#ports.wake();
   }
@@ -235,14 +233,14 @@ export class NodeEngine {
     this.#later(() => {
       for (const replica of this.#replicas.values()) replica.endPolls();
       this.#router.endPolls();
-      this.#partitions.endPolls();
+      this.partitions.endPolls();
     });
   }
 
   /** Fails all calls in flight. A stopping node uses it when it cannot reach a quorum. */
   endCalls(): void {
     this.#later(() => {
-      this.#partitions.endCalls();
+      this.partitions.endCalls();
       this.#router.endCalls();
     });
   }
@@ -272,7 +270,7 @@ export class NodeEngine {
     this.#replicas.followEras(this.#startup.storage?.boot);
     if (nowMs >= this.#nextTickMs) this.#tick();
     this.#responseBudget.tick(nowMs);
-    this.#partitions.run(nowMs);
+    this.partitions.run(nowMs);
     this.#router.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs);
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();

@@ -60,6 +60,7 @@ export interface ReplicaSetDeps {
 
 /** The replicas of one node. */
 export class ReplicaSet {
+  readonly budgets: SharedBudgets = new SharedBudgets();
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
@@ -75,7 +76,6 @@ export class ReplicaSet {
   readonly #lostEntries = new WeakMap<Replica, LostEntriesDetector>();
   /** The highest incarnation that a removed replica of each group had. */
   readonly #droppedIncarnations = new Map<GroupId, number>();
-  readonly #budgets = new SharedBudgets();
   readonly #layout = new LayoutCache();
   readonly #slowDisk = new SlowDiskLog();
 
@@ -269,7 +269,7 @@ export class ReplicaSet {
     return {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
-      budgets: this.#budgets,
+      budgets: this.budgets,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
       released: (records) => responseBudget.release(records),
       ...createGroupSenders(group, net, {

@@ -115,7 +115,7 @@ export function engineRequests(): readonly EngineRequest[] {
     { kind: "command", command: send, route: 0xdead_beef, isFirstTry: true },
     { kind: "receive", command: receive, waitMs: 0, route: 7, mayBeRetry: true },
     { kind: "locate", queueId: queueId(77) },
-    { kind: "watch", queueId: queueId(78), waitMs: 5_000 },
+    { kind: "watch", queueId: queueId(78), waitMs: 5_000, polls: 3 },
     { kind: "knowsReceive", command: receive },
     { kind: "drainStage", queueId: queueId(78) },
   ];

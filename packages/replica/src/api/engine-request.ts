@@ -37,7 +37,13 @@ export type EngineRequest =
   /** Like `find`, by the id of the queue or of a partition. This request and the next three need feature level 4. */
   | { readonly kind: "locate"; readonly queueId: QueueId }
   /** Waits until a partition has messages to receive, for at most `waitMs`. */
-  | { readonly kind: "watch"; readonly queueId: QueueId; readonly waitMs: number }
+  | {
+      readonly kind: "watch";
+      readonly queueId: QueueId;
+      readonly waitMs: number;
+      /** The number of the sender's waiting receives that this partition includes in its statistics. */
+      readonly polls: number;
+    }
   /** Asks whether a partition would treat a receive command as a retry. */
   | { readonly kind: "knowsReceive"; readonly command: Uint8Array }
   /** Asks how far a sealed partition has drained. */

@@ -16,7 +16,7 @@ import type { EngineReply, EngineRequest } from "./engine-request.ts";
 
 /** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
 export interface ReplicaLimits {
-  /** The maximum number of long polls waiting on the leader. */
+  /** The maximum number of long polls that wait at one node. */
   readonly waitingPollsMax: number;
   /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;

@@ -122,7 +122,11 @@ export class RequestAdmission {
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
         return;
       case "watch":
-        this.#deps.receives.watch(ticket, request.queueId, nowMs + request.waitMs);
+        this.#deps.receives.watch(request.queueId, {
+          ticket,
+          untilMs: nowMs + request.waitMs,
+          polls: request.polls,
+        });
         return;
       case "knowsReceive":
         ticket.reply({ kind: "known", isKnown: this.#knowsReceive(request.command) });

@@ -13,6 +13,8 @@ export interface LeaderUsage {
 export class SharedBudgets {
   /** The bytes of appends that followers on a full disk have admitted and not yet submitted to the WAL. */
   admittedBytes = 0;
+  /** The long polls for partitioned queues that wait at this node, and not at a leader. */
+  partitionedPolls = 0;
   #leaders: readonly LeaderUsage[] = [];
 
   /** Counts a leader's use until `remove` is called. */
@@ -24,9 +26,9 @@ export class SharedBudgets {
     this.#leaders = this.#leaders.filter((each) => each !== leader);
   }
 
-  /** Returns the number of long polls that wait at the node's other leaders. */
-  pollsOfOthers(self: LeaderUsage): number {
-    let polls = 0;
+  /** Returns the number of long polls that wait at this node, except for those at the leader `self`. */
+  pollsOfOthers(self?: LeaderUsage): number {
+    let polls = this.partitionedPolls;
     for (const leader of this.#leaders) if (leader !== self) polls += leader.waitingPolls();
     return polls;
   }

@@ -13,6 +13,7 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { NodeConfig } from "../api/node-config.ts";
+import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
 import type { RequestHandle } from "../routing/router.ts";
 import { describePartitions } from "./describe.ts";
@@ -29,7 +30,7 @@ const MALFORMED = failure(
   "MALFORMED_REQUEST",
   "only a valid send, receive or description can name a partitioned queue",
 );
-const TOO_MANY = failure("THROTTLED", "too many receives are waiting: retry shortly");
+const TOO_MANY = failure("THROTTLED", "this node has too many calls in flight: retry shortly");
 
 /** The limits of {@link PartitionRouter}. */
 export interface PartitionRouterLimits {
@@ -37,18 +38,23 @@ export interface PartitionRouterLimits {
   readonly timeoutMs: number;
   /** The maximum number of receives in progress. */
   readonly pollsMax: number;
+  /** The maximum number of long polls that wait at this node, including those at its leaders. */
+  readonly waitingMax: number;
+  readonly budgets: Pick<SharedBudgets, "partitionedPolls" | "pollsOfOthers">;
 }
 
 /** Creates the router of a node. */
 export function createPartitionRouter(
-  { requestTimeoutMs, limits }: Pick<NodeConfig, "requestTimeoutMs" | "limits">,
+  config: Pick<NodeConfig, "requestTimeoutMs" | "callsMax" | "limits">,
   node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
     replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
   },
-  wake: () => void,
+  budgets: PartitionRouterLimits["budgets"],
+  ports: Pick<PartitionDeps, "wake">,
 ): PartitionRouter {
+  const { requestTimeoutMs: timeoutMs, callsMax: pollsMax, limits } = config;
   return new PartitionRouter(
-    { timeoutMs: requestTimeoutMs, pollsMax: limits.waitingPollsMax },
+    { timeoutMs, pollsMax, waitingMax: limits.waitingPollsMax, budgets },
     {
       // A call that waited at a failed leader of group 0 would also keep its caller from the other partitions.
       call: (group, request, done) =>
@@ -60,7 +66,7 @@ export function createPartitionRouter(
       cancel: (handle) => node.cancel(handle),
       leaderOf: (group) => node.leaderOf(group),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
-      wake,
+      wake: () => ports.wake(),
     },
   );
 }
@@ -81,6 +87,16 @@ export class PartitionRouter {
   constructor(limits: PartitionRouterLimits, deps: PartitionDeps) {
     this.#limits = limits;
     this.#deps = deps;
+  }
+
+  /** The number of long polls that wait here. A poll for a queue with a single partition waits at its leader instead. */
+  get waitingPolls(): number {
+    return this.#limits.budgets.partitionedPolls;
+  }
+
+  /** True if some of those polls would miss a message until a timer has renewed their watches. */
+  get lacksWatch(): boolean {
+    return [...this.#lines.values()].some(({ line }) => line.lacksWatch);
   }
 
   /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
@@ -182,7 +198,15 @@ export class PartitionRouter {
       this.#changed.add(line);
       this.#deps.wake();
     };
-    const line = new PollLine(this.#deps, queueId, { timeoutMs: this.#limits.timeoutMs, changed });
+    const { timeoutMs, waitingMax, budgets } = this.#limits;
+    const line = new PollLine(this.#deps, queueId, {
+      timeoutMs,
+      changed,
+      count: (change) => {
+        budgets.partitionedPolls += change;
+      },
+      isFull: () => budgets.pollsOfOthers() >= waitingMax,
+    });
     this.#lines.set(queueId, { line, usedAtMs: this.#nowMs });
     return line;
   }

@@ -25,6 +25,19 @@ const NO_LEADER = failure(
   "UNAVAILABLE",
   "no partition of the queue has a leader: an election is in progress or too many nodes are down; retry the request",
 );
+const TOO_MANY = failure("THROTTLED", "too many receives are waiting: retry shortly");
+
+/** What a line needs from its router. */
+export interface PollLineDeps {
+  /** A receive fails if no partition responds for this long after its wait. */
+  readonly timeoutMs: number;
+  /** Asks for a call of `run`. */
+  changed(): void;
+  /** Reports that a long poll has joined (1) or left (-1) the line. */
+  count(change: 1 | -1): void;
+  /** Returns true if the node has reached its limit of waiting receives. */
+  isFull(): boolean;
+}
 
 /** One receive. */
 export class Poll {
@@ -60,8 +73,7 @@ export class Poll {
 /** The receives of one queue. */
 export class PollLine {
   readonly #queueId: QueueId;
-  readonly #timeoutMs: number;
-  readonly #changed: () => void;
+  readonly #router: PollLineDeps;
   readonly #sources: Sources;
   /** The receives that are not in line: new, asking, sweeping or at a partition. */
   readonly #active = new Set<Poll>();
@@ -71,21 +83,23 @@ export class PollLine {
   #nextEndMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
 
-  /** `changed` asks for a call of `run`. A receive fails if no partition responds for `timeoutMs` after its wait. */
-  constructor(
-    deps: PartitionDeps,
-    queueId: QueueId,
-    { timeoutMs, changed }: { readonly timeoutMs: number; readonly changed: () => void },
-  ) {
+  constructor(deps: PartitionDeps, queueId: QueueId, router: PollLineDeps) {
     this.#queueId = queueId;
-    this.#timeoutMs = timeoutMs;
-    this.#changed = changed;
-    this.#sources = new Sources(deps, queueId, { changed, gone: () => this.#endAllAsDeleted() });
+    this.#router = router;
+    this.#sources = new Sources(deps, queueId, {
+      changed: () => router.changed(),
+      gone: () => this.#endAllAsDeleted(),
+    });
   }
 
   /** True if the line holds nothing that a later receive could use. */
   get isIdle(): boolean {
     return this.#active.size + this.#waiting === 0 && !this.#sources.hasWatches;
+  }
+
+  /** True if long polls are in line while some partition has no watch, for example during an election. */
+  get lacksWatch(): boolean {
+    return this.#waiting > 0 && !this.#sources.areAllWatched;
   }
 
   get #waiting(): number {
@@ -94,19 +108,20 @@ export class PollLine {
 
   add(poll: Poll): void {
     this.#active.add(poll);
-    this.#changed();
+    this.#router.changed();
   }
 
   /** Forgets a receive that has ended. */
   remove(poll: Poll): void {
-    for (const polls of [this.#active, ...this.#lines]) polls.delete(poll);
+    this.#active.delete(poll);
+    if (this.#leaveLine(poll)) this.#router.changed();
   }
 
   /** Ends the wait of every long poll. */
   endWaits(): void {
     for (const poll of this.#all()) poll.untilMs = 0;
     this.#nextEndMs = 0;
-    this.#changed();
+    this.#router.changed();
   }
 
   close(): void {
@@ -119,9 +134,8 @@ export class PollLine {
     this.#sources.update(nowMs);
     if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
     for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
-    if (this.#waiting === 0) return;
     this.#dispatch();
-    if (this.#waiting > 0) this.#sources.watchEmpty();
+    this.#sources.watchEmpty(this.#waiting);
   }
 
   #advance(poll: Poll): void {
@@ -163,7 +177,7 @@ export class PollLine {
       poll.call.inner.call(group, { kind: "knowsReceive", command }, (reply) => {
         poll.unanswered -= 1;
         if (reply.kind === "known" && reply.isKnown) poll.known = source;
-        this.#changed();
+        this.#router.changed();
       });
     }
   }
@@ -172,9 +186,11 @@ export class PollLine {
     const { waitMs, precondition } = poll.request;
     // Only a partition's leader can tell that the wait time came from outdated attributes.
     const mustSweep = waitMs < SWEEP_BELOW_MS || precondition !== undefined;
+    // At the limit, a receive still gets the messages that are available.
+    const mayWait = !mustSweep && this.#sources.all.length > 1 && !this.#router.isFull();
     poll.phase = "sweeping";
     if (poll.known !== undefined) this.#send(poll, poll.known);
-    else if (!mustSweep && this.#sources.all.length > 1) this.#wait(poll, this.#lines[1]);
+    else if (mayWait) this.#wait(poll, this.#lines[1]);
   }
 
   #sweep(poll: Poll): void {
@@ -187,12 +203,13 @@ export class PollLine {
     if (sources.isRefreshing) return;
     const { result } = poll;
     if (result === "empty") {
-      if (this.#nowMs < poll.untilMs) this.#wait(poll, this.#lines[0]);
-      else poll.call.end(emptyGrant(this.#queueId));
+      if (this.#nowMs >= poll.untilMs) poll.call.end(emptyGrant(this.#queueId));
+      else if (!poll.hasWaited && this.#router.isFull()) poll.call.end(TOO_MANY);
+      else this.#wait(poll, this.#lines[0]);
       return;
     }
     const mayBeElecting = sources.all.some((source) => !poll.tried.has(source));
-    const deadlineMs = poll.startedMs + poll.request.waitMs + this.#timeoutMs;
+    const deadlineMs = poll.startedMs + poll.request.waitMs + this.#router.timeoutMs;
     if (!mayBeElecting || this.#nowMs >= deadlineMs)
       poll.call.end(result ?? sources.listFailure ?? NO_LEADER);
   }
@@ -204,7 +221,15 @@ export class PollLine {
     poll.tried.clear();
     this.#active.delete(poll);
     line.add(poll);
+    this.#router.count(1);
     this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
+  }
+
+  /** Returns false if the receive was not in line. */
+  #leaveLine(poll: Poll): boolean {
+    const wasInLine = this.#lines.some((line) => line.delete(poll));
+    if (wasInLine) this.#router.count(-1);
+    return wasInLine;
   }
 
   /** Sends the first long polls in line to the partitions that are expected to have messages. */
@@ -213,7 +238,7 @@ export class PollLine {
       for (const poll of line) {
         const source = this.#sources.choose(poll.request.route, ({ expected }) => expected > 0);
         if (source === undefined) return;
-        line.delete(poll);
+        this.#leaveLine(poll);
         this.#active.add(poll);
         this.#send(poll, source);
       }
@@ -229,7 +254,7 @@ export class PollLine {
         else if (hasLeader) poll.call.end(emptyGrant(this.#queueId));
         else {
           // An empty response would hide the outage, so the receive waits for a leader like a short poll.
-          line.delete(poll);
+          this.#leaveLine(poll);
           this.#active.add(poll);
           poll.phase = "sweeping";
         }
@@ -258,7 +283,7 @@ export class PollLine {
 
   #onReply(poll: Poll, source: Source, reply: EngineReply): void {
     poll.at = undefined;
-    this.#changed();
+    this.#router.changed();
     if (reply.kind === "granted" && (reply.grant.count > 0 || reply.grant.replayed)) {
       if (reply.grant.count < poll.maxMessages) source.expected = 0;
       poll.call.end({ group: source.partition.group, ...reply });

@@ -1,7 +1,8 @@
 /**
  * The partitions of one queue as sources for this node's receives. While receives wait, the node keeps a watch at the
  * leader of each partition that is not known to have messages. A watch is answered whenever messages can be received,
- * including when it arrives, and is renewed after a change of leader, so no wake-up is lost.
+ * including when it arrives, and is renewed after a change of leader, so no wake-up is lost. One watch also
+ * carries the number of waiting receives, so that the statistics of the queue count each of them once.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Partition, QueueId } from "@kqueuey/queue";
@@ -13,6 +14,8 @@ import { CallSet, isRejected, type PartitionDeps } from "./partitioned-call.ts";
 const WATCH_MS = 10_000;
 /** The pause before a partition that has failed is watched again. */
 const RETRY_AFTER_MS = 250;
+/** The shortest time between two renewals of a watch whose only purpose is to update the number of receives. */
+const REPORT_EVERY_MS = 100;
 /** A partition that has had no leader for this long is not merely electing one. */
 export const DOWN_AFTER_MS = 2_000;
 
@@ -28,6 +31,8 @@ export class Source {
   ledAtMs: number;
   /** The leader that has the watch, or 0 if there is no watch. */
   watchedAt: NodeId | 0 = 0;
+  /** The number of waiting receives that the watch reports. */
+  reported = 0;
   readonly watch: CallSet;
 
   constructor(partition: Partition, watch: CallSet, nowMs: number) {
@@ -39,6 +44,7 @@ export class Source {
   endWatch(): void {
     this.watch.cancelAll();
     this.watchedAt = 0;
+    this.reported = 0;
   }
 }
 
@@ -63,6 +69,7 @@ export class Sources {
   #list: PartitionList | undefined;
   #isRefreshing = false;
   #nowMs = 0;
+  #nextReportMs = 0;
   #turn = 0;
   #isTurnOfOld = false;
 
@@ -80,6 +87,14 @@ export class Sources {
 
   get hasWatches(): boolean {
     return this.all.some(({ watchedAt }) => watchedAt !== 0);
+  }
+
+  /** True if a message in any partition would be noticed without waiting for a timer. */
+  get areAllWatched(): boolean {
+    return this.all.every(
+      ({ partition, watchedAt }) =>
+        watchedAt !== 0 && watchedAt === this.#deps.leaderOf(partition.group),
+    );
   }
 
   /** Follows this node's copy of the list, and the leaders of the partitions. */
@@ -127,14 +142,20 @@ export class Sources {
     return chosen;
   }
 
-  /** Starts a watch for each source from which no message is expected. */
-  watchEmpty(): void {
+  /** Starts a watch for each source from which no message is expected, if any receives are `waiting`. */
+  watchEmpty(waiting: number): void {
+    this.#endOutdatedReport(waiting);
+    if (waiting === 0) return;
+    let polls = this.all.some(({ reported }) => reported > 0) ? 0 : waiting;
     for (const source of this.all) {
       const { expected, watchedAt, retryAtMs, partition } = source;
       if (expected > 0 || watchedAt !== 0 || this.#nowMs < retryAtMs) continue;
       source.watchedAt = this.#deps.leaderOf(partition.group);
       if (source.watchedAt === 0) continue;
-      const request = { kind: "watch", queueId: partition.queueId, waitMs: WATCH_MS } as const;
+      const { queueId } = partition;
+      const request = { kind: "watch", queueId, waitMs: WATCH_MS, polls } as const;
+      source.reported = polls;
+      polls = 0;
       source.watch.call(partition.group, request, (reply) => this.#onWatched(source, reply));
     }
   }
@@ -169,8 +190,19 @@ export class Sources {
     for (const source of this.all) source.endWatch();
   }
 
+  /** Ends one watch if the reported number of receives is wrong, so that its successor reports the right one. */
+  #endOutdatedReport(waiting: number): void {
+    if (this.#nowMs < this.#nextReportMs) return;
+    const source =
+      this.all.find(({ reported }) => reported > 0) ??
+      this.all.find(({ watchedAt }) => watchedAt !== 0);
+    if (source === undefined || source.reported === waiting) return;
+    this.#nextReportMs = this.#nowMs + REPORT_EVERY_MS;
+    source.endWatch();
+  }
+
   #onWatched(source: Source, reply: EngineReply): void {
-    source.watchedAt = 0;
+    source.endWatch();
     if (reply.kind === "watched") source.expected = reply.receivable;
     else {
       this.onNothing(source, reply);

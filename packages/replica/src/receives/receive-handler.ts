@@ -25,7 +25,7 @@ import type { PausedQueues } from "./paused-queues.ts";
 import type { BudgetedRead } from "./response-budget.ts";
 import { undoGrantCommand } from "./undo-grant.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
-import { Watches } from "./watches.ts";
+import { type Watch, Watches } from "./watches.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {
@@ -107,9 +107,9 @@ export class ReceiveHandler {
     return this.#waiters.waiting;
   }
 
-  /** Returns the number of receives that are waiting on a queue. */
+  /** Returns the number of receives that are waiting on a queue, including those that its watches report. */
   waitingFor(queue: QueueId): number {
-    return this.#waiters.waitingFor(queue);
+    return this.#waiters.waitingFor(queue) + this.#watches.pollsFor(queue);
   }
 
   /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
@@ -190,10 +190,10 @@ export class ReceiveHandler {
     }
   }
 
-  /** Replies as soon as a partition has messages that no receive has claimed, or at `untilMs`. */
-  watch(ticket: Ticket, queue: QueueId, untilMs: number): void {
+  /** Replies as soon as a partition has messages that no receive has claimed, or when the watch expires. */
+  watch(queue: QueueId, watch: Watch): void {
     this.#lastReceives.record(queue, this.#nowMs, this.#deps.machine());
-    this.#watches.add(queue, ticket, untilMs);
+    this.#watches.add(queue, watch);
     this.#answerWatches(queue);
   }
 

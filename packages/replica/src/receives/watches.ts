@@ -13,9 +13,12 @@ const EXPIRE_EVERY_MS = 500;
 
 const NOTHING: EngineReply = { kind: "watched", receivable: 0 };
 
-interface Watch {
+/** One node's watch of a partition. */
+export interface Watch {
   readonly ticket: Ticket;
   readonly untilMs: number;
+  /** The number of receives at that node which the partition counts as waiting. */
+  readonly polls: number;
 }
 
 /** The watches of one period of leadership. */
@@ -28,14 +31,22 @@ export class Watches {
     return this.#count > 0 && this.#byQueue.has(queue);
   }
 
-  add(queue: QueueId, ticket: Ticket, untilMs: number): void {
+  /** Returns the number of receives that the watches of a queue report as waiting. */
+  pollsFor(queue: QueueId): number {
+    const watches = this.#byQueue.get(queue);
+    return (
+      watches?.reduce((sum, { ticket, polls }) => sum + (ticket.cancelled ? 0 : polls), 0) ?? 0
+    );
+  }
+
+  add(queue: QueueId, watch: Watch): void {
     if (this.#count >= WATCHES_MAX) {
-      ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
+      watch.ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
       return;
     }
     const watches = this.#byQueue.get(queue) ?? [];
     this.#byQueue.set(queue, watches);
-    watches.push({ ticket, untilMs });
+    watches.push(watch);
     this.#count += 1;
   }
 

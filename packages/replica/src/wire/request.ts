@@ -63,6 +63,7 @@ export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
       writer.u8(WATCH);
       writer.u48(request.queueId);
       writer.u32(request.waitMs);
+      writer.u32(request.polls);
       break;
     case "knowsReceive":
       writer.u8(KNOWS_RECEIVE);
@@ -148,9 +149,9 @@ function readRequest(
     case DRAIN_STAGE:
       return readAboutQueue(reader, "drainStage");
     case WATCH: {
-      const [id, waitMs] = [reader.u48(), reader.u32()];
+      const [id, waitMs, polls] = [reader.u48(), reader.u32(), reader.u32()];
       if (!reader.ok || id === 0 || reader.remaining > 0) return undefined;
-      return { kind: "watch", queueId: queueId(id), waitMs };
+      return { kind: "watch", queueId: queueId(id), waitMs, polls };
     }
     case KNOWS_RECEIVE:
       return { kind: "knowsReceive", command: reader.raw(reader.remaining) };

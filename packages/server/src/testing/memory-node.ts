@@ -105,10 +105,12 @@ export class MemoryNode {
     return this.#process?.engine.replica(CATALOGUE)?.isLeader === true;
   }
 
-  /** The number of long polls waiting in the groups that this node leads. */
+  /** The number of long polls at this node that wait only for a message, and not for an election or a timer. */
   get waiting(): number {
-    const replicas = [...(this.#process?.engine.replicas() ?? [])];
-    return replicas.reduce((sum, { waitingPolls }) => sum + waitingPolls, 0);
+    if (this.#process === undefined) return 0;
+    const { engine } = this.#process;
+    const partitioned = engine.partitions.lacksWatch ? 0 : engine.partitions.waitingPolls;
+    return [...engine.replicas()].reduce((sum, each) => sum + each.waitingPolls, partitioned);
   }
 
   /**
@@ -122,6 +124,7 @@ export class MemoryNode {
   /** Ends every long poll with an empty response, as a stopping node does. */
   endPolls(): void {
     for (const replica of this.#process?.engine.replicas() ?? []) replica.endPolls();
+    this.#process?.engine.partitions.endPolls();
   }
 
   /** Starts a new process on the existing disk. The caller must then open its engine. */

@@ -37,7 +37,7 @@ export const METRICS = {
   },
   kqueuey_receives_waiting: {
     type: "gauge",
-    help: "Number of receives waiting for a message in the queues that this node leads.",
+    help: "Number of receives waiting for a message at this node: in the queues that it leads, and in partitioned queues.",
   },
 
   kqueuey_queues: {

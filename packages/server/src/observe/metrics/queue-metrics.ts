@@ -65,9 +65,12 @@ export async function addLedQueueMetrics(
   const { engine } = sources;
   const catalogue = engine.replica(CATALOGUE);
   const led = [...engine.replicas()].filter(({ isLeader }) => isLeader);
+  const waiting = led.reduce(
+    (sum, each) => sum + each.waitingPolls,
+    engine.partitions.waitingPolls,
+  );
+  if (led.length > 0 || waiting > 0) exposition.add("kqueuey_receives_waiting", waiting);
   if (catalogue === undefined || led.length === 0) return;
-  const waiting = led.reduce((sum, { waitingPolls }) => sum + waitingPolls, 0);
-  exposition.add("kqueuey_receives_waiting", waiting);
   const own = await readLoads(catalogue.machine);
   const remote = await readRemoteQueues(catalogue.machine);
   if (led.includes(catalogue)) addCatalogueMetrics(exposition, catalogue.machine, { own, remote });
