@@ -49,9 +49,8 @@ test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
     const readsFile = release.level >= GROUPS_LEVEL;
     const refusal = readsFile ? /format 5.*newer version/ : /has version 2, this program reads 1/;
     if (readsFile) {
-      // The format of the file has not changed, so the release still takes a complete backup.
+      // The format of the file has not changed, so the release still takes a backup, which is restored below.
       await earlier.run(["backup", file, ...at]);
-      expect((await run(["verify", file])).stdout).toMatch(/1 message/);
     } else {
       // The release fails to take a backup, and keeps the file that it would have replaced.
       expect((await earlier.run(["backup", file, ...at], 2)).output).toMatch(refusal);
@@ -65,7 +64,7 @@ test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
     const { directory } = refused.node(1);
     expect(existsSync(directory) ? readdirSync(directory) : []).toEqual([]);
 
-    await run(["restore", repository, ...identityFlags(refused, 1)]);
+    await run(["restore", readsFile ? file : repository, ...identityFlags(refused, 1)]);
     refused.startAll();
     await refused.leader();
     const { stdout } = await run(["receive", "orders", "--json", "--endpoint", refused.url(1)]);
