@@ -2,6 +2,12 @@
 import assert from "node:assert/strict";
 import type { Client, Message, QueueDescription } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import {
+  checkLoggedPartitions,
+  checkPartitions,
+  LOGGED_QUEUE,
+  PARTITIONED_QUEUES,
+} from "./partitioned-contents.ts";
 
 const RETENTION_MS = 1_209_600_000;
 const LEASE_MS = 43_200_000;
@@ -27,13 +33,17 @@ export interface Notes {
   readonly key?: string;
   /** The id of a dead letter on its way from the queue `failing` to `failed`, in fixtures with data groups. */
   readonly deadLetterId?: string;
+  /** The receipt handle of a message in the queue `spread`, in fixtures with partitions. */
+  readonly heldInPartition?: string;
 }
 
 /** Decodes the metadata of a fixture. */
 export function notesOf(value: unknown): Notes {
   const key = textAt(value, "key");
   const deadLetterId = textAt(value, "deadLetterId");
+  const heldInPartition = textAt(value, "heldInPartition");
   return {
+    ...(heldInPartition === "" ? {} : { heldInPartition }),
     ...(key === "" ? {} : { key }),
     ...(deadLetterId === "" ? {} : { deadLetterId }),
     writtenAtMs: numberAt(value, "writtenAtMs"),
@@ -89,11 +99,11 @@ function order(number: number): { body: string; attributes: Record<string, strin
 
 /** Throws unless everything that `populate` stored is present and unchanged. */
 export async function checkContents(client: Client, notes: Notes): Promise<void> {
-  const { deadLetterId } = notes;
-  const described = await checkQueues(
-    client,
-    deadLetterId === undefined ? [] : ["failed", "failing"],
-  );
+  const { deadLetterId, heldInPartition } = notes;
+  const described = await checkQueues(client, [
+    ...(deadLetterId === undefined ? [] : ["failed", "failing"]),
+    ...(heldInPartition === undefined ? [] : [LOGGED_QUEUE, ...PARTITIONED_QUEUES]),
+  ]);
   const waiting = MESSAGES + AFTER_CHECKPOINT - DELETED - IN_FLIGHT;
   assert.deepEqual([described.available, described.inFlight], [waiting, IN_FLIGHT]);
 
@@ -109,11 +119,15 @@ export async function checkContents(client: Client, notes: Notes): Promise<void>
   await checkFifo(client, notes.step);
   if (notes.key !== undefined) await checkKey(client, notes.key);
   if (deadLetterId !== undefined) await checkDeadLetter(client, deadLetterId);
+  if (heldInPartition === undefined) return;
+  await checkPartitions(client, heldInPartition);
+  await checkLoggedPartitions(client);
 }
 
 /** Throws unless a cluster that was restored from a backup has all messages. A restore ends every lease. */
 export async function checkRestoredContents(client: Client, notes: Notes): Promise<void> {
-  await checkQueues(client, []);
+  const hasPartitions = notes.heldInPartition !== undefined;
+  await checkQueues(client, hasPartitions ? PARTITIONED_QUEUES : []);
   const count = MESSAGES + AFTER_CHECKPOINT - DELETED;
   const orders = await client.queue("orders").receive({ maxMessages: 1_000 });
   assert.deepEqual(
@@ -128,12 +142,13 @@ export async function checkRestoredContents(client: Client, notes: Notes): Promi
     );
   }
   if (notes.key !== undefined) await checkKey(client, notes.key);
+  if (hasPartitions) await checkPartitions(client, undefined);
 }
 
 /** Checks the list of queues and the definition of `orders`, and returns that queue's description. */
 async function checkQueues(client: Client, others: readonly string[]): Promise<QueueDescription> {
   const { queues } = await client.listQueues();
-  assert.deepEqual(queues, ["bulk", "dead", ...others, "orders", "steps.fifo"]);
+  assert.deepEqual(queues, ["bulk", "dead", "orders", "steps.fifo", ...others].sort());
   const described = await client.describeQueue("orders");
   const { visibilityTimeoutMs, retentionMs, deadLetter } = described.attributes;
   assert.deepEqual({ visibilityTimeoutMs, retentionMs, deadLetter }, ATTRIBUTES);

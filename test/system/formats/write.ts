@@ -2,7 +2,7 @@
  * Records the data directories and a backup of the current version as fixtures for formats.test.ts. Run it once for
  * each new format, with the fixtures' name, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 0.3.0-groups
+ *     node scripts/run.mjs test/system/formats/write.ts 0.4.0-partitions
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -16,6 +16,7 @@ import { filesOf } from "../nemesis/corruption.ts";
 import { populate, useDeduplicationKey } from "./contents.ts";
 import { BACKUP_FILE, BACKUP_FOLDER, CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
 import { pack } from "./packed-folders.ts";
+import { changePartitionsInLog, populatePartitions } from "./partitioned-contents.ts";
 
 /** With four nodes, every node lacks one group, and one group can be stopped while another works. */
 const NODES = 4;
@@ -24,7 +25,7 @@ const KEY = "order-17";
 const WAIT_MS = 300_000;
 
 const [name] = process.argv.slice(2);
-if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.3.0");
+if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.4.0");
 
 // Elections are not the subject here, and a busy machine would cause many.
 const flags = ["--election-timeout-ms", "8000"];
@@ -36,11 +37,13 @@ try {
   await cluster.leader();
   await dropReplicas();
   mkdirSync(backupFolder);
-  const notes = { key: KEY, ...(await populate(client, checkpointAll)) };
+  const plain = await populate(client, checkpointAll);
   await archiveKey();
+  const notes = { key: KEY, heldInPartition: await populatePartitions(client), ...plain };
   await backUp();
   save(BACKUP_FOLDER, pack(backupFolder, { ...notes, writtenAtMs: Date.now() }));
   rmSync(backupFolder, { recursive: true });
+  await changePartitionsInLog(client);
   const deadLetterId = await strandDeadLetter();
   await stop(cluster.running);
   const all = { ...notes, deadLetterId, nodes: NODES, writtenAtMs: Date.now() };
