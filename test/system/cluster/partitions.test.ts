@@ -57,12 +57,10 @@ test("a partitioned queue works on a secured cluster through a follower, and is 
   await until(
     async () => {
       const { groups = [] } = await admin.clusterStatus();
-      return (
-        new Set(groups.filter(({ id }) => id !== 0).flatMap(({ leader }) => leader ?? [])).size ===
-        3
-      );
+      // Each node founds one group and leads it at first. Waiting for that balance would be slow after an election.
+      return groups.filter(({ id, isFounding }) => id !== 0 && !isFounding).length === 3;
     },
-    { what: "every node to lead a data group" },
+    { what: "three data groups" },
   );
   const follower = source.url(source.otherThan((await admin.clusterStatus()).leader ?? 0));
   await asAdmin(follower, "queue", "create", "jobs", "--partitions", "4");

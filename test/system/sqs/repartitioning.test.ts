@@ -1,34 +1,62 @@
-/** Tests changing the partitions of a FIFO queue that is under load from the AWS SDK, while a leader is killed. */
+/**
+ * Tests changing the partitions of a FIFO queue that is under load from the AWS SDK, while a leader is killed.
+ *
+ * A message group moves to a new partition only when it is empty. The senders therefore send in bursts, between which
+ * their groups drain, and the test holds some groups back in each generation of partitions. A message that overtook a
+ * held one by way of a newer partition would be delivered out of order.
+ */
 import {
   CreateQueueCommand,
   DeleteMessageBatchCommand,
   GetQueueAttributesCommand,
+  type Message,
   ReceiveMessageCommand,
   SendMessageBatchCommand,
   SetQueueAttributesCommand,
   SQSClient,
 } from "@aws-sdk/client-sqs";
-import { createClient } from "@kqueuey/client";
+import { createAdminClient, createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
+import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { CREDENTIALS } from "../sdk/scenario.ts";
 
+const QUEUE = "orders.fifo";
 const SENDERS = 4;
-const GROUPS_PER_SENDER = 6;
-const RECEIVERS = 6;
-/** The number of messages that are acknowledged between two steps of the test. */
-const MESSAGES_PER_STEP = 240;
+const GROUPS_PER_SENDER = 8;
+const BATCHES_PER_BURST = 3;
+const RECEIVERS = 4;
+/** The number of messages that a group gets in each step of the test while it is held back. */
+const HELD_PER_STEP = 2;
 
-/** Senders and receivers that share one FIFO queue, and record what they see. */
+/** One message group. The body of each of its messages is the message's position in the group. */
+interface Group {
+  readonly id: string;
+  /** The ids of the messages whose sends were confirmed, by position. */
+  readonly sent: string[];
+  /** The ids under which the messages were delivered, by position. */
+  readonly delivered: string[];
+  /** The number of messages that the receivers have finished. Only the next one may be delivered first in a batch. */
+  finished: number;
+  /** The number of messages whose acknowledgements have completed. */
+  acknowledged: number;
+  /** Set while the group is held back: the latest delivery of each position, and the size at which sends stop. */
+  held: { readonly deliveries: Message[]; readonly sentMax: number } | undefined;
+}
+
+/** Senders and receivers that share one FIFO queue. The receivers check the order of every delivery. */
 class Load {
-  /** The number of confirmed messages by message group. Each message's body is its position in its group. */
-  readonly sent = new Map<string, number>();
-  /** The bodies of each message group's deliveries, including redeliveries. */
-  readonly received = new Map<string, number[]>();
-  acknowledged = 0;
+  /** The message groups of each sender. */
+  readonly groups: readonly (readonly Group[])[] = Array.from({ length: SENDERS }, (_, sender) =>
+    Array.from({ length: GROUPS_PER_SENDER }, (_unused, at) => {
+      const id = `g${sender}-${at}`;
+      return { id, sent: [], delivered: [], finished: 0, acknowledged: 0, held: undefined };
+    }),
+  );
   isSending = true;
   isReceiving = true;
+  readonly #byId = new Map(this.groups.flat().map((group) => [group.id, group]));
   readonly #sqs: SQSClient;
   readonly #url: string;
 
@@ -37,85 +65,165 @@ class Load {
     this.#url = url;
   }
 
-  /** Each batch has one message for each of the sender's groups, so it spans partitions. */
-  async send(sender: number): Promise<void> {
-    const groups = Array.from({ length: GROUPS_PER_SENDER }, (_, at) => `g${sender}-${at}`);
-    for (let position = 0; this.isSending; position++) {
-      const MessageBody = String(position);
-      const Entries = groups.map((Id) => ({
-        Id,
-        MessageGroupId: Id,
-        MessageDeduplicationId: `${Id}:${position}`,
-        MessageBody,
-      }));
-      const command = new SendMessageBatchCommand({ QueueUrl: this.#url, Entries });
-      expect((await this.#sqs.send(command)).Failed ?? []).toEqual([]);
-      for (const group of groups) this.sent.set(group, position + 1);
+  async send(groups: readonly Group[]): Promise<void> {
+    const isDrained = ({ held, acknowledged, sent }: Group): boolean =>
+      held !== undefined || acknowledged === sent.length;
+    while (this.isSending) {
+      for (let batch = 0; batch < BATCHES_PER_BURST; batch++) await this.#sendBatch(groups);
+      await until(() => !this.isSending || groups.every(isDrained), { what: "a burst to drain" });
     }
   }
 
   async receive(): Promise<void> {
-    const QueueUrl = this.#url;
-    const input = { QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1, VisibilityTimeout: 10 };
+    const input = { QueueUrl: this.#url, MaxNumberOfMessages: 10, WaitTimeSeconds: 1 };
     while (this.isReceiving) {
       const { Messages = [] } = await this.#sqs.send(
         new ReceiveMessageCommand({ ...input, MessageSystemAttributeNames: ["MessageGroupId"] }),
       );
-      for (const { Body, Attributes: { MessageGroupId: group = "" } = {} } of Messages) {
-        this.received.set(group, [...(this.received.get(group) ?? []), Number(Body)]);
+      const next = new Map<Group, number>();
+      for (const message of Messages) {
+        const group = this.#groupOf(message);
+        const position = Number(message.Body);
+        // A redelivery after an expired lease may start at an earlier position.
+        expect(position, group.id).toBeLessThanOrEqual(next.get(group) ?? group.finished);
+        next.set(group, position + 1);
+        group.delivered[position] ??= message.MessageId ?? "";
+        expect(message.MessageId, `a copy in ${group.id}`).toBe(group.delivered[position]);
+        if (group.held !== undefined) group.held.deliveries[position] = message;
       }
-      if (Messages.length === 0) continue;
-      const Entries = Messages.map(({ ReceiptHandle }, at) => ({ Id: `d${at}`, ReceiptHandle }));
-      const deleted = await this.#sqs.send(new DeleteMessageBatchCommand({ QueueUrl, Entries }));
-      this.acknowledged += deleted.Successful?.length ?? 0;
+      await this.#finish(Messages.filter((message) => this.#groupOf(message).held === undefined));
     }
+  }
+
+  /** Makes the receivers keep the messages of each sender's first `count` groups, and allows each some more sends. */
+  hold(count: number): void {
+    for (const group of this.groups.flatMap((groups) => groups.slice(0, count))) {
+      const deliveries = group.held?.deliveries ?? [];
+      group.held = { deliveries, sentMax: group.sent.length + HELD_PER_STEP };
+    }
+  }
+
+  /** Finishes the messages that were held back. */
+  async release(): Promise<void> {
+    const finishing = this.groups.flat().map((group) => {
+      const deliveries = Object.values(group.held?.deliveries ?? []);
+      group.held = undefined;
+      return this.#finish(deliveries);
+    });
+    await Promise.all(finishing);
+  }
+
+  /** A batch has one message for each group, so it spans partitions. */
+  async #sendBatch(all: readonly Group[]): Promise<void> {
+    const groups = all.filter(({ held, sent }) => held === undefined || sent.length < held.sentMax);
+    const Entries = groups.map(({ id, sent }) => ({
+      Id: id,
+      MessageGroupId: id,
+      MessageDeduplicationId: `${id}:${sent.length}`,
+      MessageBody: String(sent.length),
+    }));
+    const command = new SendMessageBatchCommand({ QueueUrl: this.#url, Entries });
+    const { Failed = [], Successful = [] } = await this.#sqs.send(command);
+    expect(Failed).toEqual([]);
+    for (const { Id = "", MessageId = "" } of Successful) this.#byId.get(Id)?.sent.push(MessageId);
+  }
+
+  async #finish(messages: readonly Message[]): Promise<void> {
+    if (messages.length === 0) return;
+    const advance = (count: "finished" | "acknowledged"): void => {
+      for (const message of messages) {
+        const group = this.#groupOf(message);
+        group[count] = Math.max(group[count], Number(message.Body) + 1);
+      }
+    };
+    advance("finished");
+    const Entries = messages.map(({ ReceiptHandle }, at) => ({ Id: `d${at}`, ReceiptHandle }));
+    await this.#sqs.send(new DeleteMessageBatchCommand({ QueueUrl: this.#url, Entries }));
+    advance("acknowledged");
+  }
+
+  #groupOf({ Attributes }: Message): Group {
+    const group = this.#byId.get(Attributes?.MessageGroupId ?? "");
+    if (group === undefined) throw new Error("a message has an unknown group");
+    return group;
   }
 }
 
-test("a FIFO queue under load goes from 1 to 8 to 2 partitions while a leader is killed, in order and without loss", async () => {
+/** Starts a cluster, and creates the queue through the node that will survive, which does not lead the queue. */
+async function start() {
   const cluster = await startCluster();
-  // The victim leads group 0, which coordinates the change, and like every node it gets some of the partitions.
-  const victim = await cluster.leader();
-  const endpoint = cluster.url(cluster.otherThan(victim));
-  const sqs = new SQSClient({
-    endpoint,
-    region: "eu-west-1",
-    credentials: CREDENTIALS,
-    maxAttempts: 20,
-  });
+  const survivor = cluster.otherThan(await cluster.leader({ group: FIRST_DATA_GROUP }));
+  const endpoint = cluster.url(survivor);
+  const options = { endpoint, region: "eu-west-1", credentials: CREDENTIALS, maxAttempts: 20 };
+  const sqs = new SQSClient(options);
   onTestFinished(() => sqs.destroy());
-  await using client = createClient({ endpoints: [endpoint] });
+  const client = createClient({ endpoints: [endpoint] });
+  onTestFinished(() => client.close());
+  const Attributes = { FifoQueue: "true", VisibilityTimeout: "5" };
   const { QueueUrl = "" } = await sqs.send(
-    new CreateQueueCommand({ QueueName: "orders.fifo", Attributes: { FifoQueue: "true" } }),
+    new CreateQueueCommand({ QueueName: QUEUE, Attributes }),
   );
+  return { cluster, survivor, sqs, client, QueueUrl };
+}
+
+test("a FIFO queue under load goes from 1 to 8 to 2 partitions while a leader is killed, in order and without loss", async () => {
+  const { cluster, survivor, sqs, client, QueueUrl } = await start();
+  const admin = createAdminClient({ endpoints: cluster.endpoints });
   const set = (Attributes: Record<string, string>) =>
     sqs.send(new SetQueueAttributesCommand({ QueueUrl, Attributes }));
   const load = new Load(sqs, QueueUrl);
-  const senders = Promise.all(Array.from({ length: SENDERS }, (_, sender) => load.send(sender)));
+  const senders = Promise.all(load.groups.map((groups) => load.send(groups)));
   const all = Promise.all([senders, ...Array.from({ length: RECEIVERS }, () => load.receive())]);
   const whileLoaded = (condition: () => boolean | Promise<boolean>, what: string) =>
     Promise.race([all, until(condition, { what })]);
+  // Among this many batches is a whole burst that starts after the groups have drained.
   const progress = (): Promise<unknown> => {
-    const goal = load.acknowledged + MESSAGES_PER_STEP;
-    return whileLoaded(() => load.acknowledged >= goal, "more messages to be acknowledged");
+    const goals = load.groups
+      .flat()
+      .filter(({ held }) => held === undefined)
+      .map(({ sent }) => ({ sent, goal: sent.length + 2 * BATCHES_PER_BURST }));
+    return whileLoaded(() => goals.every(({ sent, goal }) => sent.length >= goal), "more sends");
+  };
+  const occupied = async (generation: number) => {
+    const { partitions = [] } = await client.describeQueue(QUEUE);
+    return partitions.filter(
+      (each) => each.generation === generation && each.available + each.inFlight > 0,
+    );
   };
   try {
+    load.hold(1);
     await progress();
     await set({ Partitions: "8", DeduplicationScope: "messageGroup" });
-    await whileLoaded(async () => {
-      const { partitions = [] } = await client.describeQueue("orders.fifo");
-      const used = partitions.filter(
-        (each) => !each.isDraining && each.available + each.inFlight > 0,
-      );
-      return used.length > 1;
-    }, "several of the eight partitions to hold messages");
     await progress();
-    await Promise.all([set({ Partitions: "2" }), cluster.kill(victim)]);
+    load.hold(4);
+    await progress();
+    // The victim leads one of the eight partitions that has messages, and group 0, which coordinates the next change.
+    const victim = await until(
+      async () => {
+        const [used, { groups }] = await Promise.all([occupied(1), cluster.status(survivor)]);
+        const leaders = groups.filter(({ id }) => used.some(({ raftGroup }) => raftGroup === id));
+        const leader = leaders.find(
+          (each) => each.leader !== 0 && each.leader !== survivor,
+        )?.leader;
+        if (leader !== undefined) await admin.transferLeadership(leader);
+        return leader;
+      },
+      { what: "another node to lead a partition with messages and group 0" },
+    );
+    await Promise.race([all, Promise.all([set({ Partitions: "2" }), cluster.kill(victim)])]);
+    await progress();
+    load.hold(6);
+    await progress();
+    // The held groups hash to at least four of the eight partitions, and to both of the two.
+    expect(await occupied(0)).toHaveLength(1);
+    expect((await occupied(1)).length).toBeGreaterThanOrEqual(4);
+    expect(await occupied(2)).toHaveLength(2);
+    await load.release();
     await progress();
     load.isSending = false;
     await senders;
     await whileLoaded(async () => {
-      const { available, inFlight } = await client.describeQueue("orders.fifo");
+      const { available, inFlight } = await client.describeQueue(QUEUE);
       return available + inFlight === 0;
     }, "the queue to be empty");
   } finally {
@@ -128,14 +236,5 @@ test("a FIFO queue under load goes from 1 to 8 to 2 partitions while a leader is
     new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ["All"] }),
   );
   expect(Attributes).toMatchObject({ Partitions: "2", DeduplicationScope: "messageGroup" });
-  expect(load.sent.size).toBe(SENDERS * GROUPS_PER_SENDER);
-  for (const [group, count] of load.sent) {
-    // A lease that expires during the failover causes a redelivery, so only first deliveries are compared.
-    const firstDeliveries = [...new Set(load.received.get(group))];
-    expect(firstDeliveries, group).toEqual(
-      Array.from({ length: count }, (_, position) => position),
-    );
-  }
-  const total = [...load.sent.values()].reduce((sum, count) => sum + count, 0);
-  expect(load.acknowledged).toBeLessThanOrEqual(total);
+  for (const { id, sent, delivered } of load.groups.flat()) expect(delivered, id).toEqual(sent);
 });
