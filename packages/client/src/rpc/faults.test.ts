@@ -150,6 +150,18 @@ describe("leader routing", () => {
     expect(await code).toBe("UNAVAILABLE");
   });
 
+  test("a call that times out during a retry names the error of the earlier attempt", async () => {
+    const { cluster, client, requests, rules } = await start();
+    const unavailable = new KQueueyError("UNAVAILABLE", "group 3 has no leader");
+    rules.verdict = () => (requests.length === 1 ? unavailable : "ignore");
+    const result = client.describeQueue("q", { timeoutMs: 1_000 }).catch((error: unknown) => error);
+    await cluster.advance(1_000);
+    expect(await result).toMatchObject({
+      code: "DEADLINE_EXCEEDED",
+      message: expect.stringContaining("group 3 has no leader"),
+    });
+  });
+
   test("the client connects to nodes outside endpoints, unless discover is false", async () => {
     const cluster = createTestCluster({ time: "manual", nodes: 3 });
     cluster.elect(3);

@@ -402,8 +402,10 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.fail(last ?? unreachableCluster(this.#pool));
       return;
     }
+    // The last error names what is unavailable, such as one partition, and many callers log only the message.
+    const why = last === undefined ? "" : `; an earlier attempt failed with: ${last.message}`;
     const message = this.#hasPermit
-      ? `timed out: no response within ${timeoutMs} ms`
+      ? `timed out: no response within ${timeoutMs} ms${why}`
       : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
     const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
     const options = last === undefined ? { details } : { details, cause: last };
