@@ -31,6 +31,10 @@ test("the console partitions a FIFO queue and shows the progress", async ({ skip
   await page.getByRole("tab", { name: "Statistics" }).click();
   await partitions.getByText("draining, with 6 messages left").waitFor();
   expect(await partitions.getByRole("cell", { name: "open" }).count()).toBe(3);
+  expect(await partitions.getByRole("cell", { name: "draining" }).count()).toBe(2);
   expect(await accessibilityViolations(page)).toEqual([]);
+
+  await client.purgeQueue("orders.fifo");
+  await partitions.getByText("2 earlier partitions are empty").waitFor();
   expect(errors).toEqual([]);
 });

@@ -6,13 +6,13 @@ import { count, sentence } from "../../text/format.ts";
 
 const COLUMNS = [
   "Partition",
+  "State",
   "Available",
   "In flight",
   "Delayed",
   "Group",
   "Leader",
   "Replicas",
-  "State",
 ];
 
 /** Shows a table with one row per partition. */
@@ -48,13 +48,19 @@ export function Partitions({
               return (
                 <tr key={partitionName(partition)}>
                   <th scope="row">{partitionName(partition)}</th>
+                  <td>
+                    {partition.isDraining ? (
+                      <span className="tag tag--warn">draining</span>
+                    ) : (
+                      "open"
+                    )}
+                  </td>
                   <td>{count(partition.available)}</td>
                   <td>{count(partition.inFlight)}</td>
                   <td>{count(partition.delayed)}</td>
                   <td>{partition.raftGroup}</td>
                   <td>{group && leader}</td>
                   <td>{group?.replicas.join(", ")}</td>
-                  <td>{partition.isDraining ? "draining" : "open"}</td>
                 </tr>
               );
             })}
