@@ -142,7 +142,7 @@ export class ClientQueue implements Queue {
     this.name = name;
     this.#workers = workers;
     this.#tracing = tracing;
-    this.#sender = new Sender(name, rpc, ids, batch);
+    this.#sender = new Sender(name, { rpc, ids, describe: others.describe }, batch);
     // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
     // them with a custom transport either, because a test's virtual clock may never advance.
     const isFifo = isFifoQueueName(name);

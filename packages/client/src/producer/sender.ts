@@ -13,7 +13,7 @@ import {
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
-import type { BatchOptions } from "../api/client-types.ts";
+import type { BatchOptions, QueueDescription } from "../api/client-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
   CallOptions,
@@ -61,6 +61,14 @@ interface SendEntry {
   isAbandoned: boolean;
 }
 
+/** The collaborators of `Sender`. */
+export interface SenderDeps {
+  readonly rpc: RpcClient;
+  readonly ids: RequestIds;
+  /** Reads the queue's attributes. It succeeds while a partition is unavailable. */
+  describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
+}
+
 /** Implements `send` and `sendBatch` for one queue. */
 export class Sender {
   readonly #queue: string;
@@ -69,9 +77,12 @@ export class Sender {
   readonly #config: BatcherConfig;
   readonly #lanes: SendLanes<SendEntry>;
   readonly #traits: QueueTraits;
+  readonly #describe: SenderDeps["describe"];
   #hasWarned = false;
+  #isDescribing = false;
 
-  constructor(queue: string, rpc: RpcClient, ids: RequestIds, config: BatcherConfig) {
+  constructor(queue: string, { rpc, ids, describe }: SenderDeps, config: BatcherConfig) {
+    this.#describe = describe;
     this.#queue = queue;
     this.#traits = { name: queue, isFifo: isFifoQueueName(queue) };
     this.#rpc = rpc;
@@ -297,11 +308,29 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         write,
+        attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
       },
       options,
     );
   }
+
+  /**
+   * Looks up the number of partitions when one of them is unavailable. Only the response to a forwarded call states
+   * that number, and a sender whose batches all span the unavailable partition would never get one.
+   */
+  readonly #checkPartitions = ({ code, message }: KQueueyError): void => {
+    if (this.#isDescribing || code !== "UNAVAILABLE" || !message.startsWith("partition ")) return;
+    this.#isDescribing = true;
+    void this.#describe(this.#queue)
+      .then(
+        ({ attributes }) => this.#rpc.learnPartitionCount(this.#queue, attributes.partitions ?? 1),
+        noop,
+      )
+      .finally(() => {
+        this.#isDescribing = false;
+      });
+  };
 
   /** Emits the server's first warning about this queue as a process warning. */
   #reportWarning(response: HotSendResponse): HotSendResponse {

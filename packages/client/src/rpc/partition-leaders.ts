@@ -33,14 +33,18 @@ export class PartitionLeaders {
 
   /** Records the leader of the partition that `key` selects among `count` partitions. */
   set(queue: string, key: PartitionKey, count: number, url: string): void {
-    let leaders = this.#queues.get(queue);
-    if (leaders?.count !== count) {
-      if (this.#queues.size >= QUEUES_MAX) this.#queues.clear();
-      leaders = { count, byIndex: new Map(), byGroup: leaders?.byGroup ?? new Map() };
-      this.#queues.set(queue, leaders);
-    }
-    if (typeof key === "number") leaders.byGroup.set(key, url);
-    else leaders.byIndex.set(routeOfRequestId(key) % count, url);
+    this.setCount(queue, count);
+    const leaders = this.#queues.get(queue);
+    if (typeof key === "number") leaders?.byGroup.set(key, url);
+    else leaders?.byIndex.set(routeOfRequestId(key) % count, url);
+  }
+
+  /** Records the number of partitions. A new number discards the leaders that are known by index. */
+  setCount(queue: string, count: number): void {
+    const leaders = this.#queues.get(queue);
+    if (leaders?.count === count) return;
+    if (this.#queues.size >= QUEUES_MAX) this.#queues.clear();
+    this.#queues.set(queue, { count, byIndex: new Map(), byGroup: leaders?.byGroup ?? new Map() });
   }
 
   /** Forgets a queue that is not partitioned, or not any more because it was deleted and created again. */

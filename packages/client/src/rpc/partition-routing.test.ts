@@ -11,6 +11,7 @@ import {
   FRAME_KIND,
   type Frame,
   groupOfReceipt,
+  KQueueyError,
   METHOD,
   routeOfRequestId,
   WireWriter,
@@ -58,13 +59,15 @@ async function start(name: string) {
       const hints = new Map<number, string>();
       const received = (bytes: Uint8Array): void => {
         const { requestId, kind, payloadStart } = decodeFrame(bytes);
-        const leaderUrl = kind === FRAME_KIND.response ? hints.get(requestId) : undefined;
-        if (leaderUrl === undefined) {
+        if (kind !== FRAME_KIND.response) {
           events.received(bytes);
           return;
         }
+        // The cluster's own hints are dropped, because they name other leaders than this wrapper has chosen.
+        const leaderUrl = hints.get(requestId);
+        const hint = leaderUrl === undefined ? {} : { leaderUrl, partitions: COUNT };
         const writer = new WireWriter();
-        beginFrame(writer, { requestId, kind, leaderUrl, partitions: COUNT });
+        beginFrame(writer, { requestId, kind, ...hint });
         writer.raw(bytes.subarray(payloadStart));
         events.received(writer.take());
       };
@@ -159,6 +162,28 @@ test("a FIFO partition that does not respond delays only its own message groups"
   expect(stored).toBeGreaterThan(100);
   expect(stored % 10).toBe(0);
   expect(calls.filter(({ slot }) => slot === 0)).toHaveLength(1);
+});
+
+test("a sender that gets no leader hints batches by partition once an error names a partition", async () => {
+  const failure = "partition 1-0, in group 1, is unavailable: no leader";
+  let sends = 0;
+  const cluster = createTestCluster({
+    intercept: ({ method }) => {
+      if (method !== "send") return "answer";
+      sends += 1;
+      return sends === 1 ? new KQueueyError("UNAVAILABLE", failure) : "answer";
+    },
+  });
+  await using client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
+  await client.createQueue("q.fifo", { attributes: { partitions: COUNT, fifo: FIFO } });
+  const queue = client.queue("q.fifo");
+  const sendToAllGroups = (body: string) =>
+    Promise.all(Array.from({ length: 30 }, (_, at) => queue.send({ body, groupId: `g${at}` })));
+  await sendToAllGroups("first");
+  await client.describeQueue("q.fifo");
+  expect(sends).toBe(2);
+  await sendToAllGroups("second");
+  expect(sends).toBe(2 + COUNT);
 });
 
 test("a partition that does not respond holds back no acknowledgements of the others", async () => {

@@ -166,6 +166,11 @@ export class Pool {
     this.#partitionLeaders.set(queue, key, count, this.#connectAdvertised(leaderUrl) ?? "");
   }
 
+  /** Records the queue's number of partitions without any of their leaders. */
+  learnPartitionCount(queue: string, count: number): void {
+    this.#partitionLeaders.setCount(queue, count);
+  }
+
   /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
   partitionCountOf(queue: string): number {
     return this.#partitionLeaders.countOf(queue);

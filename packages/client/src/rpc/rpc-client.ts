@@ -62,6 +62,8 @@ export interface Call<A> {
   write(writer: WireWriter): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
   read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
+  /** Called when an attempt has failed with an error that may be retried. */
+  attemptFailed?(error: KQueueyError): void;
   /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
   abandoned?(): void;
   /** Receives the response to a cancelled request, or undefined if none will arrive. */
@@ -120,6 +122,11 @@ export class RpcClient {
   /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
   partitionCountOf(queue: string): number {
     return this.#pool.partitionCountOf(queue);
+  }
+
+  /** Records the number of partitions that a description of the queue has stated. */
+  learnPartitionCount(queue: string, count: number): void {
+    this.#pool.learnPartitionCount(queue, count);
   }
 
   /** Executes a call. Rejects with a `KQueueyError`. `options.timeoutMs` overrides the default timeout. */
@@ -308,6 +315,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#lastError = error;
+    this.#call.attemptFailed?.(error);
     this.#options.stuck?.add(this);
     const { leaderUrl, retryAfterMs } = error.details;
     const hinted = typeof leaderUrl === "string";
