@@ -93,6 +93,7 @@ export interface DescribeOptions {
   /**
    * True if the caller reads neither the message counts nor the list of partitions. A partitioned queue is then
    * described by group 0 alone, with counts of 0, so the call succeeds while a partition is unavailable.
+   * `attributes.partitions` still shows that the queue is partitioned.
    */
   readonly omitCounts: boolean;
 }

@@ -20,9 +20,9 @@ export function withPartitions(broker: Broker, partitions: number): Broker {
     },
     describeQueue: async (...args) => {
       const { partitions: _, ...description } = await broker.describeQueue(...args);
-      const { name, attributes } = description;
-      if (attributes.partitions !== partitions) throw new Error(`queue ${name} is not partitioned`);
-      return description;
+      const { partitions: found, ...attributes } = description.attributes;
+      if (found !== partitions) throw new Error(`queue ${description.name} is not partitioned`);
+      return { ...description, attributes };
     },
   };
   return new Proxy(broker, {

@@ -262,6 +262,19 @@ test("with data groups, the nodes together export every queue and every message 
   expect(valuesOf('kqueuey_term{group="1"}')).toHaveLength(3);
 });
 
+test("a long poll of a partitioned queue is reported by the node that took it, even if that leads no group", async () => {
+  const bench = new PartitionBench();
+  const { cluster } = bench;
+  const { leader, follower } = cluster;
+  await bench.create("q", { partitions: 2 });
+  cluster.advanceUntil("one node leads all groups", () => cluster.gatherLeadership(leader));
+  void follower.broker.receive(call, "q", { maxMessages: 1, waitMs: 20_000 });
+  await bench.describe("q");
+  const waitingAt = async (node: MemoryCluster["leader"]) =>
+    read(await expose(node, new CallMetrics(() => 0))).get("kqueuey_receives_waiting");
+  expect([await waitingAt(follower), await waitingAt(leader)]).toEqual([1, 0]);
+});
+
 test("each partition is reported once, and a queue that leaves group 0 is counted once", async () => {
   const bench = new PartitionBench({ groups: false });
   for (const queue of ["dead", "old"]) await bench.create(queue);

@@ -35,7 +35,8 @@ export function fifoTexts(queue: QueueDescription): Readonly<Record<string, stri
   const { fifo } = queue.attributes;
   if (fifo === undefined) return {};
   // A scope that was set after creation is returned but has no effect. Only partitioning changes the real scope.
-  const displayed = queue.partitions === undefined ? queue.extra["DeduplicationScope"] : undefined;
+  const displayed =
+    queue.attributes.partitions === undefined ? queue.extra["DeduplicationScope"] : undefined;
   return {
     FifoQueue: "true",
     ContentBasedDeduplication: String(fifo.contentBasedDeduplication),

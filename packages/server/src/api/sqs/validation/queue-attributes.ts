@@ -148,7 +148,7 @@ export function asFifoChange(changes: AttributeChanges, queue: QueueDescription)
   }
   const scope = fifo["DeduplicationScope"];
   const { partitions } = changes.attributes;
-  if (scope === "queue" && (queue.partitions !== undefined || (partitions ?? 1) > 1)) {
+  if (scope === "queue" && (queue.attributes.partitions !== undefined || (partitions ?? 1) > 1)) {
     const reason = "A partitioned queue needs the DeduplicationScope messageGroup.";
     throw invalidValueBecause("DeduplicationScope", reason);
   }
@@ -279,7 +279,7 @@ export function writeAttributes(
   for (const name of names) {
     if (name !== "All" && !isKnown(name)) throw unknownAttribute(name);
   }
-  const hasPartitions = queue.partitions !== undefined || names.includes(PARTITIONS);
+  const hasPartitions = queue.attributes.partitions !== undefined || names.includes(PARTITIONS);
   const all = hasPartitions ? [...ALL_NAMES, PARTITIONS] : ALL_NAMES;
   const wanted = names.includes("All") ? all : names;
   const written: Record<string, string> = {};
