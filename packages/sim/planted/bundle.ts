@@ -20,7 +20,6 @@ export async function bundle(patches: readonly Patch[], outfile: string): Promis
     platform: "node",
     target: "node20",
     conditions: ["dev"],
-    sourcemap: "inline",
     logLevel: "silent",
     plugins: [patching(patches, applied)],
   }).catch((error: unknown) => {

@@ -117,7 +117,9 @@ class Hunt {
     const trials = this.#trialsOf(bug);
     const thread = new TrialThread(path);
     const isEnough = (violations: readonly Violation[]): boolean => isExpected(bug, violations);
-    const seen = await runTrials(thread, trials, isEnough).finally(() => thread.stop());
+    // The first expected checker gets the credit whatever else is reported, so the rest of that run would add nothing.
+    const aborting = trials.map((trial) => ({ ...trial, stopsAt: bug.caughtBy[0] }));
+    const seen = await runTrials(thread, aborting, isEnough).finally(() => thread.stop());
     const last = seen.at(-1);
     if (last === undefined) return { kind: "missed" };
     const unsound = await this.#checkBaseline(trials.slice(0, last.at + 1));

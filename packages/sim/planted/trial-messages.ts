@@ -9,13 +9,12 @@ import type { ScenarioName } from "./scenario-name.ts";
 export interface Trial {
   readonly plan: Plan;
   readonly scenario: ScenarioName | undefined;
+  /** The run is aborted as soon as this checker reports a violation. */
+  readonly stopsAt?: string | undefined;
 }
 
-/** The violations and statistics of a trial. */
+/** The result of a trial. */
 export interface Verdict {
-  /** The number of faults that were injected. */
-  readonly faults: number;
-  readonly acknowledged: number;
   /** The first violation of each checker. Empty if the trial passed. */
   readonly violations: readonly Violation[];
 }

@@ -8,16 +8,22 @@ import { execute } from "../src/run.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import type { Trial, Verdict } from "./trial-messages.ts";
 
-function runTrial({ plan, scenario }: Trial): Verdict {
+function runTrial({ plan, scenario, stopsAt }: Trial): Verdict {
+  const expected: Violation[] = [];
+  const onViolation = (violation: Violation): void => {
+    if (violation.checker !== stopsAt) return;
+    expected.push(violation);
+    throw new Error("the run is aborted because the bug has been caught");
+  };
   try {
     const script = scenario === undefined ? undefined : SCENARIOS[scenario];
-    const { violations, faults, acknowledged } = execute(plan, script);
-    return { faults, acknowledged, violations: oneEach(violations) };
+    return { violations: oneEach(execute(plan, script, { onViolation }).violations) };
   } catch (error) {
+    if (expected.length > 0) return { violations: expected };
     // An assertion in the product failed, which would stop a real process.
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const promise = "no assertion in the code fails";
-    return { faults: 0, acknowledged: 0, violations: [{ checker: "assertion", promise, what }] };
+    return { violations: [{ checker: "assertion", promise, what }] };
   }
 }
 

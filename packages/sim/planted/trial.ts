@@ -4,6 +4,7 @@
  */
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
+import { tuneCompiler, YOUNG_MB_MAX } from "../src/campaign/v8-settings.ts";
 import type { Trial, Verdict } from "./trial-messages.ts";
 
 /** The real time after which a run is considered hung. A normal run takes a second, or a minute on a busy machine. */
@@ -17,10 +18,14 @@ export class TrialThread {
   readonly #worker: Worker;
 
   constructor(bundlePath: string) {
+    tuneCompiler();
     this.#worker = new Worker(pathToFileURL(bundlePath), {
       // The bundle needs no loader, so do not inherit this process's flags.
       execArgv: [],
-      resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
+      resourceLimits: {
+        maxOldGenerationSizeMb: HEAP_MB_MAX,
+        maxYoungGenerationSizeMb: YOUNG_MB_MAX,
+      },
       stdout: true,
       stderr: true,
     });
@@ -31,7 +36,7 @@ export class TrialThread {
       const hung = (what: string): void => {
         const promise = "every run terminates";
         this.isStuck = true;
-        settle({ faults: 0, acknowledged: 0, violations: [{ checker: "hang", promise, what }] });
+        settle({ violations: [{ checker: "hang", promise, what }] });
       };
       const timer = setTimeout(() => hung(`not finished after ${RUN_LIMIT_MS} ms`), RUN_LIMIT_MS);
       const failed = (error: unknown): void => hung(String(error));

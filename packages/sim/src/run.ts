@@ -56,9 +56,17 @@ const TIME_LOSING_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
  */
 export type Scenario = (cluster: SimCluster) => readonly Violation[];
 
-/** Runs a plan deterministically to its end. `older` lists the nodes that start as an older version. */
-export function execute(plan: Plan, scenario?: Scenario, older: readonly NodeId[] = []): RunResult {
-  return new Run(plan, older).execute(scenario);
+/** The settings of a run that are not part of its plan. */
+export interface RunOptions {
+  /** The nodes that start as an older version. */
+  readonly older?: readonly NodeId[];
+  /** Called for violations that are detected before the end of the run. It may throw to abort the run. */
+  readonly onViolation?: (violation: Violation) => void;
+}
+
+/** Runs a plan deterministically to its end. */
+export function execute(plan: Plan, scenario?: Scenario, options: RunOptions = {}): RunResult {
+  return new Run(plan, options).execute(scenario);
 }
 
 class Run {
@@ -69,7 +77,7 @@ class Run {
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
-  constructor(plan: Plan, older: readonly NodeId[]) {
+  constructor(plan: Plan, { older = [], onViolation }: RunOptions) {
     this.#plan = plan;
     const { groups } = plan;
     const { partitions } = plan.workload;
@@ -80,6 +88,7 @@ class Run {
         cluster: () => this.#cluster,
         hasLostData: (id) => this.#nemesis.hasLostData(id),
         isFaultFree: () => this.#nemesis.isFaultFree,
+        onViolation: (violation) => onViolation?.(violation),
       },
     );
     this.#cluster = new SimCluster({

@@ -3,10 +3,10 @@
  * thread is replaced.
  */
 import process from "node:process";
-import { setFlagsFromString } from "node:v8";
 import { Worker } from "node:worker_threads";
 import type { FirstFailing } from "../shrink/ddmin.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";
+import { tuneCompiler, YOUNG_MB_MAX } from "./v8-settings.ts";
 
 /** The settings of a worker pool. */
 export interface PoolOptions {
@@ -18,13 +18,6 @@ export interface PoolOptions {
 }
 
 const HEAP_MB_MAX = 2_048;
-/** Most objects of a run die young, so a larger young generation saves collections. */
-const YOUNG_MB_MAX = 192;
-/**
- * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. Recompiling takes a
- * quarter of the run time with the default flags, and less with a smaller inlining budget.
- */
-const V8_FLAGS = ["--max-inlined-bytecode-size-cumulative=300", "--no-flush-bytecode"];
 
 /** Runs jobs on a fixed number of worker threads. */
 export class Pool {
@@ -39,7 +32,7 @@ export class Pool {
     this.threads = threads;
     this.#jobLimitMs = jobLimitMs;
     this.#workerPath = workerPath;
-    for (const flag of V8_FLAGS) setFlagsFromString(flag);
+    tuneCompiler();
     for (let i = 0; i < threads; i++) this.#idle.push(startWorker(workerPath));
   }
 

@@ -16,6 +16,7 @@ import {
 import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { History } from "../history/history.ts";
+import { VIOLATION_PREFIX } from "../report/timeline.ts";
 import { ViolationTracer } from "../report/violation-tracer.ts";
 
 /** The collaborators of {@link GroupAudits}. They are first called after the cluster has started. */
@@ -24,6 +25,8 @@ export interface GroupAuditsDeps {
   hasLostData(id: NodeId): boolean;
   /** Whether the nemesis has no fault in progress. */
   isFaultFree(): boolean;
+  /** Called after the step in which a checker detected a violation. */
+  onViolation(violation: Violation): void;
 }
 
 /** Creates the checkers of each group, and collects their violations at the end of the run. */
@@ -65,7 +68,11 @@ export class GroupAudits implements ObservedGroups {
     const own = checkersOfGroup(auditor, { ...this.#options, ...clock });
     this.#byGroup.set(group, own);
     const checkers = group === GROUP ? [...own, ...this.#global] : own;
-    const tracer = new ViolationTracer(checkers, (id, what) => this.cluster.log(id, what));
+    const tracer = new ViolationTracer(checkers, (id, violation) => {
+      const { promise, checker, what } = violation;
+      this.cluster.log(id, `${VIOLATION_PREFIX}${promise} (${checker}): ${what}`);
+      this.#deps.onViolation(violation);
+    });
     return [...checkers, log, tracer];
   }
 

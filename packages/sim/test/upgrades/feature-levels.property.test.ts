@@ -19,7 +19,7 @@ test.each(SEEDS)(
       lastingMinority: [],
     };
     const older = olderOf(seed);
-    const result = execute(plan, rollingUpgrade(seed, older), older);
+    const result = execute(plan, rollingUpgrade(seed, older), { older });
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   },
