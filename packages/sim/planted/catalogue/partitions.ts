@@ -161,8 +161,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/receives/receive-handler.ts",
-        find: "this.#watches.add(queue, ticket, untilMs);\n    this.#answerWatches(queue);",
-        replace: "this.#watches.add(queue, ticket, untilMs);",
+        find: "this.#watches.add(queue, watch);\n    this.#answerWatches(queue);",
+        replace: "this.#watches.add(queue, watch);",
       },
     ],
     caughtBy: ["long-polls"],
