@@ -89,7 +89,7 @@ export class PartitionRouter {
     this.#deps = deps;
   }
 
-  /** The number of long polls that wait here. A poll for a queue with a single partition waits at its leader instead. */
+  /** The number of long polls that wait here. A poll for a single partition waits at its leader instead. */
   get waitingPolls(): number {
     return this.#limits.budgets.partitionedPolls;
   }
