@@ -145,6 +145,7 @@ test("every dashboard query has data at a one-minute scrape interval, and keeps 
   const metrics: Record<string, string> = {};
   for (const name of queries.join().match(/\b(kqueuey|process)_\w+/g) ?? []) {
     if (name === "kqueuey_loop_seconds_total") metrics[`${name} state="active"`] = "0+1x30";
+    else if (name.endsWith("_total")) metrics[name] = "0+1x30";
     else if (!name.endsWith("_bucket")) metrics[name] = "1x30";
     else for (const bound of ["1", "+Inf"]) metrics[`${name} le="${bound}"`] = "0+1x30";
   }
