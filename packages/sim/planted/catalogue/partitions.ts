@@ -174,7 +174,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
         { kind: "transfer", atMs, to: 1 + (atMs % 3) },
       ]);
     },
-    seedsMax: 3,
+    seedsMax: 10,
   },
   {
     name: "receives-starve-a-partition",
