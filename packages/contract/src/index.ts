@@ -63,7 +63,14 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
-export { describeDraining, messagesToDrain, partitionName, withScopeAdvice } from "./partitions.ts";
+export {
+  describeDraining,
+  describeUnavailablePartition,
+  messagesToDrain,
+  namesUnavailablePartition,
+  partitionName,
+  withScopeAdvice,
+} from "./partitions.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";

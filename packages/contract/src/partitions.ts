@@ -19,6 +19,19 @@ export function partitionName({
   return `${generation}-${index}`;
 }
 
+/** Builds the text of an `UNAVAILABLE` error for a partition. Clients recognise it, so its start must not change. */
+export function describeUnavailablePartition(
+  partition: Pick<PartitionSummary, "generation" | "index"> & { readonly group: number },
+  reason: string,
+): string {
+  return `partition ${partitionName(partition)}, in group ${partition.group}, is unavailable: ${reason}`;
+}
+
+/** Returns true if the error has a text from `describeUnavailablePartition`. */
+export function namesUnavailablePartition({ code, message }: KQueueyError): boolean {
+  return code === "UNAVAILABLE" && message.startsWith("partition ");
+}
+
 /** Returns the number of messages that remain in the draining partitions. */
 export function messagesToDrain(partitions: readonly PartitionSummary[]): number {
   return partitions

@@ -10,6 +10,7 @@ import {
   isFifoQueueName,
   KQueueyError,
   METHOD,
+  namesUnavailablePartition,
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
@@ -319,8 +320,8 @@ export class Sender {
    * Looks up the number of partitions when one of them is unavailable. Only the response to a forwarded call states
    * that number, and a sender whose batches all span the unavailable partition would never get one.
    */
-  readonly #checkPartitions = ({ code, message }: KQueueyError): void => {
-    if (this.#isDescribing || code !== "UNAVAILABLE" || !message.startsWith("partition ")) return;
+  readonly #checkPartitions = (error: KQueueyError): void => {
+    if (this.#isDescribing || !namesUnavailablePartition(error)) return;
     this.#isDescribing = true;
     void this.#describe(this.#queue)
       .then(

@@ -8,6 +8,7 @@ import {
   decodeReceiveRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
+  describeUnavailablePartition,
   FRAME_KIND,
   type Frame,
   groupOfReceipt,
@@ -165,7 +166,7 @@ test("a FIFO partition that does not respond delays only its own message groups"
 });
 
 test("a sender that gets no leader hints batches by partition once an error names a partition", async () => {
-  const failure = "partition 1-0, in group 1, is unavailable: no leader";
+  const failure = describeUnavailablePartition({ generation: 1, index: 0, group: 1 }, "no leader");
   let sends = 0;
   const cluster = createTestCluster({
     intercept: ({ method }) => {

@@ -1,6 +1,6 @@
 /** One call to a partitioned queue, which makes several calls to Raft groups and ends them all when it ends itself. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { partitionName } from "@kqueuey/contract";
+import { describeUnavailablePartition } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition, QueueId, RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
@@ -108,6 +108,5 @@ export function rejected(reason: RejectionReason): EngineReply {
 /** Adds the partition to the text of a failure that says it is unavailable. */
 export function naming(partition: Partition, reply: EngineReply): EngineReply {
   if (reply.kind !== "failed" || reply.code !== "UNAVAILABLE") return reply;
-  const which = `partition ${partitionName(partition)}, in group ${partition.group},`;
-  return failure("UNAVAILABLE", `${which} is unavailable: ${reply.message}`);
+  return failure("UNAVAILABLE", describeUnavailablePartition(partition, reply.message));
 }

@@ -1,6 +1,6 @@
 /** Changes the number of a queue's partitions, and describes how far such a change has come. */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import { KQueueyError, partitionName } from "@kqueuey/contract";
+import { describeUnavailablePartition, KQueueyError } from "@kqueuey/contract";
 import {
   encodePartitionQueue,
   GENERATION_MAX,
@@ -98,8 +98,8 @@ export function namingUnavailablePartition(
     const { partitions = [] } = engine.replica(CATALOGUE)?.machine.findQueue(queue) ?? {};
     const down = partitions.find(({ group }) => engine.leaderOf(group) === 0);
     if (down === undefined) throw error;
-    const text = `partition ${partitionName(down)}, in group ${down.group}, is unavailable: it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;
-    throw new KQueueyError("UNAVAILABLE", text);
+    const reason = `it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;
+    throw new KQueueyError("UNAVAILABLE", describeUnavailablePartition(down, reason));
   };
 }
 
