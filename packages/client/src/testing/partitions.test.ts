@@ -2,8 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import { MemoryCluster } from "@kqueuey/server/testing";
 import { assert, expect, onTestFinished, test, vi } from "vitest";
-import { type StartTestClusterOptions, startTestCluster } from "./testing/index.ts";
-import { DeadLetter } from "./worker/dead-letters.ts";
+import { DeadLetter } from "../worker/dead-letters.ts";
+import { type StartTestClusterOptions, startTestCluster } from "./index.ts";
 
 const PER_GROUP = { deduplicationScope: "messageGroup", contentBasedDeduplication: true } as const;
 
