@@ -37,14 +37,18 @@ export function pack(folder: string, notes: unknown): Uint8Array {
     });
   const header: Header = { notes, files };
   const line = Buffer.from(`${JSON.stringify(header)}\n`);
-  // The replicas' files are similar but far apart in the stream, so use the largest window.
-  const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
+  // The replicas' files are similar but far apart in the stream, so use a window of 128 MiB.
+  const params = {
+    [constants.BROTLI_PARAM_LARGE_WINDOW]: true,
+    [constants.BROTLI_PARAM_LGWIN]: 27,
+  };
   return brotliCompressSync(Buffer.concat([line, ...contents]), { params });
 }
 
 /** Returns the notes of a packed folder, and a function that writes its files below `folder`. */
 export function unpack(packed: Uint8Array): { notes: unknown; writeTo: (folder: string) => void } {
-  const all = brotliDecompressSync(packed);
+  const params = { [constants.BROTLI_DECODER_PARAM_LARGE_WINDOW]: true };
+  const all = brotliDecompressSync(packed, { params });
   const start = all.indexOf("\n") + 1;
   const { notes, files }: Header = JSON.parse(all.toString("utf8", 0, start));
   const writeTo = (folder: string): void => {

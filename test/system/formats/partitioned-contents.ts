@@ -9,9 +9,9 @@ export const PARTITIONED_QUEUES: readonly string[] = ["changing.fifo", "spread"]
 export const LOGGED_QUEUE = "logged";
 
 const ATTRIBUTES = { visibilityTimeoutMs: 43_200_000, retentionMs: 1_209_600_000 } as const;
-const BODIES = Array.from({ length: 16 }, (_, i) => `item-${i}`);
+const BODIES = Array.from({ length: 6 }, (_, i) => `item-${i}`);
 /** The message groups that were first used before the FIFO queue was partitioned, and after that. */
-const GROUPS = { old: ["a", "b"], new: ["c", "d", "e", "f", "g", "h"] } as const;
+const GROUPS = { old: ["a", "b"], new: ["c", "d", "e", "f"] } as const;
 
 /**
  * Writes a standard queue with four partitions, deduplication keys and a completed move task, and a FIFO queue whose

@@ -105,7 +105,7 @@ async function archiveKey(): Promise<void> {
   await until(
     async () => {
       // Send rarely, because request ids are random bytes that do not compress in the fixture.
-      await pause(3_000);
+      await pause(10_000);
       await client.queue("bulk").send("other");
       return replicas.every(hasArchive);
     },
