@@ -223,11 +223,11 @@ export class QueueMachine {
 
   /** Returns the catalogue entry for a name, in any state. Raft group 0 only. */
   findQueue(name: string): CatalogueEntry | undefined {
-    return this.#core.catalogue.byName(name);
+    return this.#core.catalogue.byName(name)?.entry;
   }
 
   catalogueEntry(queueId: QueueId): CatalogueEntry | undefined {
-    return this.#core.catalogue.byId(queueId);
+    return this.#core.catalogue.byId(queueId)?.entry;
   }
 
   /** Lists the active catalogue entries after `after` that start with `prefix`, sorted by name. Raft group 0 only. */

@@ -50,7 +50,7 @@ export interface Creation {
   readonly tags: Texts;
 }
 
-/** The catalogue's information about one queue name. */
+/** The catalogue's information about one queue name at one moment. */
 export interface CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
@@ -65,7 +65,7 @@ export interface CatalogueEntry {
   readonly creation: Creation | undefined;
 }
 
-/** A mutable catalogue entry. Each entry is stored as its own checkpoint unit. */
+/** The mutable state of a catalogue entry. Each record is stored as its own checkpoint unit. */
 export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
@@ -77,6 +77,7 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   creation: Creation | undefined = undefined;
   /** Set for a queue in a data group, once `createQueue` has been applied. */
   remote: RemoteQueue | undefined = undefined;
+  #entry: CatalogueEntry | undefined;
 
   constructor(fields: { name: string; queueId: QueueId; group: GroupId; placement: number }) {
     super();
@@ -85,6 +86,16 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
     this.group = fields.group;
     this.placement = fields.placement;
     this.key = unitKey(UNIT_KIND.catalogue, fields.queueId);
+  }
+
+  /** An immutable copy, for callers that keep it while further commands are applied. It is made once per change. */
+  get entry(): CatalogueEntry {
+    const known = this.#entry;
+    // The other fields change only together with one of these.
+    if (known?.state === this.state && known.partitions === this.partitions) return known;
+    const { name, queueId, group, placement, partitions, state, creation } = this;
+    this.#entry = { name, queueId, group, placement, partitions, state, creation };
+    return this.#entry;
   }
 
   encode(writer: ByteWriter): void {
@@ -226,7 +237,7 @@ export class Catalogue {
         continue;
       }
       const record = this.#byName.get(name);
-      if (name !== after && record?.state === "active") found.push(record);
+      if (name !== after && record?.state === "active") found.push(record.entry);
     }
     return found;
   }
@@ -236,7 +247,7 @@ export class Catalogue {
     return sortedEntries(this.#unfinished)
       .filter(([, record]) => record.remote === undefined)
       .slice(0, limit)
-      .map(([, record]) => record);
+      .map(([, record]) => record.entry);
   }
 
   units(): readonly CatalogueRecord[] {

@@ -56,6 +56,27 @@ describe("changing the partitions", () => {
     expect(await bench.drain("q")).toEqual([]);
   });
 
+  test("lets a long poll that began earlier deliver from the queue's former location before its seal", async () => {
+    const bench = new PartitionBench();
+    const { cluster } = bench;
+    await bench.create("q");
+    const { broker } = cluster.leader;
+    const waiting = broker.receive(context(), "q", { maxMessages: 1, waitMs: 20_000 });
+    intercept(cluster.leader, (_, request) =>
+      request.kind === "command" && request.command[0] === COMMAND.syncQueue ? "held" : undefined,
+    );
+    const change = { attributes: { partitions: 2 }, extra: {} };
+    broker.setQueueAttributes(context(), "q", change).catch(() => undefined);
+    await setImmediate();
+    cluster.advance(500);
+    expect(bench.stagesOf("q")).toEqual(["open", "creating", "creating"]);
+    await bench.sendEach("q", ["a"]);
+    const delivery = await bench.finish(waiting);
+    expect(bodiesOf(delivery.messages)).toEqual(["a"]);
+    expect(delivery.stillFresh()).toBe(true);
+    expect(await bench.acknowledge("q", delivery.messages)).toEqual(["effective"]);
+  });
+
   test("releases a long poll that waits at the queue's former location", async () => {
     const bench = new PartitionBench();
     await bench.create("q");
@@ -155,7 +176,7 @@ describe("changing the partitions", () => {
     const stale = cluster.follower;
     const { machine } = must(stale.engine.replica(CATALOGUE), "group 0");
     cluster.advance(200);
-    const entry = { ...must(machine.findQueue("q"), "the queue") };
+    const entry = must(machine.findQueue("q"), "the queue");
     const old = bench.partitionsOf("q").map(({ queueId }) => queueId);
     // The old partitions miss their seal, and with it the change that follows.
     intercept(cluster.leader, (_, request) =>
