@@ -8,11 +8,10 @@ import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { type Plan, planOf } from "./plan.ts";
 
 /**
- * The seeds are fixed, so that a failure is caused by a code change and not by chance. They are few and their clusters
- * small, because `npm test` runs 60 more seeds, each twice.
+ * The seeds are fixed, so that a failure is caused by a code change and not by chance. `npm run sim` uses fresh seeds.
  */
-const SEEDS = [11, 12];
-const DATA_GROUP_SEED = 16;
+const SEEDS = [11, 12, 13, 14];
+const DATA_GROUP_SEEDS = [2, 4, 5];
 const PARTITION_SEED = 6;
 const FAULTY_MS = 4_000;
 const RUN_LIMIT_MS = 110_000;
@@ -49,14 +48,14 @@ describe("simulation with random faults", () => {
 });
 
 describe("simulation of clusters with data groups", () => {
-  test("a run without partitioned queues has no violations", async () => {
-    const result = await run(sizedPlanOf(DATA_GROUP_SEED, true, false));
+  test("a run with partitioned queues has no violations and is deterministic", async () => {
+    const result = await run(sizedPlanOf(PARTITION_SEED, true, true), true);
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   });
 
-  test("a run with partitioned queues has no violations and is deterministic", async () => {
-    const result = await run(sizedPlanOf(PARTITION_SEED, true, true), true);
+  test.each(DATA_GROUP_SEEDS)("seed %i has no violations with data groups", async (seed) => {
+    const result = await run(sizedPlanOf(seed, true), seed === DATA_GROUP_SEEDS[0]);
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   });

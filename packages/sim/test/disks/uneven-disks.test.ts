@@ -55,12 +55,11 @@ const MEANWHILE: Record<string, (disks: UnevenDisks, full: NodeId) => void> = {
   "oversized snapshots are offered": ({ fixture }) => fixture.cluster.world.runFor(30_000),
 };
 
-/** Each combination runs once, with a seed of its own. */
-const CASES = Object.entries(MEANWHILE)
-  .flatMap(([what, happens]) =>
-    [64 * 1024, 2 ** 28].map((retainedBytesMax) => ({ what, happens, retainedBytesMax })),
-  )
-  .map((each, at) => ({ ...each, seed: at + 1 }));
+const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
+  [64 * 1024, 2 ** 28].flatMap((retainedBytesMax) =>
+    SEEDS.map((seed) => ({ what, happens, retainedBytesMax, seed })),
+  ),
+);
 
 test.each(CASES)(
   "a follower with a full disk recovers once the backlog is drained (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
