@@ -45,7 +45,7 @@ export interface PartitionRouterLimits {
 
 /** Creates the router of a node. */
 export function createPartitionRouter(
-  config: Pick<NodeConfig, "requestTimeoutMs" | "callsMax" | "limits">,
+  config: Pick<NodeConfig, "id" | "requestTimeoutMs" | "callsMax" | "limits">,
   node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
     replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
   },
@@ -56,6 +56,7 @@ export function createPartitionRouter(
   return new PartitionRouter(
     { timeoutMs, pollsMax, waitingMax: limits.waitingPollsMax, budgets },
     {
+      id: config.id,
       // A call that waited at a failed leader of group 0 would also keep its caller from the other partitions.
       call: (group, request, done) =>
         node.call(

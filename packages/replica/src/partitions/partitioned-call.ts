@@ -8,6 +8,7 @@ import type { RequestHandle } from "../routing/router.ts";
 
 /** What the routing of partitioned queues needs from its node. */
 export interface PartitionDeps {
+  readonly id: NodeId;
   /** Sends a request to a group's leader. `done` is called once unless the call is cancelled, possibly synchronously. */
   call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle;
   cancel(handle: RequestHandle): void;

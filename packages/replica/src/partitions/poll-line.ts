@@ -190,7 +190,18 @@ export class PollLine {
     const mayWait = !mustSweep && this.#sources.all.length > 1 && !this.#router.isFull();
     poll.phase = "sweeping";
     if (poll.known !== undefined) this.#send(poll, poll.known);
-    else if (mayWait) this.#wait(poll, this.#lines[1]);
+    else if (mayWait) this.#tryLocalOrWait(poll);
+  }
+
+  /** A local partition responds without a frame between nodes, so trying it is cheaper than watching all partitions. */
+  #tryLocalOrWait(poll: Poll): void {
+    const local = this.#sources.localOnRoute(poll.request.route);
+    if (local === undefined) {
+      this.#wait(poll, this.#lines[1]);
+      return;
+    }
+    poll.phase = "waiting";
+    this.#send(poll, local);
   }
 
   #sweep(poll: Poll): void {

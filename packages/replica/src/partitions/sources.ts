@@ -142,6 +142,19 @@ export class Sources {
     return chosen;
   }
 
+  /**
+   * Returns the source on a route if this node leads it and no watch says that it is empty. While a generation drains,
+   * it returns nothing, because only `choose` gives that generation its turns.
+   */
+  localOnRoute(route: number | undefined): Source | undefined {
+    const { all } = this;
+    if (route === undefined || all[0]?.partition.generation !== all.at(-1)?.partition.generation)
+      return undefined;
+    const source = all.find(({ partition }) => route % partition.count === partition.index);
+    const isLocal = source && this.#deps.leaderOf(source.partition.group) === this.#deps.id;
+    return isLocal === true && source?.watchedAt === 0 ? source : undefined;
+  }
+
   /** Starts a watch for each source from which no message is expected, if any receives are `waiting`. */
   watchEmpty(waiting: number): void {
     this.#endOutdatedReport(waiting);

@@ -1,5 +1,6 @@
 /** Tests that a queue with several partitions behaves like one queue. */
-import { must } from "@kqueuey/base";
+import { groupId, must } from "@kqueuey/base";
+import { routeOfRequestId } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import {
   bodiesOf,
@@ -92,6 +93,28 @@ describe("a partitioned queue", () => {
       expect(after.filter(({ inFlight }) => inFlight === 0)).toEqual([]);
     },
   );
+
+  test("serves a long poll from the partition on its route if the node that took it leads that partition", async () => {
+    const bench = await withQueue(3);
+    await bench.sendEach("q", numbered("backlog", 90));
+    const { partitions = [] } = await bench.describe("q");
+    const options = { maxMessages: 1_000, waitMs: 20_000 };
+    // The second turn finds its partition refilled, after the node has learnt that the others have messages.
+    const requestIds = numbered("r", 40).filter((id) => routeOfRequestId(id) % 3 === 0);
+    const group = groupId(must(partitions[0], "a partition").raftGroup);
+    const leader = bench.cluster.node.engine.leaderOf(group);
+    const node = must(
+      bench.cluster.nodes.find(({ id }) => id === leader),
+      "the leader",
+    );
+    for (const id of requestIds.slice(0, 2)) {
+      await bench.sendEach("q", [id]);
+      const call = { isFirstReceive: true, ...context(id) };
+      const delivery = await bench.run((broker) => broker.receive(call, "q", options), node);
+      expect(bodiesOf(delivery.messages)).toContain(id);
+      delivery.written();
+    }
+  });
 
   test("is paused, resumed, purged and deleted as a whole", async () => {
     const bench = await withQueue();
