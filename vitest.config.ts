@@ -1,6 +1,7 @@
 /** Defines the Vitest projects. `scripts/checks/suites.ts` says which command runs which. */
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { V8_FLAGS } from "./packages/sim/src/campaign/v8-settings.ts";
 import { EXTENDED_TESTS } from "./scripts/checks/extended-tests.ts";
 
 /** By default `expect.poll` gives up after one second, which a busy machine can exceed. */
@@ -41,12 +42,18 @@ class LongestFirst extends BaseSequencer {
 }
 
 /**
+ * Tests that simulate clusters need a quarter less CPU time with the simulator's V8 settings: a young generation of
+ * three semi-spaces of 64 MiB, and less inlining.
+ */
+const V8_SETTINGS = ["--min-semi-space-size=64", "--max-semi-space-size=64", ...V8_FLAGS];
+
+/**
  * Lets Node load the modules itself, through tsx. Vite's module runner turns every use of an import into a call, which
  * makes hot code two to three times slower.
  */
 const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  execArgv: ["--conditions=dev", "--import", "tsx"],
+  execArgv: [...V8_SETTINGS, "--conditions=dev", "--import", "tsx"],
   setupFiles: ["scripts/property-seed.ts"],
   expect: POLLING,
 };

@@ -8,7 +8,10 @@ export const YOUNG_MB_MAX = 192;
  * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. Recompiling takes a
  * quarter of the run time with the default flags, and less with a smaller inlining budget.
  */
-const V8_FLAGS = ["--max-inlined-bytecode-size-cumulative=300", "--no-flush-bytecode"];
+export const V8_FLAGS: readonly string[] = [
+  "--max-inlined-bytecode-size-cumulative=300",
+  "--no-flush-bytecode",
+];
 
 /** Sets the compiler flags, which apply to the whole process. */
 export function tuneCompiler(): void {
