@@ -42,8 +42,8 @@ class LongestFirst extends BaseSequencer {
 }
 
 /**
- * Tests that simulate clusters need a quarter less CPU time with the simulator's V8 settings: a young generation of
- * three semi-spaces of 64 MiB, and less inlining.
+ * Many tests simulate clusters, so they run with the simulator's V8 settings: a young generation of three semi-spaces
+ * of 64 MiB, and less inlining.
  */
 const V8_SETTINGS = ["--min-semi-space-size=64", "--max-semi-space-size=64", ...V8_FLAGS];
 
