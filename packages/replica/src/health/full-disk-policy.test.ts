@@ -4,11 +4,12 @@ import type { AppendRequest, PeerStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import { FullDiskPolicy } from "./full-disk-policy.ts";
 
-type Peer = Pick<PeerStatus, "id" | "role" | "active" | "match">;
+type Peer = Pick<PeerStatus, "id" | "role" | "active" | "state" | "match">;
 const LAST = 1_000;
 
 function peer(id: number, more: Partial<Peer> = {}): Peer {
-  return { id: nodeId(id), role: "voter", active: true, match: logIndex(LAST), ...more };
+  const match = logIndex(LAST);
+  return { id: nodeId(id), role: "voter", active: true, state: "replicate", match, ...more };
 }
 
 /** Node 1 with the given peers and full disks. */
@@ -74,6 +75,7 @@ describe("a leader", () => {
     ["the peers with space are not a majority", [peer(2), peer(3)], [1, 3], []],
     ["one peer is far behind", [peer(2, { match: logIndex(LAST - 257) }), peer(3)], [1], [3]],
     ["one peer is slightly behind", [peer(2, { match: logIndex(LAST - 256) }), peer(3)], [1], [2]],
+    ["one peer has not responded to this leader", [peer(2, { state: "probe" }), peer(3)], [1], [3]],
     ["it is alone", [], [1], []],
   ])(
     "a full leader transfers leadership only to an up-to-date peer, and only if a majority has disk space: %s",

@@ -33,7 +33,7 @@ export interface DiskSpaceView {
 export interface FullDiskPolicyDeps {
   readonly raft: Pick<Raft, "transferLeadership"> & {
     status(): Pick<RaftStatus, "id" | "lastIndex"> & {
-      readonly peers: readonly Pick<PeerStatus, "id" | "role" | "active" | "match">[];
+      readonly peers: readonly Pick<PeerStatus, "id" | "role" | "active" | "state" | "match">[];
     };
   };
   readonly store: Pick<GroupStore, "logHeadroomBytes">;
@@ -78,7 +78,10 @@ export class FullDiskPolicy {
     const { raft } = this.#deps;
     const { withSpace, needed } = this.#otherVoters();
     const { lastIndex } = raft.status();
-    const candidates = withSpace.filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX);
+    // A new leader counts every peer as active, so only the state shows whether a peer has responded.
+    const candidates = withSpace.filter(
+      ({ state, match }) => state === "replicate" && lastIndex - match <= SUCCESSOR_LAG_MAX,
+    );
     // Rotate through the candidates, because a node that an operator has drained transfers leadership straight back.
     const successor = candidates.find(({ id }) => id > this.#lastSuccessor) ?? candidates[0];
     if (successor === undefined || withSpace.length < needed) return;
@@ -122,7 +125,7 @@ export class FullDiskPolicy {
   }
 
   #otherVoters(): {
-    readonly withSpace: readonly Pick<PeerStatus, "id" | "match">[];
+    readonly withSpace: readonly Pick<PeerStatus, "id" | "state" | "match">[];
     /** The majority size of all voters, including this node. */
     readonly needed: number;
     readonly isAnyFull: boolean;
