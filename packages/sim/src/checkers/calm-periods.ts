@@ -85,9 +85,12 @@ export class CalmPeriods implements Checker {
   #isCommitting(group: GroupId, nowMs: number): boolean {
     const replica = this.#groups.cluster.leadingReplica(group);
     if (replica === undefined) return false;
+    const { lastIndex, transferTo } = replica.raft.status();
+    // A leader accepts no commands during a transfer, and it cannot know that the target has just lost power.
+    if (transferTo !== 0 && this.#groups.cluster.process(transferTo) === undefined) return false;
     const index = replica.machine.appliedIndex;
     const before = this.#progress.get(group);
-    const isWaiting = before?.index === index && replica.raft.status().lastIndex > index;
+    const isWaiting = before?.index === index && lastIndex > index;
     if (isWaiting) return nowMs - before.atMs <= PROMPT_MS;
     this.#progress.set(group, { index, atMs: nowMs });
     return true;
