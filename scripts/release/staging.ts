@@ -2,12 +2,21 @@
  * Lays out the contents of each published package in a folder: bundled code without dependencies, types in one file,
  * and a manifest.
  */
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { join, relative, sep } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { noticesOf } from "../notices.mjs";
 import { bundleLibrary } from "./bundle-library.ts";
 import { type Manifest, publicManifest } from "./manifest.ts";
+import { withoutDeadLinks } from "./page-links.ts";
 import { bundleTypes } from "./types.ts";
 
 const CLIENT = "packages/client";
@@ -39,9 +48,7 @@ export async function stageClient(folder: string): Promise<void> {
     }
   });
   writeFileSync(join(dist, "LICENSES.txt"), noticesOf(metafile));
-  for (const page of PAGES) {
-    cpSync(join(ROOT, "docs", page), join(folder, "docs", page), { recursive: true });
-  }
+  copyClientPages(folder);
   writeMetadata(folder, CLIENT, {
     exports: {
       ".": exportConditions("index"),
@@ -55,6 +62,21 @@ export async function stageClient(folder: string): Promise<void> {
     files: ["dist", "docs"],
     sideEffects: false,
   });
+}
+
+function copyClientPages(folder: string): void {
+  for (const page of PAGES) {
+    cpSync(join(ROOT, "docs", page), join(folder, "docs", page), { recursive: true });
+  }
+  // A link whose target does not exist at all is kept, so that the test of the package reports it.
+  const isKept = (path: string): boolean =>
+    existsSync(join(folder, path)) || !existsSync(join(ROOT, path));
+  for (const name of readdirSync(join(folder, "docs"), { recursive: true, encoding: "utf8" })) {
+    if (!name.endsWith(".md")) continue;
+    const page = `docs/${name.replaceAll(sep, "/")}`;
+    const file = join(folder, page);
+    writeFileSync(file, withoutDeadLinks(readFileSync(file, "utf8"), page, isKept));
+  }
 }
 
 /** Stages `kqueuey`: the CLI, which includes the server, and the files that an operator needs without a clone. */
