@@ -6,6 +6,10 @@
  * drops a connection whose peer is silent (`dropIfSilent`). If a connection attempt gets no answer, the link soon
  * starts another in parallel and uses the first that connects. Each attempt resolves the host name again.
  *
+ * Once a TCP connection is established, the link makes no further attempts while it waits for the handshakes, and it
+ * waits longer after each timeout. Otherwise a busy peer would spend its time on the TLS handshakes of abandoned
+ * attempts, and would never reach a current one.
+ *
  * A link that stays up never loses a frame. Frames are either urgent or deferrable. Deferrable frames are large; they
  * wait behind urgent frames, and `send` returns false when too many are waiting. Senders produce few urgent frames, so
  * a backlog of urgent frames means that the peer is not reading. The link is then closed, which notifies every
@@ -19,8 +23,10 @@ import type { Hello, HelloReply } from "./handshake.ts";
 import { decodeHelloReply, encodeHello, HELLO_REPLY_BYTES } from "./handshake.ts";
 import type { PeerSockets } from "./peer-sockets.ts";
 
-/** The timeout of one connection attempt, which allows for a slow network and a busy peer. */
+/** The timeout for establishing a TCP connection, and the initial timeout for the handshakes that follow. */
 const ATTEMPT_TIMEOUT_MS = 2_000;
+/** The handshake timeout doubles whenever it expires, up to this limit. */
+const HANDSHAKE_TIMEOUT_MAX_MS = 16_000;
 /** The maximum number of concurrent connection attempts. */
 const ATTEMPTS_MAX = 16;
 /**
@@ -74,6 +80,7 @@ export class PeerLink {
   #state: LinkState = { kind: "closed" };
   /** The number of attempts since the link was last up. */
   #attempts = 0;
+  #handshakeTimeoutMs = ATTEMPT_TIMEOUT_MS;
   #isRejected = false;
   #isLookingUp = false;
   #corked = false;
@@ -211,7 +218,8 @@ export class PeerLink {
     const socket = sockets.dial({ to, host, port, lookup: this.#lookUp });
     attempts.add(socket);
     socket.setTimeout(ATTEMPT_TIMEOUT_MS, () => socket.destroy());
-    socket.on(sockets.readyOf(socket), () => this.#connected(socket));
+    socket.on("connect", () => this.#connected(socket));
+    socket.on(sockets.readyOf(socket), () => this.#greet(socket));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
       attempts.delete(socket);
@@ -235,6 +243,14 @@ export class PeerLink {
     }
     endAttempts(state);
     this.#state = { kind: "greeting", socket };
+    socket.setTimeout(this.#handshakeTimeoutMs, () => {
+      this.#handshakeTimeoutMs = Math.min(2 * this.#handshakeTimeoutMs, HANDSHAKE_TIMEOUT_MAX_MS);
+    });
+  }
+
+  /** Sends the hello message once the socket is ready for writing, and waits for the reply. */
+  #greet(socket: Socket): void {
+    if (socket.destroyed) return;
     let reply: Buffer = Buffer.alloc(0);
     socket.on("data", (chunk: Buffer) => {
       if (this.#state.kind === "greeting") {
@@ -260,6 +276,7 @@ export class PeerLink {
     socket.setKeepAlive(true, 10_000);
     socket.on("drain", () => this.#sendDeferrable(socket));
     this.#attempts = 0;
+    this.#handshakeTimeoutMs = ATTEMPT_TIMEOUT_MS;
     this.#state = { kind: "up", socket, sinceMs: performance.now() };
     this.#options.onUp();
   }

@@ -1,11 +1,12 @@
 /** Tests the peer transport over real sockets, through a proxy that can partition or stall the connection. */
 
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import { afterEach, expect, test } from "vitest";
 import { until } from "../../test/until.ts";
-import { plainSockets } from "./peer-sockets.ts";
+import { type PeerSockets, plainSockets } from "./peer-sockets.ts";
 import { Transport, type TransportOptions } from "./transport.ts";
 
 const [one, two] = [nodeId(1), nodeId(2)];
@@ -194,4 +195,41 @@ test("a connection stuck before the TLS handshake does not delay close", async (
   await new Promise((resolve) => visitor.once("connect", resolve));
   await transport.close();
   expect(transport.port).toBe(0);
+});
+
+/**
+ * Sockets with a handshake that stands in for TLS: the dialler waits for one byte. The listener is overloaded. It
+ * stalls at first, and then spends `handshakeMs` on each connection in turn, even on one that the dialler has abandoned.
+ */
+function overloadedSockets(stallMs: number, handshakeMs: number): PeerSockets {
+  return {
+    ...plainSockets,
+    readyOf: () => "secureConnect",
+    dial: (dial) => {
+      const socket = plainSockets.dial(dial);
+      return socket.once("data", () => socket.emit("secureConnect"));
+    },
+    listen: (accept) => {
+      let backlog = pause(stallMs);
+      return createServer((socket) => {
+        socket.on("error", () => socket.destroy());
+        backlog = backlog.then(async () => {
+          await pause(handshakeMs, undefined, { ref: false });
+          socket.write(new Uint8Array(1));
+          accept(socket);
+        });
+      });
+    },
+  };
+}
+
+test("nodes connect to a peer that is too busy to complete a TLS handshake in the usual time", async () => {
+  const sockets = overloadedSockets(1_000, 1_200);
+  const pair = await startPair({ sockets, silentAfterMs: 60_000 }, false);
+  const channels = ["up main", "up bulk"];
+  await until(() => pair.every(({ events }) => channels.every((up) => events.includes(up))));
+  expect(pair.map(({ transport }, at) => transport.isUp(at === 0 ? two : one))).toEqual([
+    true,
+    true,
+  ]);
 });
