@@ -45,7 +45,7 @@ export class WalFixture {
   #wal: Wal | undefined;
 
   constructor(config: Partial<WalConfig> = {}) {
-    this.config = { segmentBytes: SEGMENT_BYTES, aheadSegments: 2, ...config };
+    this.config = { segmentBytes: SEGMENT_BYTES, aheadSegments: 2, preallocateAfter: 0, ...config };
   }
 
   get wal(): Wal {

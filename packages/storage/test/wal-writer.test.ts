@@ -31,6 +31,7 @@ describe("WAL limits", () => {
       directory: "wal",
       segmentBytes: 67_108_864,
       aheadSegments: 3,
+      preallocateAfter: 0.25,
       spareSegments: 2,
       groupBytesMax: 4_194_304,
       queuedBytesMax: 67_108_864,

@@ -271,6 +271,16 @@ describe("segment preallocation", () => {
     expect(filled).toEqual([2, 3, 5, 6, 8, 8, 8]);
   });
 
+  test("a new WAL keeps only one segment ready until a part of its first segment is written", () => {
+    const fixture = openedFixture({ aheadSegments: 3, preallocateAfter: 0.5 });
+    const readyAfter = (from: number, to: number): number => {
+      fixture.fill(from, to);
+      for (let step = 1; step <= 20; step++) fixture.tick(to * 1_000 + step * 10);
+      return fixture.wal.stats().aheadSegments;
+    };
+    expect([readyAfter(1, 1), readyAfter(2, 5), readyAfter(6, 9)]).toEqual([1, 3, 3]);
+  });
+
   test("preallocation continues while the WAL is idle", () => {
     const fixture = openedFixture();
     fixture.fill(1, 1);

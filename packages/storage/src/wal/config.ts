@@ -9,6 +9,7 @@ const DEFAULTS: WalConfig = {
   directory: "wal",
   segmentBytes: 64 * MIB,
   aheadSegments: 3,
+  preallocateAfter: 0.25,
   spareSegments: 2,
   groupBytesMax: 4 * MIB,
   queuedBytesMax: 64 * MIB,

@@ -50,7 +50,7 @@ export interface AllocatorEvents {
   readonly noSpace: () => void;
 }
 
-/** Keeps `aheadSegments` segments ready for the writer. */
+/** Keeps `aheadSegments` segments ready for the writer, or one while the WAL is new. */
 export class SegmentAllocator {
   readonly #disk: Disk;
   readonly #config: WalConfig;
@@ -151,13 +151,20 @@ export class SegmentAllocator {
     const reclaimed = this.#reclaimed.shift();
     if (reclaimed !== undefined) {
       this.#begin(() => this.#recycle(reclaimed));
-    } else if (this.#ready.length >= this.#config.aheadSegments) {
+    } else if (this.#ready.length >= this.#wantedSegments) {
       this.#full = false;
     } else if (!this.#full || this.#draft !== undefined) {
       this.#begin(() => this.#resumeDraft());
     } else if (this.#nowMs >= this.#retryAtMs) {
       this.#begin(() => this.#retryIfSpace());
     }
+  }
+
+  /** The number of segments to keep ready. A WAL that has hardly been written needs little disk space. */
+  get #wantedSegments(): number {
+    const { aheadSegments, preallocateAfter, segmentBytes } = this.#config;
+    const isNew = this.#lastId <= 2 && this.#writtenBytes < preallocateAfter * segmentBytes;
+    return isNew ? 1 : aheadSegments;
   }
 
   #begin(task: () => void): void {

@@ -42,6 +42,8 @@ export interface WalConfig {
   readonly segmentBytes: number;
   /** Number of segments that are preallocated. Default 3. */
   readonly aheadSegments: number;
+  /** A new WAL preallocates only one segment until this fraction of its first segment is written. Default 0.25. */
+  readonly preallocateAfter: number;
   /** Number of additional reclaimed segments that are kept for reuse. Any others are deleted. Default 2. */
   readonly spareSegments: number;
   /** Size limit of a write group. Only its first entry may exceed it. Default 4 MiB. */
