@@ -53,6 +53,12 @@ interface Request {
   readonly repaired: Set<LogIndex>;
 }
 
+/** An entry that has been located once for all of its consecutive bodies in a request. */
+interface EntrySource {
+  readonly entry: LogIndex;
+  find(ref: BodyRef): Found;
+}
+
 /** Serves body reads for one group and tracks which are in flight. */
 export class BodyReader {
   readonly #deps: BodyReaderDeps;
@@ -137,13 +143,15 @@ export class BodyReader {
    * that turn out to be corrupt.
    */
   #advance(number: number, request: Request): void {
-    const bytesAt: ReadLookup = (location) => this.#inMemory(request, location);
     const stillPending: number[] = [];
     const missing: Missing[] = [];
     const corrupt = new Map<LogIndex, number[]>();
+    let source: EntrySource | undefined;
     for (const at of request.pending) {
       const ref = must(request.refs[at], "ref");
-      const found = this.#find(ref, bytesAt);
+      const isNextEntry = source?.entry !== ref.entry;
+      if (source === undefined || isNextEntry) source = this.#sourceOf(request, ref.entry);
+      const found = source.find(ref);
       if (found.kind === "record") {
         request.records[at] = found.record;
         continue;
@@ -154,8 +162,9 @@ export class BodyReader {
         continue;
       }
       stillPending.push(at);
-      if (found.kind === "missing") missing.push(found);
-      else corrupt.set(ref.entry, [...(corrupt.get(ref.entry) ?? []), ref.offset]);
+      if (found.kind === "corrupt")
+        corrupt.set(ref.entry, [...(corrupt.get(ref.entry) ?? []), ref.offset]);
+      else if (isNextEntry) missing.push(found);
     }
     request.pending = stillPending;
     if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
@@ -192,12 +201,14 @@ export class BodyReader {
     }
   }
 
-  #find(ref: BodyRef, bytesAt: ReadLookup): Found {
-    const location = this.#deps.map.locate(ref.entry);
+  #sourceOf(request: Request, entry: LogIndex): EntrySource {
+    const location = this.#deps.map.locate(entry);
     if (location === undefined || location.segment === IN_MEMORY) {
-      return { kind: "corrupt", what: "the entry is not on disk" };
+      return { entry, find: () => ({ kind: "corrupt", what: "the entry is not on disk" }) };
     }
-    return findRecord(this.#deps, { ref, location }, bytesAt);
+    const read = this.#inMemory(request, location);
+    const bytesAt: ReadLookup = () => read;
+    return { entry, find: (ref) => findRecord(this.#deps, { ref, location }, bytesAt) };
   }
 
   #inMemory(request: Request, location: EntryLocation): ReturnType<ReadLookup> {
