@@ -377,9 +377,15 @@ export class GroupEngine implements GroupStore {
     return this.#isLeading;
   }
 
-  /** Limits this leader's cache to its share, given how many groups the node leads. */
-  shareCache(leaders: number): void {
-    this.#cache.bound(Math.floor(this.#deps.limits.cacheBytesMax / leaders));
+  /** The memory that the cache of recent entries uses. */
+  get entryCacheBytes(): number {
+    return this.#cache.bytes;
+  }
+
+  /** Limits this leader's cache to its share of the node's. */
+  shareCache(bytes: number): void {
+    this.#cache.bound(bytes);
+    this.#cache.evict(this.#components.tail.durableIndex);
   }
 
   /** Whether this group has any durable state. */

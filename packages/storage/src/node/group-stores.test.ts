@@ -102,7 +102,16 @@ describe("adding a group", () => {
     expect(node.store.stats().cacheBytes).toBeGreaterThan(32_000);
     store.setLeading(true, term(1));
     node.add([new Uint8Array(8_000)]);
-    expect(node.store.stats().cacheBytes).toBeLessThanOrEqual(32_000);
+    expect(node.store.stats().cacheBytes, "beside an idle leader").toBeGreaterThan(32_000);
+    for (let index = ENTRIES + 1; index <= ENTRIES + 10; index++) {
+      const data = encodeToyEntry({ kills: [], bodies: [new Uint8Array(8_000)] }, crc32);
+      const entry = { index: logIndex(index), term: term(1), kind: "commands", data } as const;
+      node.call((done) => store.append({ hardState: HARD_STATE, entries: [entry] }, done));
+      node.run(20);
+    }
+    const [first, second] = [node.store.stats().cacheBytes, store.stats().cacheBytes];
+    expect(first + second).toBeLessThanOrEqual(64_000);
+    expect(Math.min(first, second), "an equal share, less one entry").toBeGreaterThan(23_000);
   });
 });
 

@@ -105,6 +105,7 @@ export class GroupStores {
   /** Continues the drops that a restart or a full disk interrupted. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.#divideCache();
     if (this.#interrupted.length === 0 || nowMs < this.#retryAtMs) return;
     const groups = this.#interrupted;
     this.#interrupted = [];
@@ -154,9 +155,13 @@ export class GroupStores {
     if (admission !== "accepted") done(admission === "full" ? QUEUE_FULL : CLOSED);
   }
 
-  /** Divides the entry cache evenly among the groups that this node leads. */
+  /** Gives each group that this node leads an equal share of the entry cache, or more if the others leave it unused. */
   #divideCache(): void {
     const leaders = [...this.#engines.values()].filter((engine) => engine.isLeading);
-    for (const engine of leaders) engine.shareCache(leaders.length);
+    const { cacheBytesMax } = this.#deps.limits;
+    const share = Math.floor(cacheBytesMax / leaders.length);
+    const unused = leaders.reduce((left, engine) => left - engine.entryCacheBytes, cacheBytesMax);
+    for (const engine of leaders)
+      engine.shareCache(Math.max(share, engine.entryCacheBytes + unused));
   }
 }
