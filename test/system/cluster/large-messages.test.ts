@@ -13,6 +13,12 @@ function peakMemory(pid: number): number {
   return Number(kib) / 1_024;
 }
 
+/** Returns the distinct errors among the responses. */
+function errorsOf(responses: readonly RawResponse[]): string[] {
+  const failed = responses.filter(({ status }) => status !== 200);
+  return [...new Set(failed.map(({ status, output }) => `${status} ${JSON.stringify(output)}`))];
+}
+
 test("many concurrent 1 MB messages through a follower all succeed, with bounded memory, and small ones still succeed", async () => {
   const cluster = await startCluster({ flags: ["--request-timeout-ms", "30s"] });
   const leaders: number[] = [];
@@ -27,29 +33,26 @@ test("many concurrent 1 MB messages through a follower all succeed, with bounded
   ): Promise<RawResponse> => callSqs(cluster.url(follower), action, input);
   const runConcurrently = async (
     call: () => Promise<RawResponse>,
-  ): Promise<{ readonly large: readonly RawResponse[]; readonly small: readonly number[] }> => {
+  ): Promise<{
+    readonly large: readonly RawResponse[];
+    readonly small: readonly RawResponse[];
+  }> => {
     const large = Promise.all(Array.from({ length: COUNT }, call));
-    const small: number[] = [];
-    for (let i = 0; i < 10; i++) {
-      const { status } = await callFollower("SendMessage", {
-        QueueUrl: "small",
-        MessageBody: `${i}`,
-      });
-      small.push(status);
-    }
+    const small: RawResponse[] = [];
+    for (let i = 0; i < 10; i++)
+      small.push(await callFollower("SendMessage", { QueueUrl: "small", MessageBody: `${i}` }));
     return { large: await large, small };
   };
-  const allOk = Array.from({ length: COUNT }, () => 200);
 
   const sent = await runConcurrently(() =>
     callFollower("SendMessage", { QueueUrl: "large", MessageBody: LARGE_BODY }),
   );
-  expect(sent.large.map(({ status }) => status)).toEqual(allOk);
+  expect(errorsOf(sent.large)).toEqual([]);
   const received = await runConcurrently(() =>
     callFollower("ReceiveMessage", { QueueUrl: "large" }),
   );
-  expect(received.large.map(({ status }) => status)).toEqual(allOk);
-  expect([...sent.small, ...received.small]).toEqual(allOk.slice(0, 20));
+  expect(errorsOf(received.large)).toEqual([]);
+  expect(errorsOf([...sent.small, ...received.small])).toEqual([]);
   const ids = received.large.flatMap(({ output }) =>
     JSON.stringify(output).match(/"MessageId":"[^"]+"/g),
   );

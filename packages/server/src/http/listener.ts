@@ -346,8 +346,8 @@ class HttpListener implements AdoptingListener {
       this.#respond(response, rejection);
       return;
     }
-    await this.#coalescer.join();
     const { bytes, releasePermit } = body;
+    await this.#coalescer.join(bytes.length);
     if (isGone(response)) {
       this.#bodyLimits.budget.release(bytes.length);
       releasePermit?.();

@@ -18,10 +18,10 @@ class FakeEventLoop {
   }
 
   /** Runs one iteration in which `count` requests arrive. Resolves once the requests that are due have been handled. */
-  async next(count = 0): Promise<void> {
+  async next(count = 0, bodyBytes = 100): Promise<void> {
     for (let i = 0; i < count; i++) {
       const request = this.#requests++;
-      void this.coalescer.join().then(() => this.handled.push(request));
+      void this.coalescer.join(bodyBytes).then(() => this.handled.push(request));
     }
     for (const task of this.#tasks.splice(0)) task();
     await Promise.resolve();
@@ -47,6 +47,22 @@ describe("RequestCoalescer", () => {
     await loop.next();
     expect(loop.handled).toEqual([0, 1, 2, 3, 4, 5]);
   });
+
+  it.each([
+    [400_000, [2, 4, 6]],
+    [2_000_000, [1, 2, 3]],
+  ])(
+    "requests of %i bytes are spread over iterations, so that the engine runs in between",
+    async (bodyBytes, totals) => {
+      const loop = new FakeEventLoop();
+      const handled: number[] = [];
+      for (const count of [7, 0, 0]) {
+        await loop.next(count, bodyBytes);
+        handled.push(loop.handled.length);
+      }
+      expect(handled).toEqual(totals);
+    },
+  );
 
   it("no request waits for more than eight iterations", async () => {
     const loop = new FakeEventLoop();

@@ -11,11 +11,18 @@ const ITERATIONS_MAX = 8;
  * between.
  */
 const BATCH_MAX = 64;
+/**
+ * The maximum size of a batch's bodies, unless it has only one. A full batch of the largest requests would block a slow
+ * machine for seconds, after which the node has lost its leaderships and must reject the whole batch.
+ */
+const BATCH_BYTES_MAX = 1_024 * 1_024;
 
 /** Delays requests briefly and releases them in batches. */
 export class RequestCoalescer {
   readonly #schedule: (task: () => void) => void;
   readonly #waiting: (() => void)[] = [];
+  /** The body size of each request in `#waiting`. */
+  readonly #sizes: number[] = [];
   /** The length of `#waiting` at the end of the previous iteration. */
   #previousCount = 0;
   #iterations = 0;
@@ -25,8 +32,9 @@ export class RequestCoalescer {
     this.#schedule = schedule;
   }
 
-  /** Resolves when the request should be handled. */
-  join(): Promise<void> {
+  /** Resolves when a request with a body of this size should be handled. */
+  join(bodyBytes: number): Promise<void> {
+    this.#sizes.push(bodyBytes);
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
       if (this.#waiting.length === 1) this.#schedule(this.#endIteration);
@@ -36,15 +44,30 @@ export class RequestCoalescer {
   readonly #endIteration = (): void => {
     const count = this.#waiting.length;
     this.#iterations += 1;
-    if (count > this.#previousCount && count < BATCH_MAX && this.#iterations < ITERATIONS_MAX) {
+    const length = this.#batchLength();
+    const hasRoom = length === count && count < BATCH_MAX;
+    if (count > this.#previousCount && hasRoom && this.#iterations < ITERATIONS_MAX) {
       this.#previousCount = count;
       this.#schedule(this.#endIteration);
       return;
     }
-    const ready = this.#waiting.splice(0, BATCH_MAX);
+    const ready = this.#waiting.splice(0, length);
+    this.#sizes.splice(0, length);
     this.#previousCount = 0;
     this.#iterations = 0;
     if (this.#waiting.length > 0) this.#schedule(this.#endIteration);
     for (const resolve of ready) resolve();
   };
+
+  /** Returns how many of the waiting requests fit into one batch. */
+  #batchLength(): number {
+    let length = 0;
+    let bytes = 0;
+    for (const size of this.#sizes) {
+      bytes += size;
+      if (length === BATCH_MAX || (length > 0 && bytes > BATCH_BYTES_MAX)) break;
+      length += 1;
+    }
+    return length;
+  }
 }
