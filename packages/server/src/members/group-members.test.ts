@@ -54,22 +54,25 @@ test.each(["follower", "leader"] as const)(
   },
 );
 
-test("a node that a data group needs for its quorum cannot be removed, although group 0 does not need it", async () => {
-  const cluster = new MemoryCluster({ nodes: 4 });
-  const added = cluster.addNode();
-  cluster.advanceUntil("the new node votes and has replicas", () => {
-    const role = membersOf(cluster).list()[added.id - 1]?.role;
-    return role === "voter" && cluster.leader.engine.layout?.groups[4]?.state === "active";
-  });
-  const { nodes } = must(cluster.leader.engine.layout?.groups[0], "a group");
-  const [one = 0, other = 0] = nodes.filter((id) => id !== cluster.leader.id);
-  for (const node of cluster.nodes) if (node.id === one || node.id === other) cluster.crash(node);
-  cluster.advance(3_000);
-  await expect(membersOf(cluster).remove(one)).rejects.toMatchObject({
-    code: "UNSAFE",
-    message: expect.stringContaining("voters of group"),
-  });
-});
+test.each([100, 3_000])(
+  "a node that a data group needs for its quorum cannot be removed %i ms after it crashed, although group 0 does not need it",
+  async (downMs) => {
+    const cluster = new MemoryCluster({ nodes: 4 });
+    const added = cluster.addNode();
+    cluster.advanceUntil("the new node votes and has replicas", () => {
+      const role = membersOf(cluster).list()[added.id - 1]?.role;
+      return role === "voter" && cluster.leader.engine.layout?.groups[4]?.state === "active";
+    });
+    const { nodes } = must(cluster.leader.engine.layout?.groups[0], "a group");
+    const [one = 0, other = 0] = nodes.filter((id) => id !== cluster.leader.id);
+    for (const node of cluster.nodes) if (node.id === one || node.id === other) cluster.crash(node);
+    cluster.advance(downMs);
+    await expect(membersOf(cluster).remove(one)).rejects.toMatchObject({
+      code: "UNSAFE",
+      message: expect.stringContaining("voters of group"),
+    });
+  },
+);
 
 test("a transfer to a node that does not vote in group 0 is rejected, and the error lists the voters", async () => {
   const cluster = new MemoryCluster({ nodes: 5 });

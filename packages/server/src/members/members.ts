@@ -400,8 +400,9 @@ export class Members {
   #requireQuorumsWithout(id: number): void {
     const { layout, groups } = this.#deps.engine;
     if (layout === undefined) return;
-    const healthy = new Set(this.#list().flatMap((each) => (each.healthy ? [each.id] : [])));
-    const isHealthy = (node: number): boolean => healthy.has(node);
+    // A node that has crashed is listed as healthy for two more seconds, but its report is dropped with its connection.
+    const isHealthy = (node: number): boolean =>
+      this.#isHealthy(node) && groups.reportOf(nodeId(node)) !== undefined;
     const staying = this.#stayingWithout(id);
     requireQuorumsWithout({ id, healthy: isHealthy(id) }, { layout, groups, staying, isHealthy });
   }
