@@ -41,7 +41,8 @@ function folderOrder(name, folders, { typesExempt }) {
 }
 
 const FOLDERS = {
-  server: "host config transport broker observe members backup http auth api edge lifecycle",
+  server:
+    "host config transport broker observe members backup http auth api declared edge lifecycle",
   replica:
     "api wire placement inspect clock dedup membership health repair snapshot receives courier metadata leader startup apply routing backup offline",
   client: "api async validation rpc admin cluster producer consumer leases worker",

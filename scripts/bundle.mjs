@@ -3,38 +3,31 @@
  * the console next to them. A node that loads every module from its own file takes twice as long to start.
  */
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { build } from "esbuild";
+import { join, relative } from "node:path";
+
 import { buildConsole, CONSOLE_PAGE, CONSOLE_SITE } from "../packages/console/build.mjs";
 import { ROOT } from "./bootstrap.mjs";
 import { noticesOf } from "./notices.mjs";
 
 const FOLDER = join(ROOT, "packages", "cli", "bundle");
 
-/** Defines `require` in the ES module bundle, for CommonJS libraries that load Node's built-in modules. */
-const REQUIRE =
-  'import { createRequire as __createRequire } from "node:module";\n' +
-  "const require = __createRequire(import.meta.url);";
-
 if (!isUpToDate()) {
   // Chunk names contain content hashes, so old chunks would accumulate.
   rmSync(FOLDER, { recursive: true, force: true });
-  const { metafile } = await build({
-    absWorkingDir: ROOT,
-    entryPoints: ["packages/cli/dist/main.js", "packages/cli/dist/edge.js"],
-    outdir: FOLDER,
-    bundle: true,
-    splitting: true,
-    format: "esm",
+  // Rolldown keeps top-level constants as `const`, which V8 folds into optimised code. esbuild turns them into `var`.
+  const { build } = await import("rolldown");
+  const { output } = await build({
+    cwd: ROOT,
+    input: ["packages/cli/dist/main.js", "packages/cli/dist/edge.js"],
     platform: "node",
-    target: "node20",
-    banner: { js: REQUIRE },
+    transform: { target: "node20.19" },
     // Optional native add-ons of ws.
     external: ["bufferutil", "utf-8-validate"],
-    logLevel: "warning",
-    metafile: true,
+    output: { dir: FOLDER, format: "esm", comments: false },
   });
-  writeFileSync(join(FOLDER, "LICENSES.txt"), noticesOf(metafile));
+  const paths = output.flatMap((chunk) => chunk.moduleIds ?? []).map((id) => relative(ROOT, id));
+  const inputs = Object.fromEntries(paths.map((path) => [path.replaceAll("\\", "/"), {}]));
+  writeFileSync(join(FOLDER, "LICENSES.txt"), noticesOf({ inputs }));
 }
 
 const site = join(FOLDER, "console");

@@ -37,6 +37,7 @@ export class SingleNode {
         crc32: nodeCrc32,
         digest: sha256,
         random: nodeRandom,
+        calendar: { next: () => undefined },
         randomBytes,
         net: { send: () => true },
         wake: this.#driver.wake,

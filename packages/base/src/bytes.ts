@@ -30,8 +30,10 @@ export class ByteWriter {
 
   /** Ensures capacity for `more` additional bytes. The buffer doubles, so appending takes amortised linear time. */
   reserve(more: number): void {
-    const needed = this.#length + more;
-    if (needed <= this.#bytes.length) return;
+    if (this.#length + more > this.#bytes.length) this.#grow(this.#length + more);
+  }
+
+  #grow(needed: number): void {
     let capacity = Math.max(64, this.#bytes.length * 2);
     while (capacity < needed) capacity *= 2;
     const grown = new Uint8Array(capacity);
@@ -295,17 +297,22 @@ function putU16(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 1] = value >>> 8;
 }
 
+// The next three functions call no helpers, so that they use little of their callers' inlining budget.
+
 function putU32(bytes: Uint8Array, at: number, value: number): void {
-  putU16(bytes, at, value);
-  putU16(bytes, at + 2, value >>> 16);
+  bytes[at] = value;
+  bytes[at + 1] = value >>> 8;
+  bytes[at + 2] = value >>> 16;
+  bytes[at + 3] = value >>> 24;
 }
 
 function u16At(bytes: Uint8Array, at: number): number {
-  return byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8);
+  return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
 }
 
 function u32At(bytes: Uint8Array, at: number): number {
-  return (u16At(bytes, at) | (u16At(bytes, at + 2) << 16)) >>> 0;
+  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return (low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
 }
 
 /** From this length on, comparing four bytes at a time outweighs the cost of creating two `DataView`s. */

@@ -17,6 +17,8 @@ import { addClusterSecure } from "./commands/cluster/secure.ts";
 import { addClusterStatus } from "./commands/cluster/status.ts";
 import { addDlqList } from "./commands/dlq/list.ts";
 import { addDlqRedrive } from "./commands/dlq/redrive.ts";
+import { addMessageCancel, addMessageReschedule, addMessageRetry } from "./commands/job/change.ts";
+import { addMessageResult } from "./commands/job/result.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
@@ -36,6 +38,9 @@ import { addQueuePurge } from "./commands/queue/purge.ts";
 import { addQueueRedrive } from "./commands/queue/redrive.ts";
 import { addQueueSet } from "./commands/queue/set.ts";
 import { addQueueShow } from "./commands/queue/show.ts";
+import { addScheduleControls } from "./commands/schedule/control.ts";
+import { addScheduleList, addScheduleShow } from "./commands/schedule/list.ts";
+import { addSchedulePut } from "./commands/schedule/put.ts";
 import { addBench } from "./commands/tools/bench.ts";
 import { addCerts } from "./commands/tools/certs.ts";
 import { addCompletion } from "./commands/tools/completion.ts";
@@ -91,6 +96,7 @@ function hasJsonFlag(args: readonly string[]): boolean {
 const SERVER_COMMANDS = {
   serve: "run one node of a cluster",
   dev: "run a local three-node cluster for development",
+  apply: "create and update the queues and schedules of a YAML file",
   backup: "back up a running cluster to a file, a folder or an S3 bucket",
   backups: "list the backups in a folder or an S3 bucket",
   verify: "check backups or a stopped node's data directory for corruption",
@@ -100,9 +106,10 @@ const SERVER_COMMANDS = {
 
 /** Builds the complete command tree, including the lazily loaded server commands. */
 export async function buildFullProgram(context: CliContext): Promise<Command> {
-  const [serve, dev, backup, backups, verify, restore, recover] = await Promise.all([
+  const [serve, dev, apply, backup, backups, verify, restore, recover] = await Promise.all([
     import("./commands/node/serve.ts"),
     import("./commands/node/dev.ts"),
+    import("./commands/apply/apply.ts"),
     import("./commands/backup/backup.ts"),
     import("./commands/backup/list.ts"),
     import("./commands/backup/verify.ts"),
@@ -112,6 +119,7 @@ export async function buildFullProgram(context: CliContext): Promise<Command> {
   return buildProgram(context, [
     serve.addServe,
     dev.addDev,
+    apply.addApply,
     backup.addBackup,
     backups.addBackups,
     verify.addVerify,
@@ -168,7 +176,7 @@ function buildProgram(
     add(queue, context);
   }
   for (const add of [addSend, addReceive, addAck, addExtend, addRelease]) add(program, context);
-  for (const add of [addMessage, addDlq, addCluster, addKeys]) add(program, context);
+  for (const add of [addMessage, addSchedule, addDlq, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   addCompletion(program, context, async (words) =>
     namesServerCommand(words) ? buildFullProgram(context) : program,
@@ -190,10 +198,34 @@ function addDlq(program: Command, context: CliContext): void {
 function addMessage(program: Command, context: CliContext): void {
   const message = program
     .command("message")
-    .summary("inspect messages without receiving them")
+    .summary("inspect, cancel, reschedule and retry messages; show results")
     .addHelpText("after", exampleText(["kqueuey message peek orders"]));
-  addMessagePeek(message, context);
-  addMessageExplain(message, context);
+  for (const add of [
+    addMessagePeek,
+    addMessageExplain,
+    addMessageCancel,
+    addMessageReschedule,
+    addMessageRetry,
+    addMessageResult,
+  ]) {
+    add(message, context);
+  }
+}
+
+function addSchedule(program: Command, context: CliContext): void {
+  const schedule = program
+    .command("schedule")
+    .summary("send messages at regular times")
+    .addHelpText(
+      "after",
+      exampleText([
+        'kqueuey schedule put reports nightly --cron "0 3 * * *"',
+        "kqueuey schedule list",
+      ]),
+    );
+  for (const add of [addSchedulePut, addScheduleList, addScheduleShow, addScheduleControls]) {
+    add(schedule, context);
+  }
 }
 
 function addCluster(program: Command, context: CliContext): void {

@@ -4,7 +4,11 @@
  */
 import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
-import { ATTRIBUTE_NAMES, checkAttributes, rejectUnknownAttributes } from "./admin/attributes.ts";
+import {
+  BASIC_ATTRIBUTE_NAMES,
+  checkAttributes,
+  rejectUnknownAttributes,
+} from "./admin/attributes.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import type {
@@ -13,7 +17,6 @@ import type {
   CreateQueueOptions,
   EnsuredQueue,
   EnsureQueueOptions,
-  KQueueyClient,
   ListQueuesOptions,
   MoveTask,
   QueueAttributeChanges,
@@ -26,10 +29,13 @@ import type {
   ListQueueStatsOptions,
   PeekedPage,
   PeekOptions,
+  QueueHistoryOptions,
+  QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
+import type { JobClient, JobQueue } from "./api/job-queue-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
-import type { CallOptions, Queue } from "./api/types.ts";
+import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { senderConfig } from "./producer/sender.ts";
@@ -113,7 +119,7 @@ const QUEUES_MAX = 10_000;
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): KQueueyClient {
+export function createClient(options: ClientOptions): JobClient {
   // JavaScript callers may omit the options.
   const given: Partial<ClientOptions> | undefined = options;
   return new ClusterClient(
@@ -121,7 +127,7 @@ export function createClient(options: ClientOptions): KQueueyClient {
   );
 }
 
-class ClusterClient implements KQueueyClient {
+class ClusterClient implements JobClient {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -178,6 +184,7 @@ class ClusterClient implements KQueueyClient {
       renewalThread: this.#renewalThread,
       random: () => transport.random(),
       tracing: tracingOf(options.openTelemetry),
+      admin: this.#admin,
       workers: new Set(),
       featureLevel: () => this.#pool.featureLevel,
       describe: (queue) => this.#admin.describeAttributes(queue, {}),
@@ -188,9 +195,9 @@ class ClusterClient implements KQueueyClient {
   queue<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },
-  ): Queue<InputOf<S>, OutputOf<S>, never>;
-  queue<Data = unknown>(name: string): Queue<Data>;
-  queue(name: string, given: { readonly schema?: unknown } = {}): Queue {
+  ): JobQueue<InputOf<S>, OutputOf<S>, never>;
+  queue<Data = unknown>(name: string): JobQueue<Data>;
+  queue(name: string, given: { readonly schema?: unknown } = {}): JobQueue {
     const options = checkOptions("queue", given, { schema: checkedLater });
     const queue = this.#queue(name);
     if (options.schema === undefined) return queue;
@@ -277,6 +284,10 @@ class ClusterClient implements KQueueyClient {
     return this.#inspector.listQueueStats(options);
   }
 
+  queueHistory(options: QueueHistoryOptions = {}): Promise<readonly QueueSample[]> {
+    return this.#inspector.queueHistory(options);
+  }
+
   listQueueFigures(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {
     return this.listQueueStats(options);
   }
@@ -340,7 +351,9 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
   throw invalidValue("openTelemetry", api, expected);
 }
 
-/** Validates the arguments of `createQueue` and `ensureQueue`, except the attributes, and returns the options to use. */
+/**
+ * Validates the arguments of `createQueue` and `ensureQueue`, except the attributes, and returns the options to use.
+ */
 function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
   call: string,
   name: unknown,
@@ -348,7 +361,11 @@ function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
 ): Partial<Options> {
   const queue = checkQueueName(name);
   if (isRecord(given)) {
-    rejectMisplacedOptions(given, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
+    rejectMisplacedOptions(
+      given,
+      BASIC_ATTRIBUTE_NAMES,
+      `${call}("${queue}", { attributes: { … } })`,
+    );
   }
   const options = checkOptions(call, given, CREATION);
   if (!("tags" in options) || options.tags === undefined) return options;

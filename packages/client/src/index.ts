@@ -57,10 +57,40 @@ export type {
   QueueFigureSort,
   QueueFigures,
   QueueFiguresPage,
+  QueueHistoryOptions,
+  QueueSample,
   QueueStats,
   QueueStatsPage,
   QueueStatsSort,
 } from "./api/inspect-types.ts";
+export type {
+  CancelOutcome,
+  Completion,
+  DueTime,
+  JobClient,
+  JobContext,
+  JobHandler,
+  JobQueue,
+  JobResult,
+  JobStatus,
+  MessageTarget,
+  RescheduleOutcome,
+  ResultOptions,
+  RetryOutcome,
+  UnchangedReason,
+} from "./api/job-queue-types.ts";
+export type {
+  FailedAttempt,
+  JobAttributeChanges,
+  JobAttributes,
+  JobCounts,
+  JobDetails,
+  JobOptions,
+  Limit,
+  Priority,
+  Rate,
+  RetryPolicy,
+} from "./api/job-types.ts";
 export type {
   AttributeValue,
   BodyMessage,
@@ -69,6 +99,16 @@ export type {
   NewMessage,
   RawMessage,
 } from "./api/new-message.ts";
+export type {
+  ListSchedulesOptions,
+  PutScheduleOptions,
+  PutScheduleResult,
+  Schedule,
+  ScheduleDefinition,
+  ScheduledMessage,
+  SchedulePage,
+  ScheduleTiming,
+} from "./api/schedule-types.ts";
 export type {
   InputOf,
   OutputOf,
@@ -79,6 +119,7 @@ export type {
 export type { SocketEvents, StreamSocket, Timers, Transport } from "./api/transport.ts";
 export type {
   CallOptions,
+  ExtendOptions,
   Handler,
   HandlerContext,
   Message,
@@ -87,6 +128,7 @@ export type {
   Receipt,
   ReceiptOutcome,
   ReceiveOptions,
+  ReleaseOptions,
   RetryDelays,
   SendBatchOptions,
   SendBatchResult,
@@ -105,3 +147,4 @@ export { explainTlsFailure } from "./rpc/tls-failure.ts";
 export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";
+export { RetryLater, type RetryLaterOptions } from "./worker/retry-later.ts";

@@ -4,17 +4,19 @@
  */
 
 import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { Admin } from "./admin/admin.ts";
 import type { QueueDescription } from "./api/client-types.ts";
+import type { JobHandler, JobQueue } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
 import type {
   CallOptions,
-  Handler,
+  ExtendOptions,
   Message,
   MessagesOptions,
-  Queue,
   Receipt,
   ReceiptOutcome,
   ReceiveOptions,
+  ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
@@ -24,8 +26,19 @@ import type {
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
 import { DeliveredMessage } from "./consumer/delivered-message.ts";
-import { type ReceiptRef, Receipts } from "./consumer/receipts.ts";
+import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
+import {
+  type OperationArguments,
+  type ReceiptOperation,
+  type ReceiptRef,
+  Receipts,
+  releaseAction,
+} from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
+import { JobCalls } from "./jobs/job-calls.ts";
+import { JobMethods } from "./jobs/job-methods.ts";
+import { Results } from "./jobs/results.ts";
+import { Schedules } from "./jobs/schedules.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
 import { Sender } from "./producer/sender.ts";
 import type { RequestIds } from "./rpc/request-ids.ts";
@@ -38,6 +51,7 @@ import {
   checkLease,
   checkMessageCollection,
   checkOptions,
+  EXTEND_RULES,
   integerInRange,
   invalidValue,
   isFunction,
@@ -100,6 +114,7 @@ const MESSAGE_OPTIONS = [
 
 /** What the queue handles of one client share. */
 export interface QueueDeps {
+  readonly admin: Admin;
   readonly batch: BatcherConfig;
   /**
    * The thread that renews leases while the event loop is blocked. Undefined with a custom transport, whose cluster
@@ -122,7 +137,7 @@ export interface QueueDeps {
 export type PrepareMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
 
 /** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
-export class ClientQueue implements Queue {
+export class ClientQueue extends JobMethods implements JobQueue {
   readonly name: string;
   readonly #sender: Sender;
   readonly #receipts: Receipts;
@@ -137,8 +152,10 @@ export class ClientQueue implements Queue {
     name: string,
     rpc: RpcClient,
     ids: RequestIds,
-    { batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
+    { admin, batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
   ) {
+    const calls = new JobCalls(name, admin, ids);
+    super({ calls, results: new Results(name, rpc), schedules: new Schedules(calls) });
     this.name = name;
     this.#workers = workers;
     this.#tracing = tracing;
@@ -149,7 +166,12 @@ export class ClientQueue implements Queue {
     const mayDefer = renewalThread !== undefined && !isFifo;
     this.#receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
     const { timers } = rpc;
-    const context = { queue: name, receipts: this.#receipts, timers };
+    const context = {
+      queue: name,
+      receipts: this.#receipts,
+      timers,
+      featureLevel: others.featureLevel,
+    };
     this.#receiver = new Receiver(context, rpc, ids);
     this.#deps = {
       queue: name,
@@ -159,6 +181,10 @@ export class ClientQueue implements Queue {
       renewalThread,
       isFifo,
       random,
+      calls,
+      tracing,
+      featureLevel: others.featureLevel,
+      pacing: () => this.#receiver.pacing,
       isClosed: () => rpc.closed,
       deadLetters: new DeadLetters(name, { timers, ...others }),
     };
@@ -175,6 +201,10 @@ export class ClientQueue implements Queue {
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  serialise(message: NewMessage): NewMessage {
+    return message;
   }
 
   #send(message: NewMessage, options: CallOptions): Promise<Sent> {
@@ -204,7 +234,7 @@ export class ClientQueue implements Queue {
     given: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("tombstone", given, CALL_RULES);
-    const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, 0), options);
+    const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, { ms: 0 }), options);
     notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
   }
@@ -212,11 +242,14 @@ export class ClientQueue implements Queue {
   async extend(
     receipts: readonly Receipt[],
     leaseMs: number,
-    given: CallOptions = {},
+    given: ExtendOptions = {},
   ): Promise<ReceiptOutcome[]> {
-    const options = checkOptions("extend", given, CALL_RULES);
+    const options = checkOptions("extend", given, EXTEND_RULES);
     const visibilityTimeoutMs = checkLease(leaseMs);
-    const entries = entriesOf(receipts, visibilityTimeoutMs);
+    const entries = entriesOf(
+      receipts,
+      extendArguments(visibilityTimeoutMs, options, this.#deps.featureLevel()),
+    );
     const sentMs = this.#deps.timers.nowMs();
     const outcomes = await this.#receipts.all("extend", entries, options);
     notifyEffective(receipts, outcomes, (message) => message.extended(visibilityTimeoutMs, sentMs));
@@ -225,17 +258,17 @@ export class ClientQueue implements Queue {
 
   async release(
     receipts: readonly Receipt[],
-    given: CallOptions & { readonly delayMs?: number } = {},
+    given: ReleaseOptions = {},
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("release", given, RELEASE_RULES);
-    const entries = entriesOf(receipts, options.delayMs ?? 0);
-    const outcomes = await this.#receipts.all("release", entries, options);
+    const entries = entriesOf(receipts, releaseArguments(options));
+    const outcomes = await this.#receipts.all(releaseAction(options.holdGroupMs), entries, options);
     notifyEffective(receipts, outcomes, (message) => message.done(false));
     return outcomes;
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(handler: Handler, given: WorkOptions = {}, prepare?: PrepareMessages): Worker {
+  work(handler: JobHandler, given: WorkOptions = {}, prepare?: PrepareMessages): Worker {
     if (typeof handler !== "function") {
       throw invalidValue("the handler", handler, "a function, such as async (message) => { … }");
     }
@@ -302,14 +335,16 @@ function notifyEffective(
   });
 }
 
-function entriesOf(
-  receipts: readonly Receipt[],
-  ms: number,
-): { readonly receipt: ReceiptRef; readonly ms: number }[] {
+function entriesOf(receipts: readonly Receipt[], args: OperationArguments): ReceiptOperation[] {
   if (!Array.isArray(receipts)) {
     throw invalidValue("the first argument", receipts, "an array of messages or receipt handles");
   }
-  return receipts.map((receipt: Receipt, at) => ({ receipt: receiptRefOf(receipt, at), ms }));
+  // Spreading `args` for each receipt would take several times as long.
+  const { ms, failure, isFinal, usesRetryPolicy, holdGroupMs, progress } = args;
+  return receipts.map((given: Receipt, at): Required<ReceiptOperation> => {
+    const receipt = receiptRefOf(given, at);
+    return { receipt, ms, failure, isFinal, usesRetryPolicy, holdGroupMs, progress };
+  });
 }
 
 function receiptRefOf(receipt: Receipt, at: number): ReceiptRef {

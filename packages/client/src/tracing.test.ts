@@ -6,7 +6,7 @@ import {
   type ReadableSpan,
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
-import { afterAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { startTestCluster } from "./testing/index.ts";
 
 const exporter = new InMemorySpanExporter();
@@ -104,4 +104,22 @@ test("a message with ten attributes gets no trace headers, and an invalid messag
   await expect(orders.send("")).rejects.toThrow("a message's body must not be empty");
   expect(spansCalled("send orders").at(-1)?.status.code).toBe(openTelemetry.SpanStatusCode.ERROR);
   await kq.stop();
+});
+
+test("a traced handler keeps its result, and its follow-up message continues its trace", async () => {
+  const kq = await startTestCluster();
+  onTestFinished(() => kq.stop());
+  const client = kq.client({ openTelemetry });
+  await Promise.all(["first", "second"].map((name) => client.createQueue(name)));
+  client.queue("first").work((_, { send }) => {
+    send("second", "next");
+    return 7;
+  });
+  const second = client.queue("second").work(() => undefined);
+  expect(await client.queue("first").call("start")).toMatchObject({ data: 7 });
+  await kq.until(() => second.stats().completed === 1, "1m");
+  const [parent] = spansCalled("process first");
+  expect(spansCalled("process second").map((span) => span.parentSpanContext?.spanId)).toEqual([
+    parent?.spanContext().spanId,
+  ]);
 });

@@ -5,10 +5,10 @@
  */
 import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "./api/new-message.ts";
-import type { Handler, SendBatchResult, Sent } from "./api/types.ts";
+import type { HandlerContext, Message, SendBatchResult, Sent } from "./api/types.ts";
+import { isAbort } from "./async/is-abort.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
-import { isAbort } from "./worker/active-handlers.ts";
 import { failureText } from "./worker/failure-text.ts";
 
 /** The methods of an OpenTelemetry span that the client uses. */
@@ -101,8 +101,18 @@ export class Tracing {
     });
   }
 
+  /** Adds the active trace context to a message that is sent without a span of its own. */
+  inActiveTrace(message: NewMessage): NewMessage {
+    const { context, propagation } = this.#api;
+    const headers: Record<string, string> = {};
+    propagation.inject(context.active(), headers);
+    return withHeaders(message, headers);
+  }
+
   /** Wraps a handler in a span that continues the sender's trace. */
-  handler(handler: Handler): Handler {
+  handler<Context extends HandlerContext>(
+    handler: (message: Message, context: Context) => unknown,
+  ): (message: Message, context: Context) => Promise<unknown> {
     const { context, propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
       const { queue, id, receiveCount } = message;
@@ -118,7 +128,7 @@ export class Tracing {
       const span = trace.getTracer(TRACER).startSpan(`process ${queue}`, options, sent);
       return context.with(trace.setSpan(sent, span), async () => {
         try {
-          await handler(message, running);
+          return await handler(message, running);
         } catch (error) {
           const { aborted, reason } = running.signal;
           // A handler that is aborted by a graceful shutdown has not failed.

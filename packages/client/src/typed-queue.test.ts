@@ -1,5 +1,6 @@
 /** Tests JSON data, schema validation and scheduled delivery. */
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
+import type { JobQueue } from "./api/job-queue-types.ts";
 import type { StandardSchema } from "./api/standard-schema.ts";
 import type { Message, Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
@@ -118,7 +119,7 @@ test("without a schema, a type argument sets the type of data", async () => {
   const client = await start();
   const orders = client.queue<Order>("orders");
   expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<Message<Order>>();
-  expectTypeOf(client.queue("orders")).toEqualTypeOf<Queue>();
+  expectTypeOf(client.queue("orders")).toEqualTypeOf<JobQueue>();
 });
 
 test("a message with the at option is delivered no earlier than that time", async () => {

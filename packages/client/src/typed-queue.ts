@@ -1,15 +1,16 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
 import { KQueueyError } from "@kqueuey/contract";
+import type { JobHandler, JobQueue } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
 import type {
   CallOptions,
-  Handler,
+  ExtendOptions,
   Message,
   MessagesOptions,
-  Queue,
   Receipt,
   ReceiptOutcome,
   ReceiveOptions,
+  ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
@@ -17,25 +18,27 @@ import type {
   WorkOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
+import { JobMethods } from "./jobs/job-methods.ts";
 import { checkMessageOptions } from "./producer/outgoing-message.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection, describeValue } from "./validation/arguments.ts";
 import { type DataSchema, InvalidMessage } from "./validation/data-schema.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
-export class TypedQueue implements Queue {
+export class TypedQueue extends JobMethods implements JobQueue {
   readonly name: string;
   readonly #queue: ClientQueue;
   readonly #schema: DataSchema;
 
   constructor(queue: ClientQueue, schema: DataSchema) {
+    super(JobMethods.depsOf(queue));
     this.name = queue.name;
     this.#queue = queue;
     this.#schema = schema;
   }
 
   async send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#queue.send(await this.#serialise(message), options);
+    return this.#queue.send(await this.serialise(message), options);
   }
 
   async sendBatch(
@@ -57,19 +60,16 @@ export class TypedQueue implements Queue {
   extend(
     receipts: readonly Receipt[],
     visibilityTimeoutMs: number,
-    options?: CallOptions,
+    options?: ExtendOptions,
   ): Promise<ReceiptOutcome[]> {
     return this.#queue.extend(receipts, visibilityTimeoutMs, options);
   }
 
-  release(
-    receipts: readonly Receipt[],
-    options?: CallOptions & { readonly delayMs?: number },
-  ): Promise<ReceiptOutcome[]> {
+  release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]> {
     return this.#queue.release(receipts, options);
   }
 
-  work(handler: Handler, options?: WorkOptions): Worker {
+  work(handler: JobHandler, options?: WorkOptions): Worker {
     return this.#queue.work(handler, options, this.#validateReceived);
   }
 
@@ -88,7 +88,7 @@ export class TypedQueue implements Queue {
     return messages;
   };
 
-  async #serialise(message: NewMessage): Promise<NewMessage> {
+  serialise(message: NewMessage): NewMessage | Promise<NewMessage> {
     const isObject = typeof message === "object" && !(message instanceof Uint8Array);
     if (!isObject || message === null || message.data === undefined) {
       const text = `${this.name} has a schema: send { data: … }, not ${describeValue(message)}`;
@@ -96,14 +96,18 @@ export class TypedQueue implements Queue {
     }
     const { data, ...options } = message;
     checkMessageOptions(options);
-    return { ...options, body: await this.#schema.write(data) };
+    const json = this.#schema.write(data);
+    return typeof json === "string"
+      ? { ...options, body: json }
+      : json.then((body) => ({ ...options, body }));
   }
 
   async *#serialiseAll(
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
   ): AsyncGenerator<NewMessage | InvalidMessage> {
     for await (const message of messages) {
-      yield await this.#serialise(message).catch((error: unknown) => new InvalidMessage(error));
+      const serialise = async (): Promise<NewMessage> => this.serialise(message);
+      yield await serialise().catch((error: unknown) => new InvalidMessage(error));
     }
   }
 }

@@ -1,6 +1,12 @@
 /** Tests the diagnosis and ranking of stalled backlogs, and the cost of scanning for them. */
 import { expect, test } from "vitest";
-import { type Backlog, diagnoseBacklog, rankBacklogs, scanBacklogs } from "./backlog.ts";
+import {
+  type Backlog,
+  describeBacklogLimit,
+  diagnoseBacklog,
+  rankBacklogs,
+  scanBacklogs,
+} from "./backlog.ts";
 
 function backlog(queue: string, changes: Partial<Backlog> = {}): Backlog {
   const idle = { inFlight: 0, receivedPerSecond: 0, receivesWaiting: 0, isPaused: false };
@@ -21,8 +27,38 @@ test.each([
     "blocked",
   ],
   ["a FIFO queue with busy consumers", backlog("a.fifo", { receivedPerSecond: 9 }), undefined],
+  [
+    "a rate-limited FIFO queue with waiting receives",
+    backlog("a.fifo", { receivesWaiting: 2, limitedBy: "rate" }),
+    "limited",
+  ],
+  [
+    "a FIFO queue at its concurrency limit",
+    backlog("a.fifo", { inFlight: 1, limitedBy: "in_flight" }),
+    "limited",
+  ],
+  [
+    "a slow rate limit with short polls",
+    backlog("a", { workers: 1, limitedBy: "rate" }),
+    "limited",
+  ],
+  ["a limited queue without workers", backlog("a", { limitedBy: "rate" }), "unconsumed"],
+  [
+    "a FIFO queue that has not reached its limit",
+    backlog("a.fifo", { inFlight: 1, limitedBy: "" }),
+    "blocked",
+  ],
 ])("%s has the expected diagnosis", (_, stats, problem) => {
   expect(diagnoseBacklog(stats)).toBe(problem);
+});
+
+test.each([
+  ["rate", "its rate limit"],
+  ["in_flight", "its concurrency limit"],
+  ["group", "the limit or hold of a message group"],
+  ["from a later release", "a limit"],
+])("the limit %j is described as %j", (limitedBy, text) => {
+  expect(describeBacklogLimit({ limitedBy })).toBe(text);
 });
 
 test("backlogs are ranked by urgency and then by size, and each queue appears once", () => {

@@ -14,12 +14,22 @@ export interface Backlog {
   readonly receivedPerSecond: number;
   readonly receivesWaiting: number;
   readonly isPaused: boolean;
+  /** The highest number of concurrent receives in the last minute. */
+  readonly workers?: number | undefined;
+  /** The limit that holds back the available messages. It is empty or absent if none does. */
+  readonly limitedBy?: string | undefined;
 }
 
 /** The reasons why available messages are not delivered, most urgent first. */
-const PROBLEMS = ["blocked", "unconsumed", "paused"] as const;
-/** `blocked` applies to a FIFO message group. A dead-letter queue is normally `unconsumed`. */
+const PROBLEMS = ["blocked", "unconsumed", "paused", "limited"] as const;
+/** `blocked` applies to a FIFO message group. A dead-letter queue is normally `unconsumed`. `limited` is no fault. */
 export type BacklogProblem = (typeof PROBLEMS)[number];
+
+const LIMIT_NAMES: ReadonlyMap<string, string> = new Map([
+  ["rate", "its rate limit"],
+  ["in_flight", "its concurrency limit"],
+  ["group", "the limit or hold of a message group"],
+]);
 
 /** A backlog can count as stalled once its oldest message has this age. */
 const STALLED_MS = 60_000;
@@ -38,9 +48,18 @@ export function diagnoseBacklog(backlog: Backlog): BacklogProblem | undefined {
   if (backlog.isPaused) return "paused";
   if (!isOldBacklog(backlog)) return undefined;
   const isIdle = receivedPerSecond < IDLE_PER_SECOND;
-  if (isIdle && inFlight === 0 && receivesWaiting === 0) return "unconsumed";
+  const isUnattended = isIdle && inFlight === 0 && receivesWaiting === 0;
+  // Under a slow rate limit, a worker that polls without waiting shows only in the number of workers.
+  if ((backlog.limitedBy ?? "") !== "")
+    return isUnattended && (backlog.workers ?? 0) === 0 ? "unconsumed" : "limited";
+  if (isUnattended) return "unconsumed";
   // A receive waits despite available messages only if their groups are held back by earlier messages.
   return isFifoQueueName(queue) && (isIdle || receivesWaiting > 0) ? "blocked" : undefined;
+}
+
+/** Names the limit of a `limited` backlog, to complete the sentence "The queue is held back by ...". */
+export function describeBacklogLimit({ limitedBy }: Pick<Backlog, "limitedBy">): string {
+  return LIMIT_NAMES.get(limitedBy ?? "") ?? "a limit";
 }
 
 /** Whether the queue's oldest message is old enough for the backlog to count as stalled. */

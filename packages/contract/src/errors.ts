@@ -43,6 +43,9 @@ export type ErrorCode =
   | "RECEIPT_STALE"
   | "TASK_RUNNING"
   | "TASK_NOT_FOUND"
+  | "SCHEDULE_NOT_FOUND"
+  | "JOB_FAILED"
+  | "QUEUE_FULL"
   | "LIMIT_REACHED"
   | "THROTTLED"
   | "STORAGE_FULL"
@@ -145,6 +148,24 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     rpc: "not_found",
     retryable: false,
     doc: "The move task does not exist or has already finished.",
+  },
+  SCHEDULE_NOT_FOUND: {
+    http: 404,
+    rpc: "not_found",
+    retryable: false,
+    doc: "The queue has no schedule with this name.",
+  },
+  JOB_FAILED: {
+    http: 409,
+    rpc: "failed_precondition",
+    retryable: false,
+    doc: "The client's call() got no result, because the message was dead-lettered, cancelled, purged or expired. The error details say which.",
+  },
+  QUEUE_FULL: {
+    http: 429,
+    rpc: "resource_exhausted",
+    retryable: false,
+    doc: "The send would exceed the queue's maximum number of messages, so nothing was stored. Send again once workers have caught up, or raise the maximum.",
   },
   LIMIT_REACHED: {
     http: 429,

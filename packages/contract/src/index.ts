@@ -15,6 +15,7 @@ export { adminRouteOf, httpError, KEY_PAGE_MAX, readAdminRoute } from "./admin-r
 export type { Backlog } from "./backlog.ts";
 export {
   BACKLOGS_EXAMINED_MAX,
+  describeBacklogLimit,
   diagnoseBacklog,
   isOldBacklog,
   rankBacklogs,
@@ -31,6 +32,8 @@ export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
 export * from "./gen/kqueuey/v1/inspect_pb.ts";
+export * from "./gen/kqueuey/v1/job_types_pb.ts";
+export * from "./gen/kqueuey/v1/jobs_pb.ts";
 export * from "./gen/kqueuey/v1/look_pb.ts";
 export * from "./gen/kqueuey/v1/queue_pb.ts";
 export * from "./gen/kqueuey/v1/stream_pb.ts";
@@ -53,6 +56,7 @@ export {
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
+export { JOB_LIMITS, JOBS_LEVEL, JOBS_PROTOCOL_VERSION } from "./job-limits.ts";
 export type { Limits, Range } from "./limits.ts";
 export {
   describeOutOfRange,
@@ -71,6 +75,15 @@ export {
   partitionName,
   withScopeAdvice,
 } from "./partitions.ts";
+export type { CountPerPeriod } from "./quantities.ts";
+export {
+  formatDurationRange,
+  formatDurationText,
+  formatRateText,
+  parseDurationText,
+  parseRateText,
+  parseSizeText,
+} from "./quantities.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";
@@ -92,6 +105,8 @@ export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute } from "./wire/attributes.ts";
+export type { HotJobOptions } from "./wire/job-options.ts";
+export { jobOptionsOf } from "./wire/job-options.ts";
 export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";
 export type { HotPackedMessages, HotReceiptRun, PackedBodies } from "./wire/packed.ts";
 export {
@@ -121,6 +136,7 @@ export type {
 export {
   decodeReceiveRequest,
   decodeReceiveResponse,
+  encodePacing,
   encodeReceiveRequest,
   encodeReceiveResponse,
 } from "./wire/receive.ts";

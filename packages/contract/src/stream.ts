@@ -74,6 +74,18 @@ export const METHOD: {
   readonly explainMessage: 41;
   /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
   readonly listQueueFigures: 42;
+  readonly getQueueHistory: 43;
+  readonly cancelMessage: 48;
+  readonly rescheduleMessage: 49;
+  readonly retryMessage: 50;
+  readonly complete: 51;
+  readonly getResult: 52;
+  readonly putSchedule: 53;
+  readonly listSchedules: 54;
+  readonly deleteSchedule: 55;
+  readonly pauseSchedule: 56;
+  readonly resumeSchedule: 57;
+  readonly runSchedule: 58;
 } = {
   send: 1,
   receive: 2,
@@ -95,6 +107,18 @@ export const METHOD: {
   peekMessages: 40,
   explainMessage: 41,
   listQueueFigures: 42,
+  getQueueHistory: 43,
+  cancelMessage: 48,
+  rescheduleMessage: 49,
+  retryMessage: 50,
+  complete: 51,
+  getResult: 52,
+  putSchedule: 53,
+  listSchedules: 54,
+  deleteSchedule: 55,
+  pauseSchedule: 56,
+  resumeSchedule: 57,
+  runSchedule: 58,
 };
 
 /** The name of a stream method. */

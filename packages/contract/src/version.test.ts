@@ -14,6 +14,8 @@ import { file_kqueuey_v1_admin } from "./gen/kqueuey/v1/admin_pb.ts";
 import { file_kqueuey_v1_cluster } from "./gen/kqueuey/v1/cluster_pb.ts";
 import { file_kqueuey_v1_error } from "./gen/kqueuey/v1/error_pb.ts";
 import { file_kqueuey_v1_inspect } from "./gen/kqueuey/v1/inspect_pb.ts";
+import { file_kqueuey_v1_job_types } from "./gen/kqueuey/v1/job_types_pb.ts";
+import { file_kqueuey_v1_jobs } from "./gen/kqueuey/v1/jobs_pb.ts";
 import { file_kqueuey_v1_look } from "./gen/kqueuey/v1/look_pb.ts";
 import { file_kqueuey_v1_queue } from "./gen/kqueuey/v1/queue_pb.ts";
 import { file_kqueuey_v1_stream } from "./gen/kqueuey/v1/stream_pb.ts";
@@ -62,6 +64,8 @@ test("the generated code matches the proto files (run `npm run generate` if not)
     file_kqueuey_v1_cluster,
     file_kqueuey_v1_error,
     file_kqueuey_v1_inspect,
+    file_kqueuey_v1_job_types,
+    file_kqueuey_v1_jobs,
     file_kqueuey_v1_look,
     file_kqueuey_v1_queue,
     file_kqueuey_v1_stream,

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 15;
+export const PROTOCOL_VERSION = 16;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -94,5 +94,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 15,
     schemas: "e9659b7708ddbc2c",
     summary: "Partitioned queues.",
+  },
+  {
+    version: 16,
+    schemas: "fcb217ade5572ccc",
+    summary: "Job control, and the history of queue statistics.",
   },
 ];

@@ -1,4 +1,5 @@
 /** The mutable state of a `QueueMachine`, which all of its operations share. */
+
 import type { GroupId } from "@kqueuey/base";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import type { StoredLayout } from "./commands/command.ts";
@@ -6,6 +7,7 @@ import type { MatchVector } from "./commands/entry.ts";
 import type { EndedHold } from "./commands/hold-commands.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import type { QueueId } from "./ids.ts";
+import { GroupJobs } from "./jobs/queue-jobs.ts";
 import { DELETED_QUEUES_MAX } from "./limits.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { TimingWheel } from "./order/timing-wheel.ts";
@@ -64,11 +66,22 @@ export const STEP = {
   layout: 18,
   ship: 28,
   recover: 34,
+  job: 37,
+  timeToLive: 38,
 } as const;
+
+/** Settings that affect only speed and memory use. Tests vary them to prove that. */
+export interface MachineTuning {
+  /** A page of the message index is shrunk when it has at least this many slots per live message. */
+  readonly sparseSlots?: number;
+  /** Whether consecutive messages are processed together, which is the default. See pages/runs.ts. */
+  readonly usesRuns?: boolean;
+}
 
 /** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */
 export class Core {
   readonly group: GroupId;
+  readonly usesRuns: boolean;
   /** The index of the last entry that was applied or skipped. */
   appliedIndex = 0;
   /** Cluster time: the highest timestamp of any applied entry. */
@@ -114,6 +127,7 @@ export class Core {
   readonly catalogue: Catalogue = new Catalogue(this.units);
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   readonly transfers: TransferState = new TransferState();
+  readonly jobs: GroupJobs = new GroupJobs();
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
   purgedPages: QueuePage[] = [];
   readonly addedBodies: BodyCounts = new BodyCounts();
@@ -122,8 +136,9 @@ export class Core {
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
 
-  constructor(group: GroupId, sparseSlots?: number) {
+  constructor(group: GroupId, { sparseSlots, usesRuns = true }: MachineTuning = {}) {
     this.group = group;
+    this.usesRuns = usesRuns;
     this.pool = new PagePool(sparseSlots);
     this.wheel = new TimingWheel(this.pool);
   }
@@ -176,6 +191,7 @@ export class Core {
       yield* queue.pages.all();
       if (queue.fifo !== undefined) yield* queue.fifo.units();
       if (queue.fair !== undefined) yield* queue.fair.units();
+      if (queue.jobs !== undefined) yield* queue.jobs.units();
     }
     yield* this.catalogue.units();
     yield* this.moves.all();

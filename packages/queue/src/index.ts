@@ -4,7 +4,8 @@
  *
  * The code that drives a `QueueMachine` must:
  * - apply Raft log entries in index order, and call `skip` for entries that hold no commands of this machine;
- * - after each apply, drain the lists of added bodies, released bodies and queues whose long polls should wake;
+ * - after each apply, drain the lists of added bodies, released bodies, queues whose long polls should wake,
+ *   and `jobs.drainEnded()`;
  * - propose a time entry (an entry without commands) when `nextDue()` is near or `pending()` is true;
  * - call `sweep` when idle, which frees the memory of purged messages;
  * - pass each entry's `readMatchVector` result (the members' match indexes, as the leader recorded them) to Raft.
@@ -66,6 +67,7 @@ export {
   attemptKeyBytes,
   COMMAND,
   DEAD_LETTER_NOW,
+  isJobCommand,
   NO_REQUEST_ID,
   requestIdBytes,
   SENDS,
@@ -102,7 +104,7 @@ export { countUndelayedMessages, validateCommand } from "./commands/command-vali
 export { commandVersion } from "./commands/command-version.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
-export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
+export { bodyRecordCrc, bodyRecordsOf, carriesBodies } from "./commands/entry-records.ts";
 export {
   attemptOfEndHold,
   endHoldCommand,
@@ -110,16 +112,38 @@ export {
   readHold,
 } from "./commands/hold-commands.ts";
 export {
+  changeJobAttributes,
+  decodeJobAttributes,
+  encodeJobAttributes,
+  type GroupOverride,
+  hasLimits,
+  type JobAttributes,
+  type Limit,
+  type Rate,
+  type RetryPolicy,
+} from "./commands/job-attributes.ts";
+export {
+  encodeChangeMessage,
+  encodeComplete,
+  encodeExtendJobs,
+  encodeReleaseJobs,
+  encodeSendJobs,
+  type JobMessage,
+} from "./commands/job-commands.ts";
+export {
   MESSAGE_ID_BYTES,
   messageId,
   messageIdRun,
   writeMessageId,
 } from "./commands/message-id.ts";
 export { messageIdBytes } from "./commands/message-id-inverse.ts";
+export { type JobOptions, PRIORITIES, type Priority } from "./commands/message-options.ts";
 export type {
   CatalogueState,
   DoneOutcome,
   GrantedOutcome,
+  JobOutcome,
+  JobResult,
   MoveOutcome,
   Outcome,
   OutcomeSink,
@@ -129,8 +153,9 @@ export type {
   SentOutcome,
   SessionOutcome,
   SettledOutcome,
+  StoredMessage,
 } from "./commands/outcome.ts";
-export { SETTLED } from "./commands/outcome.ts";
+export { JOB_RESULTS, SETTLED } from "./commands/outcome.ts";
 export type {
   Base64Url,
   Grant,
@@ -148,6 +173,14 @@ export {
   RECEIPT_PART_BYTES,
 } from "./commands/receipt.ts";
 export { encodeRecoverGroup } from "./commands/recover-command.ts";
+export {
+  decodeScheduleDefinition,
+  encodeChangeSchedule,
+  encodeFireSchedule,
+  encodePutSchedule,
+  NEVER,
+  type ScheduleDefinition,
+} from "./commands/schedule-commands.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export {
   DELIVERY,
@@ -163,6 +196,15 @@ export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
+export { RESTRICTIONS, type Restriction } from "./jobs/delivery-limits.ts";
+export type { Attempt } from "./jobs/job.ts";
+export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./jobs/job-events.ts";
+export {
+  type JobCounts,
+  RESULT_STATUSES,
+  type ResultView,
+  type ScheduleView,
+} from "./jobs/job-view.ts";
 export {
   BODY_RECORD_BYTES_MAX,
   CLUSTER_TIME_END,
@@ -174,6 +216,7 @@ export {
   GENERATION_MAX,
   GENERATIONS_MAX,
   GROUPS_LEVEL,
+  JOBS_LEVEL,
   LEASE_MS_MAX,
   LEVEL_MAX,
   MOVE_RATE_MAX,
@@ -199,7 +242,13 @@ export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
-export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
+export type {
+  JobView,
+  MessageState,
+  MessageView,
+  PeekOrder,
+  PeekView,
+} from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { QueueView } from "./operations/queue-view.ts";
 export type { MemoryView } from "./pages/memory.ts";

@@ -19,7 +19,7 @@ import type { Key } from "./dedup/key-index.ts";
 import { findViolation } from "./invariants.ts";
 import type { MoveTask, MoveTasks } from "./moves/move-tasks.ts";
 import type { FairState } from "./order/fair-state.ts";
-import { TOP } from "./order/fair-state.ts";
+import { IN_FLIGHT, READY, TOP } from "./order/fair-state.ts";
 import type { FifoState } from "./order/fifo-state.ts";
 import { STATE } from "./pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "./pages/page-pool.ts";
@@ -321,7 +321,7 @@ describe("fair queue invariants", () => {
     ["group 1 has 4 messages, counted 3", ({ fair, busy }) => fair.tenants.retain(busy)],
     [
       "group 2 has 3 ready messages, counted 2",
-      ({ fair, idle }) => fair.tenants.setWord(idle, TOP + 1, 3),
+      ({ fair, idle }) => fair.tenants.setWord(idle, READY, 3),
     ],
     ["group 2 has the wrong in-flight count", ({ fair, idle }) => fair.changeInFlight(idle, 1)],
     [
@@ -343,7 +343,7 @@ describe("fair queue invariants", () => {
       ({ fair, idle }) => {
         // Move the idle group to the top of the in-flight heap, then reset its count to 0.
         for (let i = 0; i < 5; i++) fair.changeInFlight(idle, 1);
-        fair.tenants.setWord(idle, TOP + 2, 0);
+        fair.tenants.setWord(idle, IN_FLIGHT, 0);
       },
     ],
   ])("the fair queue check reports: %s", (...violation) => expectReported(fairOf, violation));

@@ -3,7 +3,10 @@
  * agree with the messages. They must hold after every log entry. Tests and the simulator run this check, and so does
  * every load of a checkpoint.
  */
+
 import type { Core } from "./core.ts";
+import { checkJobs } from "./jobs/job-invariants.ts";
+import { isInReadyHeap } from "./order/fair.ts";
 import { checkFair } from "./order/fair-invariants.ts";
 import { checkFifo } from "./order/fifo-invariants.ts";
 import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
@@ -96,7 +99,7 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
   if (core.purgedPages.length === 0 && queue.failures.size !== count.failed) {
     return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
   }
-  const found = checkCounters(queue, count);
+  const found = checkCounters(queue, count) ?? checkJobs(core, queue);
   if (found !== undefined) return found;
   if (queue.fair !== undefined) return checkFair(queue, queue.fair);
   return queue.fifo === undefined ? undefined : checkFifo(core, queue, queue.fifo);
@@ -117,12 +120,13 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   let live = 0;
   let fresh = 0;
   let redelivered = 0;
+  let lastEntry = 0;
   for (let slot = 0; slot < page.used; slot++) {
     const state = page.state(slot);
     const isFresh = page.isReady(slot, false);
     const isRedelivered = page.isReady(slot, true);
-    // In a standard queue, a ready message with a group is in that group's heap instead of the bitmaps.
-    const isMarked = page.queue.fifo !== undefined || page.group(slot) === 0;
+    // In a standard queue, a ready message with a group or a priority is in a heap instead of the bitmaps.
+    const isMarked = page.queue.fifo !== undefined || !isInReadyHeap(page, slot);
     if (isFresh !== (isMarked && state === STATE.fresh)) {
       return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
     }
@@ -130,6 +134,10 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
       return `${nameOf(page, slot)} disagrees with the redelivered bitmap`;
     }
     if (state === STATE.dead) continue;
+    // Storage would skip the page when it looks for live bodies, and lose them.
+    if (page.entry(slot) < lastEntry && page.isInLogOrder && page.origin === undefined)
+      return `${nameOf(page, slot)} is out of log order`;
+    lastEntry = page.entry(slot);
     live += 1;
     if (isFresh) fresh += 1;
     if (isRedelivered) redelivered += 1;

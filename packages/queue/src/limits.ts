@@ -25,11 +25,13 @@ export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 4;
+export const LEVEL_MAX = 5;
 /** The feature level from which messages live in data groups. */
 export const GROUPS_LEVEL = 3;
 /** The feature level from which a queue can have partitions. */
 export const PARTITIONS_LEVEL = 4;
+/** The feature level from which job control is available. */
+export const JOBS_LEVEL = 5;
 /** The maximum number of partitions in one generation. */
 export const PARTITIONS_MAX = 64;
 /** The maximum number of generations of partitions that a queue has at one time. */
@@ -57,8 +59,8 @@ export const TEXTS_MAX = 64;
 /** The maximum size of a text map, including the names. */
 export const TEXTS_BYTES_MAX: number = 24 * 1024;
 /**
- * The maximum number of deadlines, retention expiries and task moves that one log entry processes. The rest waits for
- * the next entry.
+ * The maximum number of deadlines, expiries and task moves that one log entry processes. The rest waits for the next
+ * entry.
  */
 export const HOUSEKEEPING_STEPS_MAX = 1_024;
 /** The maximum number of sessions. Opening another evicts the least recently used one. */
@@ -114,3 +116,43 @@ export const ATTEMPT_BYTES_MAX: number = 16 * 1024 * 1024;
 export const FIFO_IN_FLIGHT_MAX = 120_000;
 /** The maximum number of members whose match indexes one log entry records. */
 export const MATCH_VECTOR_MAX = 64;
+/** The longest delay between two attempts of a message: 30 days. */
+export const RETRY_DELAY_MS_MAX = 2_592_000_000;
+/** The number of failed attempts that are kept per message. */
+export const ATTEMPTS_MAX = 10;
+/** The maximum number of a queue's messages whose attempts are kept. The others keep only their last failure reason. */
+export const ATTEMPT_HISTORIES_MAX = 100_000;
+/** The highest in-flight limit, and the highest count and burst of a rate limit. */
+export const LIMIT_COUNT_MAX = 1_000_000;
+/** The longest period of a rate limit: one day. */
+export const RATE_PERIOD_MS_MAX = 86_400_000;
+/** The maximum number of message groups with a limit of their own, per queue. */
+export const GROUP_OVERRIDES_MAX = 1_000;
+/** The longest hold of a message group: one day. */
+export const GROUP_HOLD_MS_MAX = 86_400_000;
+/** The maximum number of a queue's message groups whose rate or hold is tracked. Further groups are not limited. */
+export const BUCKETS_MAX = 4_000_000;
+/** With priorities, one lease in this many goes to the oldest ready message of any priority. */
+export const OLDEST_EVERY = 10;
+/** The maximum length of a slot's name. */
+export const SLOT_LENGTH_MAX = 128;
+/** The maximum number of slots that have a message, per queue. */
+export const SLOTS_MAX = 1_000_000;
+/** The longest time for which a result is kept: one day. */
+export const KEEP_RESULT_MS_MAX = 86_400_000;
+/** The maximum size of a result. */
+export const RESULT_BYTES_MAX = 65_536;
+/** The size limit of a Raft group's results. A queue that would exceed it drops its results that expire first. */
+export const RESULTS_BYTES_MAX: number = 256 * 1024 * 1024;
+/** The maximum number of messages that are sent with one acknowledgement. */
+export const FOLLOW_UPS_MAX = 100;
+/** The maximum number of follow-up messages in a queue's outbox. Above it, acknowledgements with more are rejected. */
+export const OUTBOX_FOLLOW_UPS_MAX = 100_000;
+/** The maximum length of a schedule's name. */
+export const SCHEDULE_NAME_LENGTH_MAX = 80;
+/** The maximum size of a schedule's encoded definition, including its message. */
+export const SCHEDULE_BYTES_MAX: number = 80 * 1024;
+/** The maximum number of schedules per queue. */
+export const SCHEDULES_MAX = 100_000;
+/** The size limit of a Raft group's schedules. */
+export const SCHEDULES_BYTES_MAX: number = 128 * 1024 * 1024;

@@ -5,6 +5,7 @@
  * Applying an entry does not fail because of its commands: a command that cannot be executed is rejected, with the same
  * outcome on every replica. Only an entry of an unknown version stops the machine.
  */
+
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
 import type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
@@ -23,12 +24,14 @@ import type { MatchVector } from "./commands/entry.ts";
 import { isKnownVersion, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 import type { EndedHold } from "./commands/hold-commands.ts";
 import type { GrantedOutcome, Outcome, OutcomeSink } from "./commands/outcome.ts";
-import { Core, STEP } from "./core.ts";
+import { Core, type MachineTuning, STEP } from "./core.ts";
 import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 import { KEY_WORDS, type Key, readKey } from "./dedup/key-index.ts";
 import { replayOutcome } from "./dedup/replay.ts";
 import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
+import { queueAllowance } from "./jobs/delivery-limits.ts";
+import { JobsView } from "./jobs/job-view.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
 import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
 import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
@@ -71,21 +74,20 @@ export class QueueMachine {
   readonly transfers: TransferView;
   /** The partitions that this group holds. */
   readonly partitions: PartitionView;
+  /** The counts, results and schedules of job control. */
+  readonly jobs: JobsView;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
   #loader: CheckpointLoader | undefined = undefined;
 
-  /**
-   * A page of the message index is shrunk when it has at least `sparseSlots` slots per live message. This affects only
-   * memory use.
-   */
-  constructor(options: { readonly group: GroupId; readonly sparseSlots?: number }) {
-    this.#core = new Core(options.group, options.sparseSlots);
+  constructor(options: { readonly group: GroupId } & MachineTuning) {
+    this.#core = new Core(options.group, options);
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
     this.transfers = new TransferView(this.#core);
     this.partitions = new PartitionView(this.#core);
+    this.jobs = new JobsView(this.#core);
   }
 
   /**
@@ -150,7 +152,7 @@ export class QueueMachine {
     const second = Math.max(core.retentionDue, core.retentionSecond + 1);
     const retention = core.stored > 0 ? second * 1_000 : Number.POSITIVE_INFINITY;
     const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;
-    const due = Math.min(deadline, retention, move);
+    const due = Math.min(deadline, retention, move, core.jobs.timers.dueAt);
     return Number.isFinite(due) ? (Math.max(due, 0) as ClusterTimeMs) : undefined;
   }
 
@@ -307,9 +309,12 @@ export class QueueMachine {
     return this.#core.requests.archive.generations();
   }
 
-  /** Archives one more chunk of request records. Each entry does the same, but an idle cluster has few entries. */
-  archiveNextChunk(): void {
-    this.#core.requests.archive.archiveNextChunk();
+  /**
+   * Archives a few more request records, and returns true if more remain. Each entry does the same, but an idle cluster
+   * has few entries, and a generation must be archived within the minute before the checkpointed state drops it.
+   */
+  archiveStep(): boolean {
+    return this.#core.requests.archive.archiveStep();
   }
 
   /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */
@@ -402,12 +407,16 @@ export class QueueMachine {
 
   /**
    * Returns the number of ready messages or, for a FIFO queue, of message groups whose first message can be received.
-   * Returns 0 if the queue does not exist.
+   * Limits lower it, although that of a message group only once a receive has reached it. Returns 0 if the queue does
+   * not exist.
    */
   receivable(queueId: QueueId): number {
     const queue = this.#core.queues.get(queueId);
-    if (queue?.fifo === undefined) return queue?.available ?? 0;
-    return queue.inFlight < FIFO_IN_FLIGHT_MAX ? queue.fifo.groups.inRound : 0;
+    if (queue === undefined) return 0;
+    const allowed = queueAllowance(this.#core, queue);
+    if (queue.fifo === undefined)
+      return Math.min(allowed, queue.available - (queue.fair?.parkedReady ?? 0));
+    return queue.inFlight < FIFO_IN_FLIGHT_MAX ? Math.min(allowed, queue.fifo.groups.inRound) : 0;
   }
 
   /** Whether a FIFO queue has a record of this receive attempt key, which makes the receive a retry. */

@@ -1,19 +1,21 @@
 /** The state of one queue (attributes, counters and message pages), and its encoding in checkpoints. */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { assert } from "@kqueuey/base";
+import { assert, must } from "@kqueuey/base";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
 import {
   DEFAULT_ATTRIBUTES,
-  decodeAttributes,
+  decodeAllAttributes,
   decodeTexts,
   encodeAttributes,
   encodeTexts,
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
-import type { UnitDeps } from "./dedup/window-log.ts";
 import type { ExpiryRecord } from "./expiry-record.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
+import type { JobEventCounts } from "./jobs/job-events.ts";
+import { type JobDeps, QueueJobs } from "./jobs/queue-jobs.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
 import type { Page } from "./pages/page.ts";
@@ -35,6 +37,8 @@ const SYNCED_VERSIONS = 4;
 const PARTITION_VERSIONS = 8;
 /** The flags that say which of those fields follow. */
 const HAS = { partition: 1, sealedAt: 2, keyedAt: 4 } as const;
+/** Added to any of those versions if the unit ends with the fields of job control. */
+const JOB_VERSIONS = 16;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
@@ -94,15 +98,21 @@ export class QueueState implements Unit {
   readonly failures: Map<number, string> = new Map();
   /** Set for a FIFO queue. */
   fifo: FifoState | undefined = undefined;
-  /** Set for a standard queue once it gets a message with a group. */
+  /** Set for a standard queue once it gets a message with a group or a priority. */
   fair: FairState | undefined = undefined;
+  /** Set once the queue uses a job feature. It may be absent after a restore, so nothing may depend on that alone. */
+  jobs: QueueJobs | undefined = undefined;
+  /** Not replicated. */
+  events: JobEventCounts | undefined = undefined;
   readonly pages: PageList<QueueState> = new PageList();
   /** Caches the last page found, because the receipts of a batch usually refer to neighbouring messages. */
   recent: QueuePage | undefined = undefined;
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
-  /** Set once a message has expired. Not replicated. */
+  /** Set once a message has outlived the retention period. Not replicated. */
   expiries: ExpiryRecord | undefined = undefined;
+  /** The same for the time to live, which is a routine end and is only recorded for explanations. */
+  ttlExpiries: ExpiryRecord | undefined = undefined;
   /** The first sequence number that was assigned after this replica loaded the queue. Not replicated. */
   observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */
@@ -127,13 +137,19 @@ export class QueueState implements Unit {
     return this.available + this.inFlight + this.delayed + this.outbox;
   }
 
+  /** How many more messages the queue's maximum length allows. Dead letters can make it negative. */
+  get room(): number {
+    const most = this.attributes.jobs?.maxMessages;
+    if (most === undefined) return Number.POSITIVE_INFINITY;
+    return most - this.stored + (this.jobs?.waitingFollowUps ?? 0);
+  }
+
   /** The size in bytes of the queue's lookup structures. The sizes of map entries are estimates. */
   get tableBytes(): number {
     const counts =
       this.countsInTable.size * TABLE_ENTRY_BYTES + this.failures.size * FAILURE_ENTRY_BYTES;
-    return (
-      this.pages.bytes + this.outbox * 8 + counts + (this.fifo?.bytes ?? this.fair?.bytes ?? 0)
-    );
+    const order = this.fifo?.bytes ?? this.fair?.bytes ?? 0;
+    return this.pages.bytes + this.outbox * 8 + counts + order + (this.jobs?.bytes ?? 0);
   }
 
   /** The retention period, rounded up to whole seconds. */
@@ -158,7 +174,9 @@ export class QueueState implements Unit {
     const purged = this.purgedAtMs === undefined ? 0 : PURGED_VERSIONS;
     const synced = this.synced === undefined ? 0 : SYNCED_VERSIONS;
     const hasPartitionFields = (this.partition ?? this.keyedAtMs) !== undefined;
-    writer.u8(version + purged + synced + (hasPartitionFields ? PARTITION_VERSIONS : 0));
+    const hasJobFields = this.attributes.jobs !== undefined || this.jobs?.hasFields === true;
+    const added = (hasPartitionFields ? PARTITION_VERSIONS : 0) + (hasJobFields ? JOB_VERSIONS : 0);
+    writer.u8(version + purged + synced + added);
     writer.text(this.name);
     writer.u32(this.placement);
     encodeAttributes(writer, this.attributes);
@@ -178,16 +196,25 @@ export class QueueState implements Unit {
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
     if (hasPartitionFields) encodePartitionFields(writer, this);
+    if (hasJobFields) must(this.jobs, "the job state of the queue").encodeFields(writer);
   }
+}
+
+/** Returns the job control state of a queue, and creates it if necessary. */
+export function jobsOf(deps: JobDeps, queue: QueueState): QueueJobs {
+  queue.jobs ??= new QueueJobs(deps, queue.id);
+  return queue.jobs;
 }
 
 /** Decodes a queue's checkpoint unit, without its pages. Returns undefined if the unit is malformed. */
 export function decodeQueue(
   id: QueueId,
   reader: ByteReader,
-  deps: UnitDeps,
+  deps: JobDeps,
 ): QueueState | undefined {
-  const byte = reader.u8();
+  const full = reader.u8();
+  const hasJobFields = full > JOB_VERSIONS;
+  const byte = hasJobFields ? full - JOB_VERSIONS : full;
   const hasPartitionFields = byte > PARTITION_VERSIONS;
   const first = hasPartitionFields ? byte - PARTITION_VERSIONS : byte;
   const isSynced = first > SYNCED_VERSIONS;
@@ -198,7 +225,7 @@ export function decodeQueue(
   const queue = new QueueState(id);
   queue.name = reader.text();
   queue.placement = reader.u32();
-  queue.attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
+  queue.attributes = decodeAllAttributes(reader);
   const extra = textsWithoutRemovals(decodeTexts(reader));
   const tags = textsWithoutRemovals(decodeTexts(reader));
   if (extra === undefined || tags === undefined) return undefined;
@@ -226,6 +253,8 @@ export function decodeQueue(
   if (isPurged) queue.purgedAtMs = reader.u48();
   if (isSynced) queue.synced = decodeSynced(reader);
   if (hasPartitionFields) decodePartitionFields(reader, queue);
+  if (hasJobFields) jobsOf(deps, queue).decodeFields(reader);
+  else if (queue.attributes.jobs !== undefined) return undefined;
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;

@@ -1,8 +1,10 @@
 /**
  * Test support: applies plain commands to a machine, collects plain outcomes, and checkpoints and restores its state.
  */
+
 import type { GroupId, LogIndex } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
+import type { MachineTuning } from "../src/core.ts";
 import { Core } from "../src/core.ts";
 import {
   EntryBuilder,
@@ -90,8 +92,8 @@ export class Driver {
   /** The number of live bodies per entry, computed from the added and released bodies that the machine reports. */
   readonly bodies: Map<number, number> = new Map();
 
-  constructor(group: GroupId = groupId(0), sparseSlots?: number) {
-    this.machine = new QueueMachine({ group, ...(sparseSlots && { sparseSlots }) });
+  constructor(group: GroupId = groupId(0), tuning: MachineTuning = {}) {
+    this.machine = new QueueMachine({ group, ...tuning });
   }
 
   /** Applies one entry with these commands at `timeMs`. */
@@ -130,6 +132,21 @@ export class Driver {
     this.machine.drainAddedBodies(count);
     this.machine.drainReleasedBodies((entry, released) => count(entry, -released));
   }
+}
+
+/** Collects the observable state. `nextDue` is left out because it is only a lower bound that depends on history. */
+export function observableState(
+  { machine, bodies }: Driver,
+  outcomes: readonly PlainOutcome[],
+): unknown {
+  return {
+    outcomes,
+    chain: machine.chainHash,
+    state: machine.stateHash(),
+    pending: machine.pending(),
+    broken: machine.checkInvariants(),
+    bodies: [...bodies].sort(([a], [b]) => a - b),
+  };
 }
 
 const writer = new ByteWriter(64 * 1024);

@@ -2,7 +2,7 @@
 import { groupId } from "@kqueuey/base";
 import { type QueueId, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
-import { Driver } from "./driver.ts";
+import { Driver, type PlainOutcome } from "./driver.ts";
 
 export const HOUR = 3_600_000;
 /** The ids of the queues that `populatedDriver` creates. `PLAIN` is a standard queue without message groups. */
@@ -27,6 +27,11 @@ export function leasesOf(
   visibilityMs: number,
 ): TestLease[] {
   const [grant] = driver.run([{ op: "receive", queue, limit, visibilityMs }]);
+  return leasesIn(grant);
+}
+
+/** Returns the leases in the outcome of a receive. */
+export function leasesIn(grant: PlainOutcome | undefined): TestLease[] {
   const { sequences, tokens } = grant as { sequences: number[]; tokens: number[] };
   return sequences.map((sequence, i) => [sequence, tokens[i] ?? 0]);
 }

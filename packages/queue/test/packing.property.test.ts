@@ -5,24 +5,12 @@
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { Driver, type PlainOutcome, resumed } from "./driver.ts";
+import { Driver, observableState, resumed } from "./driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
 /** Packs a page as soon as it is closed, and again whenever it becomes sparse. */
-const EAGERLY = 1;
-const NEVER = 1_024;
-
-/** Collects the observable state. `nextDue` is left out because it is only a lower bound that depends on history. */
-function stateOf({ machine, bodies }: Driver, outcomes: readonly PlainOutcome[]): unknown {
-  return {
-    outcomes,
-    chain: machine.chainHash,
-    state: machine.stateHash(),
-    pending: machine.pending(),
-    broken: machine.checkInvariants(),
-    bodies: [...bodies].sort(([a], [b]) => a - b),
-  };
-}
+const EAGERLY = { sparseSlots: 1 };
+const NEVER = { sparseSlots: 1_024 };
 
 it("a machine that packs pages eagerly behaves like one that never packs", () => {
   let packed = 0;
@@ -39,7 +27,7 @@ it("a machine that packs pages eagerly behaves like one that never packs", () =>
         const [expected, ...others] = drivers.map((driver) => {
           const outcomes = driver.run(commands, scenario.timeMs, scenario.wallMs(entry));
           if (driver === never) scenario.learn(outcomes);
-          return stateOf(driver, outcomes);
+          return observableState(driver, outcomes);
         });
         for (const other of others) expect(other).toEqual(expected);
         const [whole = 0, less = 0] = drivers.map(({ machine }) => machine.memory().planeBytes);

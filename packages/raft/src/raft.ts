@@ -91,6 +91,24 @@ export class Raft {
     else if (core.nowMs >= core.electionDueMs && core.installing === undefined) startPreVote(core);
   }
 
+  /**
+   * The latest time for the next `tick`. A heartbeat may be up to one interval late, if five still fit into the election
+   * timeout. An idle node then sends it when another group's heartbeat wakes the node anyway.
+   */
+  get nextTimerMs(): number {
+    const { role, electionDueMs, config } = this.#core;
+    if (role.kind !== "leader") return electionDueMs;
+    const slackMs = config.electionTimeoutMinMs / 5 - config.heartbeatMs;
+    return role.lead.heartbeatDueMs + Math.max(0, Math.min(slackMs, config.heartbeatMs));
+  }
+
+  /** Makes the next pre-vote due soon. A quarter of the timeout's random part remains, to avoid split votes. */
+  shortenElectionTimer(): void {
+    const core = this.#core;
+    const randomMs = core.electionTimeoutMs - core.config.electionTimeoutMinMs;
+    core.electionDueMs = Math.min(core.electionDueMs, core.nowMs + randomMs / 4);
+  }
+
   /** Processes a message from a peer. It never throws, whatever the message contains. */
   step(nowMs: MonotonicMs, message: RaftMessage): void {
     const core = this.#core;

@@ -3,8 +3,8 @@
  * supplies the ports (disk, network, randomness) and the time, drives it with `run`, and calls it on behalf of clients.
  *
  * The host constructs the engine, calls `open`, and feeds it frames and connection events. It calls `run` soon after
- * every `wake` and at least every 10 ms. To shut down, it calls `beginStop`, waits for another node to become leader,
- * and calls `stop`.
+ * every `wake`, and when `sleepMs` has passed. To shut down, it calls `beginStop`, waits for another node to become
+ * leader, and calls `stop`.
  */
 export type {
   EngineReply,
@@ -17,21 +17,31 @@ export type {
   TracedRequest,
 } from "./api/engine-request.ts";
 export type {
+  ActiveLimit,
   Expired,
+  GroupHistory,
+  HistorySample,
   InspectedMessage,
   InspectQuery,
   InspectResult,
+  PartitionedWorkers,
   PartitionStatsRow,
+  QueueActivity,
   QueueStatsRow,
 } from "./api/inspect-query.ts";
-export { QUEUE_STATS_SORTS, type QueueStatsSortKey } from "./api/inspect-query.ts";
+export {
+  HISTORY_INTERVAL_MS,
+  QUEUE_STATS_SORTS,
+  type QueueStatsSortKey,
+} from "./api/inspect-query.ts";
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
-export type { Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";
+export type { Calendar, Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";
 export type { ReplicaLimits } from "./api/replica-deps.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
+export { isRetryTime } from "./jobs/ticks.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
 export {

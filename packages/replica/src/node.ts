@@ -11,20 +11,22 @@ import type {
   NodeId,
   WallTimeMs,
 } from "@kqueuey/base";
-import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
+import { groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
 import { PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
-import type { MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
+import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, TracedRequest } from "./api/engine-request.ts";
 import { failure } from "./api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
 import { BackupCoordinator } from "./backup/backup-coordinator.ts";
+import { FatalErrors } from "./fatal-errors.ts";
 import { NodeReadiness } from "./health/node-readiness.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
+import { IdleDetector, TICK_EVERY_MS } from "./idle-detector.ts";
 import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
@@ -43,12 +45,11 @@ import { createPeerRepair } from "./routing/group-senders.ts";
 import { GroupTable } from "./routing/group-table.ts";
 import type { RequestHandle } from "./routing/router.ts";
 import { Router } from "./routing/router.ts";
+import { FirstElection } from "./startup/first-election.ts";
 import { isAbandoned } from "./startup/hosting.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
 import { FEATURES, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
-
-const TICK_EVERY_MS = 10;
 
 /** One node of a cluster. See index.ts for the host's contract. */
 export class NodeEngine {
@@ -63,6 +64,7 @@ export class NodeEngine {
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
+  readonly #errors: FatalErrors;
   readonly #router: Router;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
@@ -78,16 +80,26 @@ export class NodeEngine {
   readonly #startup: Startup;
   readonly #replicas: ReplicaSet;
   readonly #placement: PlacementController;
+  readonly #idle = new IdleDetector({
+    diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
+    isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
+    replicas: () => this.replicas(),
+  });
+  readonly #firstElection = new FirstElection({
+    raft: () => this.#replicas.get(groupId(0))?.raft,
+    peerReports: () => this.peerReports(this.#nowMs),
+    announce: () => this.#statusReporter.sendTo(this.#addressBook.others),
+  });
   #inbox: (() => void)[] = [];
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
   #nextTickMs = 0;
   #nextStatusMs = 0;
-  #dead = false;
 
   constructor(config: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
     this.#config = config;
     this.#events = events;
+    this.#errors = new FatalErrors(events);
     this.#lineage = this.#createLineageFilter();
     const ports = { ...hostPorts, net: this.#lineage.guard(hostPorts.net) };
     this.#ports = ports;
@@ -118,7 +130,7 @@ export class NodeEngine {
       net: ports.net,
       features: this.#features,
       status: () => this.#replicas.get(groupId(0))?.raft.status(),
-      isDead: () => this.#dead,
+      isDead: () => this.#errors.hasFailed,
       isStorageFull: () => this.isStorageFull,
       members: () => this.#addressBook.members,
       lineage: () => this.#lineage.own,
@@ -156,9 +168,10 @@ export class NodeEngine {
 
   /** Queues a frame from an authenticated peer. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
-    this.#later(() => {
+    this.#enqueue(() => {
       if (!this.#lineage.allows(from, bytes)) return;
       const frame = decodeFrame(bytes);
+      if (frame !== undefined) this.#idle.recordFrame(frame.kind);
       if (frame?.kind === "features") this.#lineage.record(from, frame);
       if (this.#lineage.conflicts(from)) return;
       if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
@@ -195,10 +208,11 @@ export class NodeEngine {
    * A malformed or unroutable request gets a failure reply.
    */
   call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
-    if (this.#dead || this.phase === "stopped") {
+    if (this.#errors.hasFailed || this.phase === "stopped") {
       done(failure("UNAVAILABLE", "this node is stopping: retry on another node"));
       return 0;
     }
+    this.#idle.recordActivity();
     this.#ports.wake();
     if (group === PARTITIONED) return this.partitions.call(request, done);
     return this.#router.call(group, request, done);
@@ -257,9 +271,9 @@ export class NodeEngine {
     this.#startup.stop(done);
   }
 
-  /** Processes all queued inputs. Call it soon after each `wake`, and at least every 10 ms. */
+  /** Processes all queued inputs. Call it soon after each `wake`, and when `sleepMs` has passed. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
-    if (this.#dead || this.phase === "stopped") return;
+    if (this.#errors.hasFailed || this.phase === "stopped") return;
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#router.beginRun(nowMs);
@@ -274,6 +288,11 @@ export class NodeEngine {
     this.#router.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs);
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
+  }
+
+  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 100 ms if idle. */
+  sleepMs(): number {
+    return this.#idle.sleepMs(this.#nowMs);
   }
 
   // --- queries for endpoints and operators ------------------------------------------------------
@@ -399,6 +418,7 @@ export class NodeEngine {
     storage?.tick(this.#nowMs);
     this.#startup.followLayout(this.layout);
     this.#replicas.tick(this.#nowMs, this.#wallMs);
+    if (this.#config.electsEarly === true) this.#firstElection.tick();
     this.#placement.tick(this.#nowMs);
     this.#groupReporter.tick();
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
@@ -452,9 +472,9 @@ export class NodeEngine {
       },
       removed: (group) => this.#repair.forget(group),
       stateLoaded: () => this.#lineage.refresh(),
-      loadFailed: (what) => this.#loadFailed(what),
-      reject: (rejection) => this.#rejectDirectory(rejection),
-      fatal: (reason) => this.#die(reason),
+      loadFailed: (what) => this.#errors.loadFailed(what),
+      reject: (rejection) => this.#errors.rejectDirectory(rejection),
+      fatal: (reason) => this.#errors.die(reason),
     });
   }
 
@@ -470,9 +490,9 @@ export class NodeEngine {
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(groupId(0))?.raft.status().term,
         loaded: (store, recovered) => this.#replicas.add(store, recovered),
-        loadFailed: (what) => this.#loadFailed(what),
-        storeFailed: (what) => this.#storeFailed(what),
-        reject: (rejection) => this.#rejectDirectory(rejection),
+        loadFailed: (what) => this.#errors.loadFailed(what),
+        storeFailed: (what) => this.#errors.storeFailed(what),
+        reject: (rejection) => this.#errors.rejectDirectory(rejection),
       },
     );
   }
@@ -556,42 +576,12 @@ export class NodeEngine {
   }
 
   #later(task: () => void): void {
+    this.#idle.recordActivity();
+    this.#enqueue(task);
+  }
+
+  #enqueue(task: () => void): void {
     this.#inbox.push(task);
     this.#ports.wake();
-  }
-
-  /**
-   * Handles a failure to load the state. Corruption is ignored here, because the store reports it itself after marking
-   * the directory for the next start.
-   */
-  #loadFailed(what: StoreFailure): void {
-    if (what.code !== "damaged") this.#storeFailed(what);
-  }
-
-  #storeFailed(what: StoreFailure): void {
-    if (what.newer !== undefined) {
-      this.#rejectDirectory({ kind: "newer-format", ...what.newer });
-    } else if (what.code === "no-space") {
-      this.#events.log("warn", "storage.full", { what: what.message });
-    } else if (what.code !== "closed") {
-      this.#die(`storage: ${what.message}`);
-    }
-  }
-
-  /**
-   * Stops the engine, leaving the data directory unchanged, because the directory is incompatible with this version or
-   * this configuration.
-   */
-  #rejectDirectory(rejection: OpenRejection): void {
-    if (this.#dead) return;
-    this.#dead = true;
-    this.#events.openRejected(rejection);
-  }
-
-  #die(reason: string): void {
-    if (this.#dead) return;
-    this.#dead = true;
-    assert(reason.length > 0, "a fatal error must have a reason");
-    this.#events.fatal(reason);
   }
 }

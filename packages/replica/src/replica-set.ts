@@ -12,6 +12,7 @@ import { writeAnchor } from "./clock/clock-anchor.ts";
 import { LostEntriesDetector } from "./health/lost-entries.ts";
 import type { PeerStatusTracker } from "./health/peer-status.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
+import { TickSource } from "./jobs/tick-source.ts";
 import { SharedBudgets } from "./leader/shared-budgets.ts";
 import {
   type GroupPlacement,
@@ -78,10 +79,18 @@ export class ReplicaSet {
   readonly #droppedIncarnations = new Map<GroupId, number>();
   readonly #layout = new LayoutCache();
   readonly #slowDisk = new SlowDiskLog();
+  readonly #ticks: TickSource;
 
   constructor(config: NodeConfig, deps: ReplicaSetDeps) {
     this.#config = config;
     this.#deps = deps;
+    const { ports, events } = deps;
+    this.#ticks = new TickSource({
+      calendar: ports.calendar,
+      crc32: ports.crc32,
+      log: (level, event, fields) => events.log(level, event, fields),
+      wake: () => ports.wake(),
+    });
   }
 
   get(group: GroupId): Replica | undefined {
@@ -218,6 +227,7 @@ export class ReplicaSet {
 
   /** Processes the replicas' pending work. Returns true if more work remains. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
+    this.#ticks.beginRun();
     let more = false;
     for (const replica of this.#replicas.values()) {
       if (replica.run(nowMs, wallMs)) more = true;
@@ -270,6 +280,7 @@ export class ReplicaSet {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
       budgets: this.budgets,
+      ticks: this.#ticks,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
       released: (records) => responseBudget.release(records),
       ...createGroupSenders(group, net, {

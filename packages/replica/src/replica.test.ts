@@ -48,6 +48,14 @@ function sentTo(it: ReplicaHarness, peer: NodeId): string[] {
   return it.sent.splice(0).flatMap(({ message }) => (message.to === peer ? message.kind : []));
 }
 
+test("an idle replica archives request records one step per run, and asks to run again until none remain", () => {
+  const it = leading(3);
+  const step = vi.spyOn(it.replica.machine, "archiveStep");
+  step.mockReturnValueOnce(true).mockReturnValueOnce(false);
+  const run = (): boolean => it.replica.run(it.now, it.wall);
+  expect([run(), run(), step.mock.calls.length]).toEqual([true, false, 2]);
+});
+
 describe("a leader", () => {
   test("a leader records a match vector (the members' acknowledged indexes) as soon as it is durable, before it is committed", () => {
     const it = leading(3);

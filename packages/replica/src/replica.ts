@@ -40,6 +40,7 @@ import { DedupSync } from "./dedup/dedup-sync.ts";
 import { DedupWindow } from "./dedup/dedup-window.ts";
 import { FullDiskPolicy } from "./health/full-disk-policy.ts";
 import { WriteMonitor } from "./health/write-monitor.ts";
+import { QueueHistory } from "./inspect/queue-history.ts";
 import {
   LEVEL_WITHIN_MS,
   type NewClusterPeriod,
@@ -77,6 +78,8 @@ export class Replica {
   readonly dedupSync: DedupSync;
   /** Takes this replica's snapshot for a backup of several groups. */
   readonly holdSnapshot: HoldSnapshot;
+  /** The last hour of the statistics of this group's queues. */
+  readonly history: QueueHistory = new QueueHistory(this);
   readonly #limits: ReplicaLimits;
   readonly #deps: ReplicaDeps;
   readonly #store: GroupStore;
@@ -211,6 +214,7 @@ export class Replica {
       fullDisks: this.#fullDisks,
       writes: this.#writes,
       lost: this.#lost,
+      history: this.history,
       receiveRegistry: this.#receiveRegistry,
       unfinishedCheck: this.#unfinishedCheck,
       newCluster: this.#newCluster,
@@ -265,12 +269,23 @@ export class Replica {
 
   /** The number of long polls waiting on this node. */
   get waitingPolls(): number {
-    return this.#leadership?.receives.waiting ?? 0;
+    return this.#leadership?.waitingPolls ?? 0;
   }
 
   /** Returns the leader's cluster time, or its best lower bound. */
   clusterNow(nowMs: MonotonicMs): ClusterTimeMs {
     return this.#clock.now(nowMs);
+  }
+
+  /** Returns the time until a Raft timer, a message's timer or a schedule is due. Without a leader, it returns 0. */
+  untilDeadlineMs(): number {
+    if (this.#role.leader === 0) return 0;
+    const untilRaftMs = this.#raft.nextTimerMs - this.#nowMs;
+    if (!this.isLeader) return untilRaftMs;
+    const { machine } = this;
+    const dueMs = machine.nextDue() ?? Number.POSITIVE_INFINITY;
+    const untilScheduleMs = machine.jobs.nextTickMs - this.#wallMs;
+    return Math.min(untilRaftMs, dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
 
   // --- events -----------------------------------------------------------------------------------
@@ -281,7 +296,7 @@ export class Replica {
     this.#wallMs = wallMs;
   }
 
-  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
+  /** Advances the clock and fires due timers. Call it every 10 to 100 ms. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.setTime(nowMs, wallMs);
     this.#raft.tick(nowMs);
@@ -291,6 +306,7 @@ export class Replica {
     this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
     this.dedupSync.tick(nowMs);
+    this.history.tick(nowMs);
     this.#anchorWriter.tick(nowMs, wallMs);
     if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {
       this.#deps.slowDisk();
@@ -361,6 +377,7 @@ export class Replica {
   cancel(ticket: Ticket): void {
     ticket.cancelled = true;
     this.#leadership?.receives.cancel(ticket);
+    this.#leadership?.results.cancel(ticket);
   }
 
   /** Undoes a grant that could not be delivered, which makes its messages available again. */
@@ -368,9 +385,10 @@ export class Replica {
     if (grant.count > 0) this.#leadership?.receives.undo(grant);
   }
 
-  /** Ends all long polls with an empty response, for shutdown. */
+  /** Ends all long polls without further waiting, for shutdown. */
   endPolls(): void {
     this.#leadership?.receives.endAll();
+    this.#leadership?.results.endAll();
   }
 
   /**
@@ -381,6 +399,7 @@ export class Replica {
     this.#clock.raiseFloor(machine.now);
     this.#consistency.reset();
     this.dedupSync.restart();
+    this.history.restart();
     this.holdSnapshot.abort();
     this.#deps.checkpointing(false);
     this.#raft.snapshotInstalled();
@@ -418,7 +437,7 @@ export class Replica {
       if (!had && !applied) {
         if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs))
           this.#checkpoints.run(nowMs, this.#maintenanceContext());
-        return false;
+        return this.machine.archiveStep();
       }
     }
     return true;
@@ -510,6 +529,9 @@ export class Replica {
     this.holdSnapshot.onApplied();
     this.#leadership?.reads.serveUpTo(last);
     for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
+    // Followers drain the list too, because it would otherwise grow without a limit.
+    for (const { queueId, sequence } of this.machine.jobs.drainEnded())
+      this.#leadership?.results.ended(queueId, sequence);
     return true;
   }
 

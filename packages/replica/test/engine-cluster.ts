@@ -25,7 +25,7 @@ import type { StoragePorts } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { NodeConfig } from "../src/api/node-config.ts";
-import type { Channel } from "../src/api/ports.ts";
+import type { Calendar, Channel } from "../src/api/ports.ts";
 import { NodeEngine } from "../src/node.ts";
 import { FEATURES_WITHOUT_GROUPS } from "../src/wire/features.ts";
 
@@ -37,6 +37,11 @@ const STEP_MS = 10;
 /** The initial wall-clock time, in November 2023. */
 const WALL_START_MS = 1_700_000_000_000;
 
+/** A calendar in which every expression matches every minute. */
+export const EVERY_MINUTE: Calendar = {
+  next: (_cron, _timeZone, afterMs) => (Math.floor(afterMs / 60_000) + 1) * 60_000,
+};
+
 /** One node, whose disk outlives its process. */
 export class EngineNode {
   readonly id: NodeId;
@@ -45,6 +50,8 @@ export class EngineNode {
   readonly log: string[] = [];
   engine: NodeEngine;
   isWoken = false;
+  /** When the engine has asked to run next. */
+  dueMs = 0;
   isUp = false;
   /** While true, no disk request completes. */
   isDiskStuck = false;
@@ -74,6 +81,8 @@ export class EngineCluster {
   readonly nodes: readonly EngineNode[];
   /** Decides whether a frame is delivered, for tests that lose or delay frames. */
   delivers: (frame: Frame) => boolean = () => true;
+  /** If true, a node runs only when it is woken or due, as in a server. Otherwise it runs at every step. */
+  letsNodesSleep = false;
   readonly #config: Partial<NodeConfig>;
   readonly #frames: Frame[] = [];
   #nowMs = 1_000;
@@ -123,7 +132,10 @@ export class EngineCluster {
   /** Advances the clock by `ms`, stopping early and returning true once `until` holds. */
   pass(ms: number, until: () => boolean = () => false): boolean {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += STEP_MS) {
-      for (const node of this.nodes) node.isWoken = node.isUp;
+      for (const node of this.nodes) {
+        const isDue = !this.letsNodesSleep || node.isWoken || this.#nowMs >= node.dueMs;
+        node.isWoken = node.isUp && isDue;
+      }
       this.#work();
       if (until()) return true;
     }
@@ -152,6 +164,7 @@ export class EngineCluster {
         if (!node.isUp || !node.isWoken || node.isPaused) continue;
         node.isWoken = false;
         node.engine.run(this.now, this.wall);
+        node.dueMs = this.#nowMs + node.engine.sleepMs();
         if (!node.isDiskStuck) node.disk.run();
         busy = true;
       }
@@ -185,6 +198,7 @@ export class EngineCluster {
     };
     const ports = {
       ...storagePortsOf(node.disk, random),
+      calendar: EVERY_MINUTE,
       randomBytes: (count: number) => new Uint8Array(count).fill(node.id),
       net: {
         send: (id: NodeId, channel: Channel, chunks: readonly Uint8Array[]): boolean => {

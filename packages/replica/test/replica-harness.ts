@@ -1,4 +1,5 @@
 /** A test harness for one replica on an in-memory disk, in which the test controls the peers and the clock. */
+import { crc32 } from "node:zlib";
 import {
   incarnation,
   logIndex,
@@ -18,6 +19,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { ReplicaDeps, ReplicaLimits } from "../src/api/replica-deps.ts";
 import type { Ticket } from "../src/api/ticket.ts";
+import { TickSource } from "../src/jobs/tick-source.ts";
 import { SharedBudgets } from "../src/leader/shared-budgets.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
@@ -27,7 +29,7 @@ import { BODY_FRAMING } from "../src/startup/body-framing.ts";
 import { loadMachine, type OpenReplicaResult, openReplica } from "../src/startup/open-replica.ts";
 import type { RaftPacket } from "../src/wire/frame.ts";
 import type { SnapshotMessage } from "../src/wire/snapshot-message.ts";
-import { CLUSTER, GROUP, storagePortsOf } from "./engine-cluster.ts";
+import { CLUSTER, EVERY_MINUTE, GROUP, storagePortsOf } from "./engine-cluster.ts";
 
 /** The initial wall-clock time, in November 2023. */
 const WALL_START_MS = 1_700_000_000_000;
@@ -59,6 +61,12 @@ export class ReplicaHarness {
   isLoadingSlow = false;
   #nowMs = 1_000;
   readonly #deferred: (() => void)[] = [];
+  readonly #ticks = new TickSource({
+    calendar: EVERY_MINUTE,
+    crc32,
+    log: (_level, event) => this.log.push(event),
+    wake: () => this.#deferred.push(() => undefined),
+  });
   /** The identities of the peers that have restarted. */
   readonly #boots = new Map<NodeId, Pick<Identity, "boot" | "bootLastIndex">>();
 
@@ -138,6 +146,7 @@ export class ReplicaHarness {
     for (let isBusy = true; isBusy; ) {
       if (!this.isDiskStuck) this.disk.run();
       for (const task of this.#deferred.splice(0)) task();
+      this.#ticks.beginRun();
       const hasMore = this.replica.run(this.now, this.wall);
       if (!hasMore && this.replica.raft.hasReady())
         throw new Error("run returned false with work remaining");
@@ -271,6 +280,7 @@ export class ReplicaHarness {
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
       budgets: new SharedBudgets(),
+      ticks: this.#ticks,
       droppedIncarnation: 0,
       randomBytes: (count) => new Uint8Array(count).fill(1),
       roleChanged: ({ role }) => this.log.push(role),

@@ -36,6 +36,13 @@ export type {
   ServerConfig,
 } from "./config/spec.ts";
 export { CONFIG_FIELDS } from "./config/spec.ts";
+export type { Declarations, DeclaredQueue } from "./declared/declarations.ts";
+export {
+  DECLARATIONS_BYTES_MAX,
+  declarationsError,
+  readDeclarations,
+} from "./declared/declarations.ts";
+export { DECLARATION_REJECTED } from "./declared/declarer.ts";
 export { runEdge } from "./edge/process/run-edge.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";

@@ -5,6 +5,7 @@
  * as soon as there is a leader, which `/readyz` reports. Shutdown drains the node as described in
  * `lifecycle/shutdown.ts`, stops the engine and unlocks the directory.
  */
+
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -22,7 +23,10 @@ import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
 import type { ServerConfig } from "./config/spec.ts";
 import { configInvalid, startupError } from "./config/startup-errors.ts";
+import type { Declarations } from "./declared/declarations.ts";
+import { Declarer } from "./declared/declarer.ts";
 import { type EdgePlan, planEdges } from "./edge/node/edge-plan.ts";
+import { nodeCalendar } from "./host/calendar.ts";
 import { nodeClock } from "./host/clock.ts";
 import { nodeCrc32 } from "./host/crc32.ts";
 import { SpareDescriptors } from "./host/descriptors.ts";
@@ -63,6 +67,8 @@ import type { Transport } from "./transport/transport.ts";
 /** Options of `startServer`. */
 export interface StartOptions {
   readonly config: ServerConfig;
+  /** The content of the file `config.declare`. The node is ready only after it has created what is missing. */
+  readonly declarations?: Declarations | undefined;
   /** True if the node joins an existing cluster. `joinCluster` must already have registered it there. */
   readonly joins?: boolean;
   /** If the logger has `isBlocked`, the node reports a condition while its log output is not being consumed. */
@@ -125,6 +131,7 @@ class ServerNode implements RunningServer {
   readonly #clients: ClientPort;
   readonly #disk: NodeDisk;
   readonly #monitor: NodeMonitor;
+  readonly #declarer: Declarer | undefined;
   #end: (reason: string | undefined) => void = () => undefined;
   #openError: KQueueyError | undefined;
   #releaseLock: (() => Promise<void>) | undefined;
@@ -135,7 +142,8 @@ class ServerNode implements RunningServer {
   /** False while the settings may still hold the invitations of the cluster that a backup was taken from. */
   #areMemberRecordsCurrent = false;
 
-  constructor({ config, joins = false, logger, version = "unknown", edgeProgram }: StartOptions) {
+  constructor(options: StartOptions) {
+    const { config, joins = false, logger, version = "unknown", edgeProgram } = options;
     this.#edges = planEdges(config, edgeProgram);
     this.#config = config;
     this.#joins = joins;
@@ -183,6 +191,7 @@ class ServerNode implements RunningServer {
     this.#clients = this.#makeClientPort(relay);
     this.#encryption.onRenewed = (certificate) => this.#clients.renew(certificate);
     this.#monitor = this.#makeMonitor();
+    this.#declarer = options.declarations && this.#makeDeclarer(options.declarations);
   }
 
   get clientUrl(): string {
@@ -212,12 +221,14 @@ class ServerNode implements RunningServer {
         this.#engine.run(now, wall);
         this.#commits.sample(this.#engine.replicas(), now);
       },
+      sleepMs: () => this.#engine.sleepMs(),
     });
     this.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
     await this.#engineOpened();
     await this.#peers.open();
     this.#clientPort = await this.#clients.open();
     this.#monitor.start();
+    void this.#declarer?.run();
     void clearRestoredMemberRecords({
       directory: storageDirectory,
       settings: this.#settings,
@@ -276,6 +287,7 @@ class ServerNode implements RunningServer {
         crc32: nodeCrc32,
         digest: (bytes) => createHash("sha256").update(bytes).digest(),
         random: nodeRandom,
+        calendar: nodeCalendar,
         randomBytes,
         net: {
           send: (to, channel, frame, urgency) => this.#peers.send(to, channel, frame, urgency),
@@ -353,6 +365,14 @@ class ServerNode implements RunningServer {
     });
   }
 
+  #makeDeclarer(declarations: Declarations): Declarer {
+    return new Declarer(declarations, {
+      broker: this.#clients.internalBroker,
+      logger: this.#logger,
+      canCall: () => this.#engine.unreadyReason() === undefined,
+    });
+  }
+
   #makeRelay(): PeerRelay {
     return new PeerRelay({
       isAvailable: (peer) => this.#peers.isUp(peer) && this.#engine.understands(peer, ADMIN_RELAY),
@@ -375,7 +395,8 @@ class ServerNode implements RunningServer {
       callLog: this.#callLog,
       edges: this.#edges && { urlOfNode: (id) => this.#urlOfNode(id), ...this.#edges },
       health: {
-        unreadyReason: () => this.#unreadyReason(),
+        // A node that is still creating declared queues counts toward the quorum, so this is not a condition.
+        unreadyReason: () => this.#unreadyReason() ?? this.#declarer?.unreadyReason(),
         longestIteration: () => this.#driver.longestIteration,
         log: () => engine.log,
         conditions: () => this.#conditionNames(),
@@ -503,6 +524,7 @@ class ServerNode implements RunningServer {
 
   async #stop(): Promise<void> {
     this.#monitor.stop();
+    this.#declarer?.stop();
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
       await drainNode(this.#shutdownSteps(), { noticeMs, drainMs });

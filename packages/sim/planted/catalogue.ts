@@ -1,10 +1,12 @@
 /** The catalogue of planted bugs, assembled from one file per subject. */
+
 import type { PlantedBug } from "./bug.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
+import { JOB_BUGS } from "./catalogue/jobs.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
 import { PARTITION_BUGS } from "./catalogue/partitions.ts";
 import { QUEUE_BUGS } from "./catalogue/queue.ts";
@@ -29,4 +31,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...REPEATED_FAILURE_BUGS,
   ...DATA_GROUP_BUGS,
   ...PARTITION_BUGS,
+  ...JOB_BUGS,
 ];

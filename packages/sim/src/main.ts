@@ -63,12 +63,13 @@ interface Trials {
   readonly title: string;
 }
 
-function trialsOf({ source, faultyMs, twice, groups, partitions }: CampaignOptions): Trials {
+function trialsOf(options: CampaignOptions): Trials {
+  const { source, faultyMs } = options;
   switch (source.kind) {
     case "seeds": {
       const { first, count, forMs } = source;
       const untilMs = forMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + forMs;
-      const trials = trialsOfSeeds(first, count, { untilMs, faultyMs, twice, groups, partitions });
+      const trials = trialsOfSeeds(first, count, { untilMs, ...options });
       const length = faultyMs === undefined ? "" : `, ${faultyMs / 1_000} s of faults each`;
       const title = count === 1 ? `seed ${first}` : `seeds starting at ${first}`;
       return { trials, total: count, title: `${title}${length}` };

@@ -67,6 +67,8 @@ export interface Plan {
   readonly bootstrap?: boolean;
   /** If absent, the cluster has only group 0. */
   readonly groups?: GroupsPlan;
+  /** A second workload, which uses job control. It requires data groups. */
+  readonly jobs?: WorkloadPlan;
 }
 
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
-import { sizedPlanOf } from "./campaign/sizes.ts";
+import { sizedJobPlanOf, sizedPlanOf } from "./campaign/sizes.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { type Plan, planOf } from "./plan.ts";
 
@@ -13,6 +13,7 @@ import { type Plan, planOf } from "./plan.ts";
 const SEEDS = [11, 12, 13, 14];
 const DATA_GROUP_SEEDS = [2, 4, 5];
 const PARTITION_SEED = 6;
+const JOB_SEEDS = [1, 2, 3];
 const FAULTY_MS = 4_000;
 const RUN_LIMIT_MS = 110_000;
 
@@ -56,6 +57,14 @@ describe("simulation of clusters with data groups", () => {
 
   test.each(DATA_GROUP_SEEDS)("seed %i has no violations with data groups", async (seed) => {
     const result = await run(sizedPlanOf(seed, true), seed === DATA_GROUP_SEEDS[0]);
+    expect(result.violations).toEqual([]);
+    expect(result.acknowledged).toBeGreaterThan(0);
+  });
+});
+
+describe("simulation of job control", () => {
+  test.each(JOB_SEEDS)("seed %i has no violations with job control", async (seed) => {
+    const result = await run(sizedJobPlanOf(seed), seed === JOB_SEEDS[0]);
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   });

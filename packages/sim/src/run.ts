@@ -74,6 +74,8 @@ class Run {
   readonly #cluster: SimCluster;
   readonly #nemesis: Nemesis;
   readonly #workload: Workload;
+  readonly #jobWorkload: Workload | undefined;
+  readonly #workloads: readonly Workload[];
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
@@ -83,7 +85,13 @@ class Run {
     const { partitions } = plan.workload;
     const keepsTime = !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind));
     this.#audits = new GroupAudits(
-      { keepsTime, hasGroups: groups !== undefined, hasPartitions: partitions !== undefined },
+      {
+        keepsTime,
+        hasGroups: groups !== undefined,
+        hasPartitions: partitions !== undefined,
+        hasJobs: plan.jobs !== undefined,
+        hasFullDisks: plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
+      },
       {
         cluster: () => this.#cluster,
         hasLostData: (id) => this.#nemesis.hasLostData(id),
@@ -114,6 +122,8 @@ class Run {
     for (const id of older) this.#cluster.older.add(id);
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
+    this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
+    this.#workloads = [this.#workload, this.#jobWorkload ?? []].flat();
   }
 
   execute(scenario: Scenario | undefined): RunResult {
@@ -123,8 +133,8 @@ class Run {
     if (this.#plan.groups?.startsAtLevel2 === false) {
       this.#runUntil(() => cluster.activeGroups.length > cluster.ids.length, FIRST_LEADER_LIMIT_MS);
     }
-    this.#workload.createQueues();
-    this.#workload.start();
+    for (const workload of this.#workloads) workload.createQueues();
+    for (const workload of this.#workloads) workload.start();
     this.#nemesis.begin(this.#plan.faults);
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
@@ -132,8 +142,8 @@ class Run {
     return {
       plan: this.#plan,
       violations: [...seen, ...this.#check(drained)],
-      acknowledged: this.#workload.acknowledged,
-      tombstones: this.#workload.tombstones,
+      acknowledged: this.#workloads.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
+      tombstones: this.#workloads.reduce((sum, { tombstones }) => sum + tombstones, 0),
       faults: this.#nemesis.injected,
       virtualMs: cluster.world.nowMs,
       steps: cluster.world.steps,
@@ -144,9 +154,9 @@ class Run {
   /** Heals a majority, then all nodes. Returns whether all pending work finished within the time limit. */
   #heal(): boolean {
     const limitMs = HEAL_LIMIT_MS + this.#plan.faultyMs;
-    this.#workload.stopSending();
+    for (const workload of this.#workloads) workload.stopSending();
     this.#nemesis.healMajority(this.#plan.lastingMinority);
-    this.#workload.drain();
+    for (const workload of this.#workloads) workload.drain();
     const drained = this.#runUntil(() => this.#isDrained(), limitMs);
     this.#nemesis.healAll();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
@@ -163,7 +173,6 @@ class Run {
 
   #check(drained: boolean): Violation[] {
     const cluster = this.#cluster;
-    const { history } = this.#workload;
     const violations: Violation[] = [];
     const report = (promise: string, what: string): void => {
       violations.push({ checker: "run", promise, what });
@@ -191,7 +200,8 @@ class Run {
           report("the invariants of the state machine hold", `node ${id}: ${what}`);
       }
     }
-    return [...violations, ...this.#nemesis.violations, ...this.#audits.end(drained, history)];
+    const audited = this.#audits.end(drained, this.#workload.history, this.#jobWorkload?.history);
+    return [...violations, ...this.#nemesis.violations, ...audited];
   }
 
   #filesLeftOpen(): string {
@@ -214,10 +224,10 @@ class Run {
 
   /** Whether all senders have stopped and every message is tombstoned. */
   #isDrained(): boolean {
-    if (!this.#workload.quiet) return false;
+    if (!this.#workloads.every(({ quiet }) => quiet)) return false;
     return this.#cluster.activeGroups.every((group) => {
       const machine = this.#cluster.leadingReplica(group)?.machine;
-      return machine !== undefined && this.#workload.isEmpty(machine, group);
+      return machine !== undefined && this.#workloads.every((each) => each.isEmpty(machine, group));
     });
   }
 
@@ -226,7 +236,7 @@ class Run {
     const cluster = this.#cluster;
     const replica = cluster.leadingReplica();
     if (replica === undefined || !this.#nemesis.isHealed || !this.#isDrained()) return false;
-    if (this.#workload.unretired(replica.machine).length > 0) return false;
+    if (this.#workloads.some((each) => each.unretired(replica.machine).length > 0)) return false;
     if (cluster.hasGroups) return this.#isLayoutStable() && whyUnsettled(cluster) === undefined;
     const { membership, membershipCommitted, lastIndex } = replica.raft.status();
     const voters = membership.members.filter((each) => each.role === "voter").length;
@@ -247,10 +257,11 @@ class Run {
     const cluster = this.#cluster;
     const leader = cluster.leader();
     const unsettled = cluster.hasGroups ? whyUnsettled(cluster) : undefined;
+    const pending = this.#workloads.map((workload) => workload.describePending());
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
       (unsettled === undefined ? "" : `${unsettled}, `) +
-      `leader ${leader ?? "none"}, ${this.#workload.describePending()}, ${states}, ` +
+      `leader ${leader ?? "none"}, ${pending.join(", ")}, ${states}, ` +
       `${this.#nemesis.recoveries} awaiting readmission`
     );
   }

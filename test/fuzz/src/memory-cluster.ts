@@ -132,6 +132,7 @@ export class MemoryCluster {
         crc32,
         digest: digest16,
         random,
+        calendar: { next: () => undefined },
         randomBytes: (count) => Uint8Array.from({ length: count }, () => random.nextU32() & 0xff),
         net: {
           send: (to, channel, frame) => {

@@ -3,18 +3,25 @@
  */
 import { type DescMessage, fromJson, type JsonObject, toBinary } from "@bufbuild/protobuf";
 import {
+  CancelMessageRequestSchema,
   CancelMoveTaskRequestSchema,
+  CompleteRequestSchema,
   CreateQueueRequestSchema,
   DeleteQueueRequestSchema,
   DescribeQueueRequestSchema,
   ExtendRequestSchema,
+  GetResultRequestSchema,
+  JobService,
   ListMoveTasksRequestSchema,
   ListQueuesRequestSchema,
+  ListSchedulesRequestSchema,
   METHOD,
   type Method,
   PurgeQueueRequestSchema,
+  PutScheduleRequestSchema,
   ReceiveRequestSchema,
   ReleaseRequestSchema,
+  RescheduleMessageRequestSchema,
   SendRequestSchema,
   SetQueueAttributesRequestSchema,
   StartMoveTaskRequestSchema,
@@ -35,7 +42,11 @@ export interface RpcSample {
 
 /** Returns the sample requests. `receipts` must hold at least one receipt handle of a leased message in `queue`. */
 export function rpcSamples(queue: string, receipts: readonly string[]): readonly RpcSample[] {
-  return [...messageSamples(queue, receipts), ...queueSamples(queue)];
+  return [
+    ...messageSamples(queue, receipts),
+    ...queueSamples(queue),
+    ...jobSamples(queue, receipts),
+  ];
 }
 
 const requestId = "4f7c8e1a-7f7b-4c0e-9d53-111111111111";
@@ -93,9 +104,35 @@ function queueSamples(queue: string): readonly RpcSample[] {
   ];
 }
 
+function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): readonly RpcSample[] {
+  const limit = { inFlight: 500, rate: { count: 5_000, perMs: 1_000, burst: 5_000 } };
+  const jobs = { retry: { initialMs: 10, factor: 1.5 }, groupOverrides: { groups: { a: limit } } };
+  const job = { priority: "high", ttlMs: 5_000, slot: "s", maxDelayMs: 10, keepResultMs: 100 };
+  const message = { text: "x", job };
+  const messageId = "dc16c0b4-c0a2-8a51-8ba4-4a1b4dc9a4b3";
+  const definition = { cron: "*/5 3 * * 1-5", timeZone: "Europe/Berlin", message, missed: "skip" };
+  const followUps = [{ queue, message: { text: "next" } }];
+  return [
+    sample("setQueueAttributes", SetQueueAttributesRequestSchema, { queue, attributes: { jobs } }),
+    sample("send", SendRequestSchema, { queue, messages: [message] }),
+    sample("cancelMessage", CancelMessageRequestSchema, { queue, slot: "s" }),
+    sample("rescheduleMessage", RescheduleMessageRequestSchema, { queue, messageId, delayMs: 5 }),
+    sample("complete", CompleteRequestSchema, {
+      queue,
+      receiptHandle,
+      text: "ok",
+      messages: followUps,
+    }),
+    sample("getResult", GetResultRequestSchema, { queue, messageId }),
+    sample("putSchedule", PutScheduleRequestSchema, { queue, name: "n", definition }),
+    sample("listSchedules", ListSchedulesRequestSchema, { queue, limit: 5 }),
+  ];
+}
+
 function sample(name: keyof typeof METHOD, schema: DescMessage, body: JsonObject): RpcSample {
   const named = `${name.slice(0, 1).toUpperCase()}${name.slice(1)}`;
-  const path = name === "clusterStatus" ? "ClusterService/Status" : `QueueService/${named}`;
+  const service = name in JobService.method ? "JobService" : "QueueService";
+  const path = name === "clusterStatus" ? "ClusterService/Status" : `${service}/${named}`;
   const binary = toBinary(schema, fromJson(schema, body));
   return { method: METHOD[name], path, schema, body, binary };
 }

@@ -122,7 +122,7 @@ test("messages larger than the response budget pass through an edge, and so does
   await until(() => worker.stats().completed === count, { what: "all messages to be processed" });
 });
 
-test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain a long poll on SIGTERM", async () => {
+test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain long polls on SIGTERM", async () => {
   const cluster = withTwoEdges();
   const node = cluster.program(1);
   const [first, second] = [join(cluster.folder, "first"), join(cluster.folder, "second")];
@@ -154,13 +154,20 @@ test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain a long p
   const url = cluster.url(1);
   const worker = new Connection(url);
   await worker.call("CreateQueue", { queue: "drained" });
+  const caller = new Connection(url);
+  const job = { text: "x", delayMs: 600_000, job: { keepResultMs: 60_000 } };
+  const sent = await caller.call("Send", { queue: "drained", messages: [job] });
+  const { messageId } = Object(listAt(JSON.parse(sent.body), "results")[0]);
+  const query = { queue: "drained", messageId, waitMs: 20_000 };
+  const result = caller.request("/kqueuey.v1.JobService/GetResult", query);
   const poll = worker.call("Receive", { queue: "drained", maxMessages: 1, waitMs: 20_000 });
-  await waitForPolls(url, 1);
+  await waitForPolls(url, 2);
   const failures = (): number => node.stdout.split("edge.failed").length;
   const failuresBefore = failures();
   // systemd and a terminal signal all of a node's processes.
   for (const pid of [...edges, node.pid]) process.kill(pid, "SIGTERM");
   expect(await poll).toMatchObject({ status: 200 });
+  expect(await result).toEqual({ status: 200, body: '{"status":"waiting"}' });
   expect(await node.ended()).toEqual({ code: 0, signal: null });
   expect(edges.filter(isAlive)).toEqual([]);
   expect(failures()).toBe(failuresBefore);

@@ -1,7 +1,8 @@
 /** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
-import type { Client, Message, QueueDescription } from "@kqueuey/client";
+import type { Client, JobClient, Message, QueueDescription } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { checkJobs, JOBS_QUEUE } from "./job-contents.ts";
 import {
   checkLoggedPartitions,
   checkPartitions,
@@ -35,6 +36,8 @@ export interface Notes {
   readonly deadLetterId?: string;
   /** The receipt handle of a message in the queue `spread`, in fixtures with partitions. */
   readonly heldInPartition?: string;
+  /** The id of a message with a result in the queue `jobs`, in fixtures with job control. */
+  readonly resultId?: string;
 }
 
 /** Decodes the metadata of a fixture. */
@@ -42,7 +45,9 @@ export function notesOf(value: unknown): Notes {
   const key = textAt(value, "key");
   const deadLetterId = textAt(value, "deadLetterId");
   const heldInPartition = textAt(value, "heldInPartition");
+  const resultId = textAt(value, "resultId");
   return {
+    ...(resultId === "" ? {} : { resultId }),
     ...(heldInPartition === "" ? {} : { heldInPartition }),
     ...(key === "" ? {} : { key }),
     ...(deadLetterId === "" ? {} : { deadLetterId }),
@@ -98,9 +103,10 @@ function order(number: number): { body: string; attributes: Record<string, strin
 }
 
 /** Throws unless everything that `populate` stored is present and unchanged. */
-export async function checkContents(client: Client, notes: Notes): Promise<void> {
-  const { deadLetterId, heldInPartition } = notes;
+export async function checkContents(client: JobClient, notes: Notes): Promise<void> {
+  const { deadLetterId, heldInPartition, resultId } = notes;
   const described = await checkQueues(client, [
+    ...(resultId === undefined ? [] : [JOBS_QUEUE]),
     ...(deadLetterId === undefined ? [] : ["failed", "failing"]),
     ...(heldInPartition === undefined ? [] : [LOGGED_QUEUE, ...PARTITIONED_QUEUES]),
   ]);
@@ -119,15 +125,20 @@ export async function checkContents(client: Client, notes: Notes): Promise<void>
   await checkFifo(client, notes.step);
   if (notes.key !== undefined) await checkKey(client, notes.key);
   if (deadLetterId !== undefined) await checkDeadLetter(client, deadLetterId);
+  if (resultId !== undefined) await checkJobs(client, resultId, "logged");
   if (heldInPartition === undefined) return;
   await checkPartitions(client, heldInPartition);
   await checkLoggedPartitions(client);
 }
 
 /** Throws unless a cluster that was restored from a backup has all messages. A restore ends every lease. */
-export async function checkRestoredContents(client: Client, notes: Notes): Promise<void> {
+export async function checkRestoredContents(client: JobClient, notes: Notes): Promise<void> {
   const hasPartitions = notes.heldInPartition !== undefined;
-  await checkQueues(client, hasPartitions ? PARTITIONED_QUEUES : []);
+  await checkQueues(client, [
+    ...(notes.resultId === undefined ? [] : [JOBS_QUEUE]),
+    ...(hasPartitions ? PARTITIONED_QUEUES : []),
+  ]);
+  if (notes.resultId !== undefined) await checkJobs(client, notes.resultId, "old");
   const count = MESSAGES + AFTER_CHECKPOINT - DELETED;
   const orders = await client.queue("orders").receive({ maxMessages: 1_000 });
   assert.deepEqual(

@@ -2,7 +2,9 @@
  * Records the data directories and a backup of the current version as fixtures for formats.test.ts. Run it once for
  * each new format, with the fixtures' name, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 0.4.0-partitions
+ *     node scripts/run.mjs test/system/formats/write.ts 0.5.0-jobs
+ *
+ * Add `--drop-replicas` after the name if the format of the WAL has changed. It makes the fixture larger.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,6 +17,7 @@ import { until } from "../harness/until.ts";
 import { filesOf } from "../nemesis/corruption.ts";
 import { populate, useDeduplicationKey } from "./contents.ts";
 import { BACKUP_FILE, BACKUP_FOLDER, CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
+import { changeJobsInLog, populateJobs } from "./job-contents.ts";
 import { pack } from "./packed-folders.ts";
 import { changePartitionsInLog, populatePartitions } from "./partitioned-contents.ts";
 
@@ -24,8 +27,8 @@ const BULK_BODY = "x".repeat(1_000_000);
 const KEY = "order-17";
 const WAIT_MS = 300_000;
 
-const [name] = process.argv.slice(2);
-if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.4.0");
+const [name, flag] = process.argv.slice(2);
+if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.5.0");
 
 // Elections are not the subject here, and a busy machine would cause many.
 const flags = ["--election-timeout-ms", "8000"];
@@ -35,15 +38,17 @@ const backupFolder = join(cluster.folder, "backup");
 try {
   cluster.startAll();
   await cluster.leader();
-  await dropReplicas();
+  await placeReplicas(flag === "--drop-replicas" ? [3, 5, 3] : [3]);
   mkdirSync(backupFolder);
   const plain = await populate(client, checkpointAll);
   await archiveKey();
-  const notes = { key: KEY, heldInPartition: await populatePartitions(client), ...plain };
+  const heldInPartition = await populatePartitions(client);
+  const notes = { key: KEY, heldInPartition, resultId: await populateJobs(client), ...plain };
   await backUp();
   save(BACKUP_FOLDER, pack(backupFolder, { ...notes, writtenAtMs: Date.now() }));
   rmSync(backupFolder, { recursive: true });
   await changePartitionsInLog(client);
+  await changeJobsInLog(client);
   const deadLetterId = await strandDeadLetter();
   await stop(cluster.running);
   const all = { ...notes, deadLetterId, nodes: NODES, writtenAtMs: Date.now() };
@@ -56,10 +61,10 @@ try {
   await cluster.stop();
 }
 
-/** Adds a replica to every data group and removes one again, which leaves drop records in the WAL. */
-async function dropReplicas(): Promise<void> {
+/** Sets each replication factor in turn. Lowering it leaves drop records in the WAL. */
+async function placeReplicas(factors: readonly number[]): Promise<void> {
   const admin = createAdminClient({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS });
-  for (const replicas of [3, 5, 3]) {
+  for (const replicas of factors) {
     await admin.changePlan?.({ replicas });
     await until(
       async () => {

@@ -161,8 +161,18 @@ export class SecureSite {
   async waitUntilReady(...ids: readonly number[]): Promise<void> {
     for (const id of ids) {
       const url = `https://${this.address(id)}/readyz`;
-      const probe = () => httpRequest(url, { ca: this.ca, signal: AbortSignal.timeout(2_000) });
-      await until(async () => (await probe()).status === 200, { what: `node ${id} to be ready` });
+      let last = "no response";
+      const isReady = async (): Promise<boolean> => {
+        // Each probe has its own TLS handshake, which takes seconds when a slow machine is fully loaded.
+        const signal = AbortSignal.timeout(30_000);
+        const { status, text } = await httpRequest(url, { ca: this.ca, signal });
+        last = text.trim();
+        return status === 200;
+      };
+      const lastLogged = (): string => this.node(id).output.split("\n").slice(-3).join(" | ");
+      await until(isReady, {
+        what: () => `node ${id} to be ready (${last}; its last output: ${lastLogged()})`,
+      });
     }
   }
 }

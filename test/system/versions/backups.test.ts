@@ -47,7 +47,7 @@ test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
     expect(received.map(({ id, text }) => [id, text])).toEqual([[messageId, "first"]]);
 
     const readsFile = release.level >= GROUPS_LEVEL;
-    const refusal = readsFile ? /format 5.*newer version/ : /has version 2, this program reads 1/;
+    const refusal = readsFile ? /format 6.*newer version/ : /has version 2, this program reads 1/;
     if (readsFile) {
       // The format of the file has not changed, so the release still takes a backup, which is restored below.
       await earlier.run(["backup", file, ...at]);

@@ -16,6 +16,9 @@ interface KnownDifferences {
   readonly tests: readonly (readonly [file: string, title: string])[];
 }
 
+/** This test expects an error for a retry delay of one hour, which is within the limit from feature level 5. */
+const RETRY_DELAY_LIMIT = ["worker/containment.test.ts", "a retry delay beyond the limit"] as const;
+
 const KNOWN: Readonly<Record<string, KnownDifferences>> = {
   "0.1.0": {
     // Release 0.2.0 added required members to these types. Making them optional would break the programs that use them.
@@ -35,7 +38,11 @@ const KNOWN: Readonly<Record<string, KnownDifferences>> = {
       ["sending.test.ts", "on a FIFO queue nothing is stored"],
     ],
   },
+  "0.3.0": { doubles: [], tests: [RETRY_DELAY_LIMIT] },
+  "0.4.0": { doubles: [], tests: [RETRY_DELAY_LIMIT] },
 };
+/** `client.queue()` returns a subtype of `Queue`. Only this assertion of the exact type can tell the difference. */
+const EXACT_QUEUE_TYPE = 'expectTypeOf(client.queue("orders")).toEqualTypeOf<Queue>()';
 /** Each release has more tests than this. Fewer would mean that they were not found or not run. */
 const PASSED_MIN = 80;
 
@@ -53,6 +60,7 @@ test.for(RELEASES)(
 
     const errors = await compileErrors(folder);
     const isKnownError = (error: string): boolean =>
+      error.includes(EXACT_QUEUE_TYPE) ||
       doubles.some((type) => error.includes(`(value: Old.${type})`));
     expect.soft(errors.filter((error) => !isKnownError(error))).toEqual([]);
 

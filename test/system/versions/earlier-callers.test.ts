@@ -51,7 +51,7 @@ test.for(RELEASES)(
       expect(await kqueuey("top --json")).toContain(name);
       expect(await kqueuey("dlq list")).toContain(`${name}-dead`);
       expect(JSON.parse(await kqueuey("cluster lost --json"))).toMatchObject({ count: 0 });
-      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({ level: 4 });
+      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({ level: 5 });
       await kqueuey(`queue pause ${name}`);
       await kqueuey(`queue resume ${name}`);
     }

@@ -118,7 +118,9 @@ export async function compileErrors(folder: string): Promise<string[]> {
 export async function runClientTests(
   folder: string,
 ): Promise<{ passed: number; failures: Map<string, string> }> {
-  const output = await run(folder, "vitest/vitest.mjs", ["run", "--reporter=tap-flat"]);
+  // Other system tests run at the same time, so this one uses a single worker.
+  const args = ["run", "--reporter=tap-flat", "--maxWorkers=1"];
+  const output = await run(folder, "vitest/vitest.mjs", args);
   const failures = new Map<string, string>();
   for (const [, title = "", details = ""] of output.matchAll(
     /^not ok \d+ - tests\/(.*?)(?: # time=.*)?\n((?: .*\n)*)/gm,

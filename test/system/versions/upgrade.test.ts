@@ -1,12 +1,12 @@
 /**
  * Tests a rolling upgrade from each earlier release to the current version, a rollback and a second upgrade, all under
  * load. After the feature level is raised, the cluster must use data groups, its existing queues must accept
- * partitions, and the release must refuse to start.
+ * partitions and job options, and the release must refuse to start.
  */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Client, createAdminClient, createClient } from "@kqueuey/client";
+import { type Client, createAdminClient, createClient, type JobClient } from "@kqueuey/client";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { run } from "../harness/commands.ts";
@@ -21,13 +21,14 @@ import {
   type BuiltRelease,
   buildRelease,
   GROUPS_LEVEL,
+  PARTITIONS_LEVEL,
   RELEASES,
   type Release,
 } from "./earlier-program.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 /** The highest feature level of the current version. */
-const CURRENT_LEVEL = 4;
+const CURRENT_LEVEL = 5;
 const HOUR_MS = 3_600_000;
 
 /** What a client learned from the earlier release about the two messages of the queue `kept`. */
@@ -58,9 +59,13 @@ test.for(RELEASES)(
     await rollTo(cluster, undefined, waitForMoreSends);
     // The earlier release must be able to read a queue that the current version has created.
     await client.createQueue("old-dead");
-    await expect(client.setQueueAttributes("work", { partitions: 2 })).rejects.toMatchObject({
-      code: "UNSAFE",
-    });
+    if (release.level < PARTITIONS_LEVEL)
+      await expect(client.setQueueAttributes("work", { partitions: 2 })).rejects.toMatchObject({
+        code: "UNSAFE",
+      });
+    await expect(client.setQueueAttributes("work", { maxMessages: 9 })).rejects.toThrow(
+      /cluster upgrade/,
+    );
     if (release.hasBackups) await writeCheckpoints(cluster, client, earlier);
     await rollTo(cluster, earlier.program, waitForMoreSends);
     await rollTo(cluster, undefined, waitForMoreSends);
@@ -84,6 +89,7 @@ test.for(RELEASES)(
     await waitForMoreSends();
     await client.createQueue("new");
     await client.createQueue("new-dead");
+    await expectJobControl(client, "old");
     await expectDeadLetter(client, "old", "new-dead");
     await expectDeadLetter(client, "new", "old-dead");
 
@@ -177,6 +183,20 @@ async function writeCheckpoints(
   }
 }
 
+/** Expects that a queue of the earlier release delivers by priority and keeps results. */
+async function expectJobControl(client: JobClient, name: string): Promise<void> {
+  const queue = client.queue(name);
+  const plain = await queue.send("plain");
+  const { messageId } = await queue.send({
+    body: "urgent",
+    priority: "high",
+    keepResultMs: HOUR_MS,
+  });
+  await queue.tombstone(await queue.receive({ maxMessages: 1 }));
+  expect((await queue.result(messageId)).status).toBe("done");
+  expect(await queue.cancel(plain.messageId)).toBe("cancelled");
+}
+
 /** Partitions a queue that has messages, and expects that its new partitions are in data groups. */
 async function expectPartitioning(client: Client, queue: string, count: number): Promise<void> {
   await client.setQueueAttributes(queue, { partitions: count });
@@ -219,7 +239,7 @@ async function expectRefusalToStart(cluster: Cluster, program: string): Promise<
   const before = digestsOf(directory);
   const rolledBack = startWith(cluster, follower, program);
   expect((await rolledBack.ended()).code).not.toBe(0);
-  expect(rolledBack.output).toMatch(/format 4.*run (the|a) newer/);
+  expect(rolledBack.output).toMatch(/format 5.*run (the|a) newer/);
   expect(digestsOf(directory)).toEqual(before);
   startWith(cluster, follower, undefined);
   await cluster.leader();

@@ -1,33 +1,45 @@
 /** Parsers for option values. Each returns the value or throws an error that describes the valid form. */
+import {
+  formatDurationRange,
+  isWithin,
+  type Parsed,
+  parseDurationText,
+  parseSizeText,
+  type Range,
+} from "@kqueuey/contract";
 import { InvalidArgumentError } from "commander";
 
-const DURATION_UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  B: 1,
-  KiB: 1_024,
-  MiB: 1_048_576,
-  GiB: 1_073_741_824,
-};
+/** Returns the parsed value, or throws the reason as the error of an option. */
+export function optionValueOf<T>(parsed: Parsed<T>): T {
+  if (parsed.ok) return parsed.value;
+  throw new InvalidArgumentError(`It ${parsed.reason}.`);
+}
 
 /** Parses a duration into milliseconds: 500ms, 30s, 5m, 2h, 4d or 0. */
 export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
-  if (match === null) {
-    if (text.trim() === "0") return 0;
-    throw new InvalidArgumentError("It must have a unit, such as 500ms, 30s, 5m, 2h or 4d.");
-  }
-  const product = Number(match[1]) * (DURATION_UNITS_MS[match[2] ?? ""] ?? 1);
-  // Round away floating-point error: 1.1 hours would otherwise be 3,960,000.0000000005 ms.
-  const ms = Number(product.toPrecision(15));
-  if (!Number.isSafeInteger(ms))
-    throw new InvalidArgumentError("It must be a whole number of milliseconds.");
-  return ms;
+  return optionValueOf(parseDurationText(text));
+}
+
+/** Returns a parser for durations within the range. */
+export function durationParser(range: Range): (text: string) => number {
+  return (text) => {
+    const ms = parseDuration(text);
+    if (isWithin(range, ms)) return ms;
+    throw new InvalidArgumentError(`It must be ${formatDurationRange(range)}.`);
+  };
+}
+
+/** Parses an ISO 8601 time. It needs a UTC offset, because a script may run in any time zone. */
+export function parseTime(text: string): Date {
+  const [, day] =
+    /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/.exec(text) ?? [];
+  const time = new Date(text);
+  // `Date` reads 30 February as a day in March.
+  const isRealDay = day !== undefined && new Date(day).toJSON()?.startsWith(day);
+  if (isRealDay && !Number.isNaN(time.getTime())) return time;
+  throw new InvalidArgumentError(
+    "It must be a date and time with a UTC offset, such as 2030-01-31T09:00+01:00 or 2030-01-31T08:00Z.",
+  );
 }
 
 /** The longest delay that Node's timers support. */
@@ -49,10 +61,7 @@ export function parseTimeout(text: string): number {
 
 /** Parses a size into bytes: 1024, 256KiB or 1MiB. */
 export function parseSize(text: string): number {
-  const match = /^(\d+)(B|KiB|MiB|GiB)?$/.exec(text.trim());
-  const bytes = Number(match?.[1]) * (SIZE_UNITS[match?.[2] ?? "B"] ?? 1);
-  if (Number.isSafeInteger(bytes)) return bytes;
-  throw new InvalidArgumentError("It must be a size, such as 1024, 256KiB or 1MiB.");
+  return optionValueOf(parseSizeText(text));
 }
 
 /** Returns a parser for integers from `min` to `max`. */

@@ -2,7 +2,7 @@
  * The code shared by all commands that call a cluster: their common options, opening and closing the client, and
  * printing the result.
  */
-import type { KQueueyClient } from "@kqueuey/client";
+import type { JobClient } from "@kqueuey/client";
 import { authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -57,7 +57,7 @@ export class CommandExit extends Error {
 export async function withClient<T>(
   context: CliContext,
   options: ClusterOptions,
-  run: (client: KQueueyClient) => Promise<T>,
+  run: (client: JobClient) => Promise<T>,
 ): Promise<T> {
   const target = targetOf(context, options);
   const client = context.connect(target.endpoints, {

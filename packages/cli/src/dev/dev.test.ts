@@ -58,7 +58,7 @@ describe("planDev", () => {
     expect(plan.nodes[1]?.args.join(" ")).toBe(
       "serve --cluster-id dev --node-id 2 --client-listen 127.0.0.1:9334 --peer-listen 127.0.0.1:9335 " +
         "--peers 1@127.0.0.1:9325=http://127.0.0.1:9324,2@127.0.0.1:9335=http://127.0.0.1:9334," +
-        "3@127.0.0.1:9345=http://127.0.0.1:9344 --storage-directory /work/.kqueuey/node-2 --dead-after-ms 20s --log-level info",
+        "3@127.0.0.1:9345=http://127.0.0.1:9344 --storage-directory /work/.kqueuey/node-2 --wal-segment-bytes 16MiB --dead-after-ms 20s --log-level info",
     );
   });
 

@@ -5,17 +5,18 @@
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dataGroupsOf, errorMessage, KQueueyError } from "@kqueuey/contract";
-import { findLockHolder } from "@kqueuey/server";
+import { DECLARATION_REJECTED, type Declarations, findLockHolder } from "@kqueuey/server";
 import { CommandExit } from "../cluster/cluster-command.ts";
 import { whenAborted } from "../commands/node/serve.ts";
 import type { CliContext } from "../environment.ts";
 import { EXIT_CODE } from "../errors/exit-code.ts";
 import { renderJson } from "../render/json.ts";
-import { LOG_LINES_SHOWN, lastErrorLine, logTail } from "./log-tail.ts";
+import { LOG_LINES_SHOWN, lastErrorLine, lastLineWith, logTail } from "./log-tail.ts";
 import { isRemoved, joinedNodes } from "./members.ts";
 import type { NodeProcess } from "./node-process.ts";
 import type { DevPlan } from "./plan.ts";
 import { checkPorts } from "./ports.ts";
+import { unreadyReasonOf } from "./readiness.ts";
 import { DEV_STATE, runningLauncher } from "./state-file.ts";
 import { Supervisor } from "./supervisor.ts";
 import { type WelcomeFacts, welcomeText } from "./welcome.ts";
@@ -26,6 +27,8 @@ export interface LaunchOptions {
   /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly json: boolean;
+  /** The queues and schedules that the nodes create. */
+  readonly declarations?: Declarations | undefined;
 }
 
 /** How long `kqueuey dev` waits for a node to become ready. */
@@ -63,7 +66,7 @@ export async function runDev(
       else {
         const current = { ...plan, nodes: plan.nodes.filter((node) => !isRemoved(node)) };
         const facts = await clusterFactsOf(context, current);
-        context.out(welcomeText(current, { dataDir: options.dataDir, ...facts }));
+        context.out(welcomeText(current, { ...options, ...facts }));
       }
       await Promise.race([allEnded, interrupted]);
     } else if (first === "late") throw notReady(plan);
@@ -121,7 +124,10 @@ function startupErrorOf({ node }: NodeProcess): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", `node ${node.id} failed to start: ${why}${next}`);
 }
 
-/** Resolves with "ready" once every running node passes `/readyz`, or with "late" on a timeout or Ctrl-C. */
+/**
+ * Resolves with "ready" once every running node passes `/readyz`, or with "late" on a timeout or Ctrl-C.
+ * Rejects if a node cannot create what `--declare` names, because waiting would not help.
+ */
 async function whenReady(
   processes: readonly NodeProcess[],
   signal: AbortSignal,
@@ -129,22 +135,17 @@ async function whenReady(
   const untilMs = performance.now() + READY_TIMEOUT_MS;
   while (performance.now() < untilMs && !signal.aborted) {
     const running = processes.filter((child) => child.running);
-    const ready = await Promise.all(running.map((child) => isReady(child.node.clientUrl)));
-    if (ready.length > 0 && ready.every((isNodeReady) => isNodeReady)) return "ready";
+    const reasons = await Promise.all(running.map(({ node }) => unreadyReasonOf(node.clientUrl)));
+    if (reasons.length > 0 && reasons.every((reason) => reason === undefined)) return "ready";
+    const rejected = running[reasons.indexOf(DECLARATION_REJECTED)];
+    const logged = rejected && lastLineWith(rejected.node.logFile, " declare.failed ");
+    if (logged !== undefined) {
+      const text = `a queue or schedule of --declare cannot be created. Correct the file, or start without it to change the cluster:\n  ${logged}`;
+      throw new KQueueyError("CONFIG_INVALID", text);
+    }
     await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
   }
   return "late";
-}
-
-/** Returns true if the node passes `/readyz`. */
-export async function isReady(clientUrl: string): Promise<boolean> {
-  try {
-    const response = await fetch(`${clientUrl}/readyz`, { signal: AbortSignal.timeout(2_000) });
-    await response.arrayBuffer();
-    return response.ok;
-  } catch {
-    return false;
-  }
 }
 
 async function clusterFactsOf(

@@ -26,6 +26,14 @@ export function lastErrorLine(path: string): string {
   return errorLine?.slice(ERROR_PREFIX.length) ?? lines.at(-1) ?? "";
 }
 
+/** Returns the last of the recent lines that contains the text, if any does. */
+export function lastLineWith(path: string, text: string): string | undefined {
+  return readEnd(path)
+    .split("\n")
+    .filter((line) => line.includes(text))
+    .at(-1);
+}
+
 const ERROR_PREFIX = "kqueuey: ";
 
 function readEnd(path: string): string {

@@ -9,11 +9,12 @@ import { KQueueyError } from "@kqueuey/contract";
 import { joinCluster, loadConfig } from "@kqueuey/server";
 import { adminFor } from "../cluster/admin-command.ts";
 import type { CliContext } from "../environment.ts";
-import { isReady, READY_TIMEOUT_MS } from "./launcher.ts";
+import { READY_TIMEOUT_MS } from "./launcher.ts";
 import { LOG_LINES_SHOWN, logTail } from "./log-tail.ts";
 import { portOf } from "./members.ts";
 import { DEV_HOST, PORT_STEP } from "./plan.ts";
 import { isPortFree } from "./ports.ts";
+import { unreadyReasonOf } from "./readiness.ts";
 import { DEV_STATE, type ListedNode, listedNodes, runningLauncher } from "./state-file.ts";
 
 const POLL_MS = 100;
@@ -50,7 +51,7 @@ export async function addNode(context: CliContext, dataDir: string): Promise<Lis
   while (context.nowMs() < untilMs) {
     const node = listedNodes(statePath).find((each) => each.id === id);
     if (node?.pid === null) break;
-    if (node !== undefined && (await isReady(node.clientUrl))) return node;
+    if (node !== undefined && (await unreadyReasonOf(node.clientUrl)) === undefined) return node;
     await sleep(POLL_MS);
     signal.throwIfAborted();
   }

@@ -9,6 +9,8 @@ export interface DevOptions {
   /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly logLevel: string;
+  /** The absolute path of the file of declared queues. */
+  readonly declare?: string | undefined;
 }
 
 /** One node to start. */
@@ -41,9 +43,8 @@ export const DEV_HOST = "127.0.0.1";
 export const PORT_STEP = 10;
 /** A developer who kills a node wants to see its replicas move, and would not wait ten minutes for that. */
 const DEAD_AFTER = "20s";
-/** Every node preallocates two WAL segments. At their default size, nine empty nodes would take 1.3 GB. */
-const SMALL_WAL = { "--wal-segment-bytes": "16MiB" };
-const NODES_WITH_DEFAULT_WAL_MAX = 3;
+/** Every node preallocates its WAL segments, and all nodes share one disk, so they use the smallest size. */
+const WAL_SEGMENT_BYTES = "16MiB";
 
 /**
  * Plans the nodes that `options` ask for, below the absolute path `directory`.
@@ -70,8 +71,8 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
       "--peer-listen": peerAddress,
       "--peers": peers,
       "--storage-directory": dataDirectory,
-      ...(options.nodes > NODES_WITH_DEFAULT_WAL_MAX ? SMALL_WAL : {}),
       ...commonFlags(options.logLevel),
+      ...(options.declare === undefined ? {} : { "--declare": options.declare }),
     };
     return {
       id,
@@ -90,7 +91,11 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
 
 /** Returns the flags that all nodes share, including those that joined later. */
 export function commonFlags(logLevel: string): Readonly<Record<string, string>> {
-  return { "--dead-after-ms": DEAD_AFTER, "--log-level": logLevel };
+  return {
+    "--wal-segment-bytes": WAL_SEGMENT_BYTES,
+    "--dead-after-ms": DEAD_AFTER,
+    "--log-level": logLevel,
+  };
 }
 
 /** Returns the configuration that a node would load from these arguments. */

@@ -1,5 +1,6 @@
 /** The text that `kqueuey dev` prints once the cluster is ready: addresses, leader and examples to copy. */
 
+import type { Declarations } from "@kqueuey/server";
 import { DEFAULT_ENDPOINTS } from "../args/values.ts";
 import { shellWord } from "../render/shell-word.ts";
 import type { DevPlan } from "./plan.ts";
@@ -13,6 +14,7 @@ export interface WelcomeFacts {
   readonly replicas?: number | undefined;
   /** The data directory as the user typed it. */
   readonly dataDir: string;
+  readonly declarations?: Declarations | undefined;
 }
 
 /** Renders the welcome text. */
@@ -35,7 +37,7 @@ KQueuey is running: cluster "${plan.clusterId}", ${plan.nodes.length} nodes, ${
 ${nodes.join("\n")}
 
 Web console: ${url}/console
-
+${declaredText(facts, flag)}
 Send a first message with curl:
 
   ${call}/CreateQueue ${json} '{"queue":"hello"}'
@@ -57,6 +59,16 @@ with the AWS SDK (npm install @aws-sdk/client-sqs):
   await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: "hi" }));
 ${scalingText(plan, facts)}
 Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fresh deletes it).
+`;
+}
+
+/** Confirms that the declared queues exist. It is empty without `--declare`. */
+function declaredText({ declarations }: WelcomeFacts, flag: string): string {
+  if (declarations === undefined) return "";
+  return `
+The queues and schedules of ${declarations.file} exist. Those that existed before were not changed. To update them:
+
+  npx kqueuey apply ${shellWord(declarations.file)}${flag}
 `;
 }
 

@@ -4,6 +4,7 @@ import type { KQueueyClient } from "@kqueuey/client";
 import {
   BACKLOGS_EXAMINED_MAX,
   type Backlog,
+  describeBacklogLimit,
   diagnoseBacklog,
   errorMessage,
   rankBacklogs,
@@ -15,8 +16,8 @@ import type { Finding } from "./finding.ts";
 
 /** The pause between two pages of statistics, which leaves the leader time for its clients. */
 const PAGE_PAUSE_MS = 200;
-/** The number of queues without consumers that are named. */
-const UNCONSUMED_NAMED_MAX = 5;
+/** The number of queues that a note names. */
+const NAMED_QUEUES_MAX = 5;
 
 /** Checks the queues until `signal` is aborted. A check that cannot be completed is a note, not an error. */
 export async function checkQueues(
@@ -78,6 +79,7 @@ function findingsOf(
   const where = "queues";
   const warnings: Finding[] = [];
   const unconsumed: string[] = [];
+  const limited: string[] = [];
   let moreBlocked = 0;
   for (const backlog of rankBacklogs(backlogs)) {
     const { queue, available, oldestMs } = backlog;
@@ -88,7 +90,9 @@ function findingsOf(
       const next = `check why they failed, then redrive them: ${command}`;
       warnings.push({ severity: "warning", where, what, next });
     } else if (diagnoseBacklog(backlog) === "unconsumed") unconsumed.push(queue);
-    else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
+    else if (diagnoseBacklog(backlog) === "limited") {
+      limited.push(`${queue} (${describeBacklogLimit(backlog)})`);
+    } else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
     else {
       const age = formatShortDuration(Number(oldestMs));
       const what = `${queue} may have a blocked message group: ${count} waiting, the oldest message is ${age} old`;
@@ -100,10 +104,18 @@ function findingsOf(
     const what = `more FIFO queues may have a blocked message group: ${formatCount(moreBlocked)}`;
     warnings.push({ severity: "warning", where, what, next: "kqueuey top --sort oldest" });
   }
-  if (unconsumed.length === 0) return warnings;
-  // Consumers may run only at certain times, so their absence is not a warning.
-  const more = unconsumed.length - UNCONSUMED_NAMED_MAX;
-  const names = unconsumed.slice(0, UNCONSUMED_NAMED_MAX).join(", ");
-  const what = `messages wait without consumers in ${names}${more > 0 ? ` and ${formatCount(more)} more` : ""}`;
-  return [...warnings, { severity: "ok", where, what, next: "check that their workers run" }];
+  // Consumers may run only at certain times, and a limit is deliberate, so neither is a warning.
+  return [
+    ...warnings,
+    ...noteOn(unconsumed, "messages wait without consumers in", "check that their workers run"),
+    ...noteOn(limited, "a limit holds messages back in", "kqueuey queue show NAME"),
+  ];
+}
+
+function noteOn(queues: readonly string[], text: string, next: string): readonly Finding[] {
+  if (queues.length === 0) return [];
+  const more = queues.length - NAMED_QUEUES_MAX;
+  const names = queues.slice(0, NAMED_QUEUES_MAX).join(", ");
+  const what = `${text} ${names}${more > 0 ? ` and ${formatCount(more)} more` : ""}`;
+  return [{ severity: "ok", where: "queues", what, next }];
 }

@@ -31,13 +31,16 @@ export const EXIT_CODES: readonly (readonly [code: ExitCode, means: string])[] =
   [EXIT_CODE.done, "success"],
   [EXIT_CODE.fault, "internal error"],
   [EXIT_CODE.usage, "invalid arguments, configuration or values"],
-  [EXIT_CODE.notFound, "the queue does not exist"],
+  [EXIT_CODE.notFound, "the queue or schedule does not exist"],
   [
     EXIT_CODE.unavailable,
     "the cluster is unavailable (no leader, overloaded or timed out); a retry may succeed",
   ],
   [EXIT_CODE.refused, "the request was rejected, or some messages or receipts of a batch failed"],
-  [EXIT_CODE.empty, "no message was received (only with `receive --fail-if-empty`)"],
+  [
+    EXIT_CODE.empty,
+    "no message was received (only with `receive --fail-if-empty`), or a result is not ready",
+  ],
   [EXIT_CODE.interrupted, "interrupted, or a confirmation prompt was declined"],
 ];
 

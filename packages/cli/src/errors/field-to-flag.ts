@@ -12,6 +12,9 @@ const FLAG_BY_FIELD: Readonly<Record<string, string>> = {
 const FIELD =
   /\b([a-z]+(?:_[a-z]+|[A-Z][a-z]+)+)\b(?: is (\d+); it must be a(?: whole)? number from (\d+) to (\d+))?/g;
 
+/** The burst of the queue's limit, of the group limit or of an override. */
+const BURST_FIELD = /^(limit|group_limit|group_overrides\[".*"\])\.rate\.burst\b/;
+
 /** Advice that is meant for users of the client library. The command line prints its own. */
 const LIBRARY_ADVICE = /: ensureQueue .*$/s;
 
@@ -19,11 +22,14 @@ const LIBRARY_ADVICE = /: ensureQueue .*$/s;
 export function withFlagNames(message: string, command: Command): string {
   return message
     .replace(LIBRARY_ADVICE, "")
+    .replace(BURST_FIELD, (_, limit: string) => (limit === "limit" ? "--burst" : "--group-burst"))
     .replace(FIELD, (found: string, field: string, ...numbers: unknown[]) => {
       const kebab = field.replace(/_|(?=[A-Z])/g, "-").toLowerCase();
       const name = kebab.replace(/-ms$/, "");
-      const option = FLAG_BY_FIELD[name] ?? `--${name}`;
-      if (!command.options.some(({ long }) => long === option)) return found;
+      const option = [`--${name}`, FLAG_BY_FIELD[name]].find((flag) =>
+        command.options.some(({ long }) => long === flag),
+      );
+      if (option === undefined) return found;
       const [value, min, max] = numbers
         .slice(0, 3)
         .map((each) => (typeof each === "string" ? Number(each) : undefined));

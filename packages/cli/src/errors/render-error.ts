@@ -8,6 +8,8 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
     "Create it with `kqueuey queue create NAME`, or list the queues with `kqueuey queue list`.",
   QUEUE_EXISTS:
     "Compare it with `kqueuey queue show NAME`, or change it with `kqueuey queue set NAME`.",
+  SCHEDULE_NOT_FOUND: "See `kqueuey schedule list`.",
+  QUEUE_FULL: "To raise it, run `kqueuey queue set NAME --max-messages COUNT`.",
   UNAVAILABLE:
     "Check that the cluster is running. `kqueuey dev` starts a local one; --endpoint selects another.",
   DEADLINE_EXCEEDED:

@@ -73,6 +73,7 @@ describe("progress", () => {
       "3m 20s",
       "2h 5m",
     ]);
+    expect(formatShortDuration(76 * 3_600_000)).toBe("3d 4h");
     expect(formatShortDuration(-5_000)).toBe("0s");
   });
 });

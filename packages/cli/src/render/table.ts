@@ -1,4 +1,5 @@
 /** Formats tables, name-value lists, durations, sizes and counts for the terminal. */
+import { formatDurationText } from "@kqueuey/contract";
 
 /** A table column. It is as wide as its widest cell. */
 export interface Column {
@@ -13,7 +14,7 @@ export function renderTable(
 ): string {
   const cells = rows.map((row) => row.map(escapeControls));
   const widths = columns.map((column, index) =>
-    Math.max(column.title.length, ...cells.map((row) => row[index]?.length ?? 0)),
+    cells.reduce((width, row) => Math.max(width, row[index]?.length ?? 0), column.title.length),
   );
   const line = (row: readonly string[]): string =>
     columns
@@ -45,18 +46,9 @@ export function escapeControls(text: string): string {
   });
 }
 
-const UNITS = [
-  [86_400_000, "d"],
-  [3_600_000, "h"],
-  [60_000, "m"],
-  [1_000, "s"],
-] as const;
-
 /** Formats a duration in the largest unit that divides it: 90s, 4d, 1500ms. */
 export function formatDuration(ms: number): string {
-  if (ms === 0) return "0s";
-  for (const [unit, name] of UNITS) if (ms % unit === 0) return `${ms / unit}${name}`;
-  return `${ms}ms`;
+  return formatDurationText(ms);
 }
 
 /** Formats a size in the largest unit that divides it: 1MiB, 1000B. */

@@ -2,7 +2,7 @@
  * Runs command lines in tests, against the real engine in this process. Every client connects to that in-memory
  * cluster, whichever endpoints the command selects.
  */
-import type { AccessKey, KQueueyClient } from "@kqueuey/client";
+import type { AccessKey, JobClient } from "@kqueuey/client";
 import {
   type LocalCluster,
   type StartTestClusterOptions,
@@ -26,7 +26,7 @@ export interface CommandLine {
   /** Returns the cluster, which starts on first use and stops with the test. */
   readonly cluster: () => Promise<LocalCluster>;
   /** Creates these queues and returns a client for the test's own calls, which `spy` does not see. */
-  readonly client: (...queues: string[]) => Promise<KQueueyClient>;
+  readonly client: (...queues: string[]) => Promise<JobClient>;
   /** Records and intercepts the calls that commands make. */
   readonly spy: ClientSpy;
   /** Aborting it simulates Ctrl-C. */
@@ -53,7 +53,7 @@ export function setUp(
     starting ??= startTestCluster(clusterOptions);
     return starting;
   };
-  const client = async (...queues: string[]): Promise<KQueueyClient> => {
+  const client = async (...queues: string[]): Promise<JobClient> => {
     const created = (await cluster()).client();
     for (const queue of queues) await created.createQueue(queue);
     return created;

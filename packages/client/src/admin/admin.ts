@@ -10,6 +10,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import {
+  type QueueAttributes as AttributesMessage,
   CancelMoveTaskRequestSchema,
   CancelMoveTaskResponseSchema,
   CreateQueueRequestSchema,
@@ -54,6 +55,7 @@ import type {
   StartMoveTaskOptions,
 } from "../api/client-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { jobCountsOf } from "../jobs/job-details.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
@@ -63,6 +65,8 @@ export interface ProtobufCall<Q extends DescMessage, A extends DescMessage> {
   readonly method: MethodName;
   readonly queue: string;
   readonly mutates: boolean;
+  /** See `Call.jobFeature`. */
+  readonly jobFeature?: string | undefined;
   readonly request: readonly [Q, MessageShape<Q>];
   readonly response: A;
 }
@@ -94,6 +98,7 @@ export class Admin {
         method: "createQueue",
         queue,
         mutates: true,
+        jobFeature: jobFeatureOf(request.attributes),
         request: [CreateQueueRequestSchema, request],
         response: CreateQueueResponseSchema,
       },
@@ -149,6 +154,7 @@ export class Admin {
       pausedAtMs: result.pausedAtMs === undefined ? undefined : Number(result.pausedAtMs),
       ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
       ...(result.partitions.length === 0 ? {} : { partitions: result.partitions.map(partitionOf) }),
+      ...(result.jobs === undefined ? {} : { jobs: jobCountsOf(result.jobs) }),
     };
   }
 
@@ -173,12 +179,10 @@ export class Admin {
     changes: QueueAttributeChanges,
     options: CallOptions,
   ): Promise<void> {
-    const { deadLetter, ...rest } = changes;
-    const set = deadLetter === undefined || deadLetter === null ? rest : { ...rest, deadLetter };
     const request = create(SetQueueAttributesRequestSchema, {
       queue,
-      attributes: attributesMessage(set),
-      removeDeadLetter: deadLetter === null,
+      attributes: attributesMessage(changes),
+      removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     });
     await this.exchange(
@@ -186,6 +190,7 @@ export class Admin {
         method: "setQueueAttributes",
         queue,
         mutates: true,
+        jobFeature: jobFeatureOf(request.attributes),
         request: [SetQueueAttributesRequestSchema, request],
         response: SetQueueAttributesResponseSchema,
       },
@@ -354,7 +359,7 @@ export class Admin {
     exchange: ProtobufCall<Q, A>,
     options: CallOptions,
   ): Promise<MessageShape<A>> {
-    const { method, queue, mutates, request, response } = exchange;
+    const { method, queue, mutates, jobFeature, request, response } = exchange;
     const payload = toBinary(...request);
     return this.#rpc.call(
       {
@@ -362,12 +367,17 @@ export class Admin {
         queue,
         mutates,
         isLongPoll: false,
+        jobFeature,
         write: (writer) => writer.raw(payload),
         read: (bytes, start) => fromBinary(response, bytes.subarray(start)),
       },
       options,
     );
   }
+}
+
+function jobFeatureOf(attributes: AttributesMessage | undefined): string | undefined {
+  return attributes?.jobs === undefined ? undefined : "the job control attributes of a queue";
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

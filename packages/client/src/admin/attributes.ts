@@ -17,7 +17,14 @@ import type {
   FifoAttributes,
   NewQueueAttributes,
   QueueAttributes,
+  WantedQueueAttributes,
 } from "../api/client-types.ts";
+import {
+  checkJobAttributes,
+  JOB_ATTRIBUTES,
+  jobAttributesMessage,
+  jobAttributesOf,
+} from "../jobs/job-attributes.ts";
 import {
   checkValues,
   integerInRange,
@@ -57,10 +64,14 @@ const OBJECTS: Readonly<Record<string, string>> = {
   fifo: '{ deduplicationScope: "queue", contentBasedDeduplication: true }',
   fairness: "{ inFlightMin: 30, inFlightPercent: 10 }",
 };
-/** The names of all queue attributes. */
-export const ATTRIBUTE_NAMES: readonly string[] = [
+/** The names of the queue attributes other than those of job control. */
+export const BASIC_ATTRIBUTE_NAMES: readonly string[] = [
   ...Object.keys(NUMBERS),
   ...Object.keys(OBJECTS),
+];
+const ATTRIBUTE_NAMES: readonly string[] = [
+  ...BASIC_ATTRIBUTE_NAMES,
+  ...Object.keys(JOB_ATTRIBUTES),
 ];
 
 const FIFO_DEFAULTS: FifoAttributes = {
@@ -68,11 +79,14 @@ const FIFO_DEFAULTS: FifoAttributes = {
   contentBasedDeduplication: false,
 };
 
-/** Throws INVALID_ATTRIBUTE if `attributes` has a property that is not a queue attribute. */
+/** Throws INVALID_ATTRIBUTE if `attributes` has a property that is not a queue attribute, or not of its type. */
 export function rejectUnknownAttributes(attributes: unknown): void {
   if (!isRecord(attributes)) return;
   const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
-  if (unknown === undefined) return;
+  if (unknown === undefined) {
+    checkValues(normalise(attributes, JOB_ATTRIBUTES), JOB_ATTRIBUTES, CODE);
+    return;
+  }
   const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
 }
@@ -89,10 +103,10 @@ export function checkAttributes<Attributes extends object>(
     const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
     throw invalidValue("attributes", given, expected, CODE.code);
   }
-  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS });
+  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_ATTRIBUTES });
   const attributes = normalise(given, NUMBERS);
   checkValues(attributes, NUMBERS, CODE);
-  const objects: Record<string, unknown> = {};
+  const objects = checkJobAttributes(given);
   for (const [name, example] of Object.entries(OBJECTS)) {
     const value = attributes[name];
     if (value === undefined || (value === null && name === "deadLetter")) continue;
@@ -114,11 +128,13 @@ function checkObject(name: string, given: Readonly<Record<string, unknown>>): ob
 }
 
 /** Converts new or changed attributes to their protobuf message. */
-export function attributesMessage(attributes: NewQueueAttributes): AttributesMessage {
+export function attributesMessage(attributes: WantedQueueAttributes): AttributesMessage {
   const { deadLetter, fifo, fairness, partitions, ...numbers } = attributes;
+  const jobs = jobAttributesMessage(attributes);
   return create(QueueAttributesSchema, {
     ...numbers,
-    ...(deadLetter === undefined ? {} : { deadLetter }),
+    jobs,
+    ...(deadLetter === undefined || deadLetter === null ? {} : { deadLetter }),
     ...(fifo === undefined ? {} : { fifo }),
     ...(fairness === undefined ? {} : { fairness }),
     ...(partitions === undefined ? {} : { partitions }),
@@ -151,6 +167,7 @@ export function attributesOf(message: AttributesMessage | undefined): QueueAttri
     fifo: message?.fifo === undefined ? undefined : fifoOf(message.fifo),
     fairness: fairnessOf(message?.fairness),
     ...(message?.partitions === undefined ? {} : { partitions: message.partitions }),
+    ...jobAttributesOf(message?.jobs),
   };
 }
 

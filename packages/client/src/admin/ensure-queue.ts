@@ -2,6 +2,7 @@
  * Implements `ensureQueue`, which idempotently creates or updates a queue. It starts with a read, which costs the
  * cluster no write, so every process of a deployment can call it at startup.
  */
+import { isDeepStrictEqual } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
   EnsuredQueue,
@@ -13,6 +14,7 @@ import type {
 } from "../api/client-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
+import { JOB_ATTRIBUTES, jobAttributesMessage, jobAttributesOf } from "../jobs/job-attributes.ts";
 import type { Admin } from "./admin.ts";
 
 /** The fairness thresholds that apply to a queue without its own. */
@@ -73,8 +75,8 @@ async function ignoringError<T>(
   }
 }
 
-function withoutNull({ deadLetter, ...others }: WantedQueueAttributes): NewQueueAttributes {
-  return deadLetter === undefined || deadLetter === null ? others : { ...others, deadLetter };
+function withoutNull(wanted: WantedQueueAttributes): NewQueueAttributes {
+  return Object.fromEntries(Object.entries(wanted).filter(([, value]) => value !== null));
 }
 
 /** Returns the wanted attributes that differ from the current ones. Throws if an immutable attribute differs. */
@@ -94,9 +96,14 @@ function differences(
       { details: { queue, attribute: "fifo.deduplicationScope" } },
     );
   }
+  // The conversion fills in the defaults and drops what is turned off, as in a description.
+  const wantedJobs: Readonly<Record<string, unknown>> = {
+    ...jobAttributesOf(jobAttributesMessage(wanted)),
+  };
   const entries = Object.entries(wanted).filter(([name, value]) => {
     if (value === undefined) return false;
     const current = attributeOf(has, name);
+    if (name in JOB_ATTRIBUTES) return !isDeepStrictEqual(current, wantedJobs[name]);
     return value === null ? current !== undefined : !isSame(current, value);
   });
   return Object.fromEntries(entries);

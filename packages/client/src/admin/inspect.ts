@@ -3,6 +3,8 @@ import { create } from "@bufbuild/protobuf";
 import {
   ExplainMessageRequestSchema,
   ExplainMessageResponseSchema,
+  GetQueueHistoryRequestSchema,
+  GetQueueHistoryResponseSchema,
   ListQueueStatsRequestSchema,
   ListQueueStatsResponseSchema,
   type PeekedMessage as PeekedMessageMessage,
@@ -17,16 +19,19 @@ import type {
   PeekedMessage,
   PeekedPage,
   PeekOptions,
+  QueueHistoryOptions,
+  QueueSample,
   QueueStats,
   QueueStatsPage,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { jobDetailsOf } from "../jobs/job-details.ts";
 import {
   CALL_RULES,
+  checkMessageId,
   checkOptions,
   checkQueueName,
   integerInRange,
-  invalidValue,
   isString,
   oneOf,
   type RulesOf,
@@ -50,6 +55,7 @@ const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
   offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
   limit: integerInRange(RELAXED_LIMITS.listLimit),
 };
+const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
 
 /** Implements the client's inspection calls, none of which leases a message. */
 export class Inspector {
@@ -91,9 +97,7 @@ export class Inspector {
   async explainMessage(name: string, messageId: string, given: CallOptions): Promise<Explanation> {
     const options = checkOptions("explainMessage", given, CALL_RULES);
     const queue = checkQueueName(name);
-    if (typeof messageId !== "string") {
-      throw invalidValue("messageId", messageId, "a string: the id of a sent message");
-    }
+    checkMessageId(messageId);
     const request = create(ExplainMessageRequestSchema, { queue, messageId });
     const response = await this.#admin.exchange(
       {
@@ -114,6 +118,7 @@ export class Inspector {
       remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
       blockedBy: response.blockedBy,
       deadLetterQueue: response.deadLetterQueue,
+      ...(response.job === undefined ? {} : { job: jobDetailsOf(response.job) }),
     };
   }
 
@@ -144,9 +149,31 @@ export class Inspector {
       queueCount: response.queueCount,
     };
   }
+
+  async queueHistory(given: QueueHistoryOptions): Promise<readonly QueueSample[]> {
+    const options = checkOptions("queueHistory", given, HISTORY);
+    const queue = options.queue === undefined ? "" : checkQueueName(options.queue);
+    const { samples } = await this.#admin.exchange(
+      {
+        method: "getQueueHistory",
+        queue: "",
+        mutates: false,
+        jobFeature: "queueHistory",
+        request: [GetQueueHistoryRequestSchema, create(GetQueueHistoryRequestSchema, { queue })],
+        response: GetQueueHistoryResponseSchema,
+      },
+      options,
+    );
+    return samples.map(({ $typeName, $unknown, atMs, oldestMs, ...others }) => ({
+      atMs: Number(atMs),
+      oldestMs: Number(oldestMs),
+      ...others,
+    }));
+  }
 }
 
 function statsOf(stats: StatsMessage | undefined): QueueStats {
+  const { failedPerSecond = 0, deadLetters = 0, workers = 0, limitedBy = "" } = stats ?? {};
   return {
     available: stats?.available ?? 0,
     inFlight: stats?.inFlight ?? 0,
@@ -159,6 +186,10 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
     ...(stats?.lastExpiredAtMs === undefined
       ? {}
       : { expired: Number(stats.expired), lastExpiredAtMs: Number(stats.lastExpiredAtMs) }),
+    ...(failedPerSecond === 0 ? {} : { failedPerSecond }),
+    ...(deadLetters === 0 ? {} : { deadLetters }),
+    ...(workers === 0 ? {} : { workers }),
+    ...(limitedBy === "" ? {} : { limitedBy }),
   };
 }
 
@@ -190,5 +221,6 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     isLost,
     lastError: lastFailure,
     lastFailure,
+    ...(message.job === undefined ? {} : { job: jobDetailsOf(message.job) }),
   };
 }

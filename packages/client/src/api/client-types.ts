@@ -9,6 +9,7 @@ import type {
   PeekOptions,
   QueueStatsPage,
 } from "./inspect-types.ts";
+import type { JobAttributeChanges, JobAttributes, JobCounts } from "./job-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { Transport } from "./transport.ts";
 import type { CallOptions, Queue } from "./types.ts";
@@ -85,7 +86,7 @@ export interface ClientOptions {
 }
 
 /** The configuration of a queue. */
-export interface QueueAttributes {
+export interface QueueAttributes extends JobAttributes {
   /** How long a received message is hidden from other consumers, from 0 to 43,200,000 ms. Default: 30,000. */
   readonly visibilityTimeoutMs: number;
   /** How long a new message waits before it can be received, from 0 to 900,000 ms. Default: 0. */
@@ -149,11 +150,15 @@ export interface DeadLetterPolicy {
 export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };
 
 /**
- * The attributes to change. Omitted attributes keep their values. `deadLetter: null` removes the dead-letter policy.
+ * The attributes to change. Omitted attributes keep their values. `null` removes the dead-letter policy or a job
+ * control attribute.
  */
 export type QueueAttributeChanges = {
-  readonly [K in Exclude<keyof QueueAttributes, "deadLetter">]?: QueueAttributes[K];
-} & { readonly deadLetter?: DeadLetterPolicy | null };
+  readonly [K in Exclude<
+    keyof QueueAttributes,
+    "deadLetter" | keyof JobAttributes
+  >]?: QueueAttributes[K];
+} & JobAttributeChanges & { readonly deadLetter?: DeadLetterPolicy | null };
 
 /** Options of {@link Client.createQueue}. */
 export interface CreateQueueOptions extends CallOptions {
@@ -165,11 +170,12 @@ export interface CreateQueueOptions extends CallOptions {
 
 /**
  * The desired attributes of a queue. An omitted attribute keeps its value, or takes its default in a new queue.
- * `deadLetter: null` means no dead-letter queue.
+ * `deadLetter: null` means no dead-letter queue, and `null` turns a job control attribute off.
  */
-export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter"> & {
-  readonly deadLetter?: DeadLetterPolicy | null | undefined;
-};
+export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter" | keyof JobAttributes> &
+  JobAttributeChanges & {
+    readonly deadLetter?: DeadLetterPolicy | null | undefined;
+  };
 
 /** Options of {@link Client.ensureQueue}. */
 export interface EnsureQueueOptions extends CallOptions {
@@ -213,6 +219,8 @@ export interface QueueDescription {
   readonly raftGroup?: number;
   /** The partitions, oldest generation first. It is absent if the queue has never been partitioned. */
   readonly partitions?: readonly QueuePartition[];
+  /** What the job control features hold in the queue. It is absent if all counts are 0. */
+  readonly jobs?: JobCounts;
 }
 
 /** One partition of a queue, and its message counts. */
@@ -350,7 +358,7 @@ export interface ClusterStatus {
 
 /**
  * A client of one cluster. Create one per process. It connects on first use and reconnects automatically. This
- * interface gains no required members, so that test doubles keep compiling. {@link KQueueyClient} has the newer ones.
+ * interface gains no required members, so that test doubles keep compiling. {@link JobClient} has the newer ones.
  */
 export interface Client extends AsyncDisposable {
   /**
@@ -430,7 +438,7 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** What {@link createClient} returns: a {@link Client} with the methods that were added after release 0.2.0. */
+/** A {@link Client} with the methods of release 0.3.0. {@link JobClient} adds job control. */
 export interface KQueueyClient extends Client {
   /** Returns one sorted page of per-queue message counts and rates. */
   listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;

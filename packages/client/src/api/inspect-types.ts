@@ -1,4 +1,5 @@
 /** Public types of the read-only inspection calls, which never lease a message or count a receive. */
+import type { JobDetails } from "./job-types.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Selects the messages that {@link Client.peekMessages} returns. See {@link PeekOptions.state}. */
@@ -65,6 +66,8 @@ export interface PeekedMessage {
   readonly lastError?: string | undefined;
   /** @deprecated Use {@link PeekedMessage.lastError}. */
   readonly lastFailure: string | undefined;
+  /** The job control state. It is absent if the message has no job options and no recorded attempts. */
+  readonly job?: JobDetails;
 }
 
 /** Why a message is not being delivered right now, from {@link Client.explainMessage}. */
@@ -73,7 +76,8 @@ export interface Explanation {
   readonly text: string;
   /**
    * A machine-readable reason: `ready`, `behind` (other messages come first), `delayed`, `in_flight`, `blocked` (by
-   * another message of its group), `paused`, `full`, `moving`, `dead_letter` or `gone`.
+   * another message of its group), `paused`, `full`, `limited` (by a limit or a group hold), `slot` (its slot has a
+   * message in flight), `moving`, `dead_letter` or `gone`.
    */
   readonly reason: string;
   readonly sequence: number | undefined;
@@ -83,6 +87,8 @@ export interface Explanation {
   /** The id of the message that blocks this message's group. */
   readonly blockedBy: string | undefined;
   readonly deadLetterQueue: string | undefined;
+  /** The job control state. It is absent if the message has no job options and no recorded attempts. */
+  readonly job?: JobDetails;
 }
 
 /** The sort keys of {@link KQueueyClient.listQueueStats}. */
@@ -137,6 +143,40 @@ export interface QueueStats {
   readonly expired?: number;
   /** The Unix time of the most recent of those expiries, in milliseconds. */
   readonly lastExpiredAtMs?: number;
+  /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
+  readonly failedPerSecond?: number;
+  /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
+  readonly deadLetters?: number;
+  /**
+   * An estimate of the number of workers: the most receives that were open at the same time in the last 30 to 60
+   * seconds. A worker that is busy with its messages has no open receive. Absent if it is 0.
+   */
+  readonly workers?: number;
+  /**
+   * The limit that holds back available messages: `rate` or `in_flight` for the queue's own limit, or `group` for the
+   * limit or hold of a message group. Absent if there is none.
+   */
+  readonly limitedBy?: string;
+}
+
+/** Options of {@link JobClient.queueHistory}. */
+export interface QueueHistoryOptions extends CallOptions {
+  /** The name of the queue. By default the history has the totals of all queues. */
+  readonly queue?: string | undefined;
+}
+
+/** The statistics of a queue at one time. The properties are those of {@link QueueStats}. */
+export interface QueueSample {
+  /** When the sample was taken, as a Unix timestamp in milliseconds. */
+  readonly atMs: number;
+  readonly available: number;
+  readonly inFlight: number;
+  readonly delayed: number;
+  readonly oldestMs: number;
+  readonly sentPerSecond: number;
+  readonly receivedPerSecond: number;
+  readonly deletedPerSecond: number;
+  readonly failedPerSecond: number;
 }
 
 /** One page of queue statistics from {@link KQueueyClient.listQueueStats}. */

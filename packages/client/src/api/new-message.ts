@@ -1,4 +1,5 @@
 /** Public types for messages to send. */
+import type { JobOptions } from "./job-types.ts";
 
 /** The value of a message attribute: a string, bytes, or a value with an explicit Amazon SQS data type. */
 export type AttributeValue =
@@ -7,7 +8,7 @@ export type AttributeValue =
   | { readonly type: string; readonly value: string | Uint8Array };
 
 /** The properties of a new message other than its body. */
-export interface MessageOptions {
+export interface MessageOptions extends JobOptions {
   /**
    * How long the message waits before it can be received. The delay may be up to 4,294,967,295 ms (49.7 days) and must
    * be shorter than the queue's `retentionMs`. Default: the queue's `delayMs`.

@@ -4,6 +4,13 @@ import type {
   Client,
   ClientOptions,
   ErrorCode,
+  Handler,
+  HandlerContext,
+  JobClient,
+  JobContext,
+  JobHandler,
+  JobQueue,
+  KQueueyClient,
   KQueueyError,
   Message,
   NewMessage,
@@ -36,6 +43,23 @@ describe("the public types", () => {
     type Handler = Parameters<Queue["work"]>[0];
     expectTypeOf<(message: Message) => void>().toExtend<Handler>();
     expectTypeOf<(message: Message) => Promise<void>>().toExtend<Handler>();
+  });
+
+  test("the job control interfaces extend the earlier ones, which need no job control members", () => {
+    expectTypeOf<JobClient>().toExtend<KQueueyClient>();
+    expectTypeOf<JobQueue<number>>().toExtend<Queue<number>>();
+    expectTypeOf<Handler<number>>().toExtend<JobHandler<number>>();
+    expectTypeOf<{ signal: AbortSignal }>().toExtend<HandlerContext>();
+  });
+
+  test("a follow-up message must have the data type of its queue handle", () => {
+    const chain = (context: JobContext, numbers: JobQueue<number>): void => {
+      context.send(numbers, { data: 7 });
+      context.send("texts", { data: "seven" });
+      type ForNumbers = Parameters<typeof context.send<number>>[1];
+      expectTypeOf<{ data: string }>().not.toExtend<ForNumbers>();
+    };
+    expectTypeOf(chain).returns.toBeVoid();
   });
 
   test("endpoints is the only required client option", () => {

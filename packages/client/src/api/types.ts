@@ -143,12 +143,30 @@ export interface Message<Data = unknown> {
    */
   ack(options?: CallOptions): Promise<boolean>;
   /** Sets the lease to expire `visibilityTimeoutMs` from now. Resolves to `false` if the lease had already ended. */
-  extend(visibilityTimeoutMs: number, options?: CallOptions): Promise<boolean>;
+  extend(visibilityTimeoutMs: number, options?: ExtendOptions): Promise<boolean>;
   /**
    * Returns the message to the queue, where it becomes available after `delayMs` (default: 0). Resolves to `false` if
    * the lease had already ended.
    */
-  release(options?: CallOptions & { readonly delayMs?: number }): Promise<boolean>;
+  release(options?: ReleaseOptions): Promise<boolean>;
+}
+
+/** Options of {@link Message.release} and {@link Queue.release}. */
+export interface ReleaseOptions extends CallOptions {
+  /** The delay before the redelivery, up to 2,592,000,000 ms (30 days), or 900,000 ms below feature level 5. */
+  readonly delayMs?: number;
+  /** Suspends deliveries of the message's group for up to 86,400,000 ms. It needs feature level 5. */
+  readonly holdGroupMs?: number | undefined;
+  /** Whether the queue's retry policy, if it has one, replaces `delayMs`. Default: `false`. */
+  readonly useRetryPolicy?: boolean | undefined;
+  /** Why processing failed. The next consumer reads the first 256 bytes as `lastError`. */
+  readonly error?: string | undefined;
+}
+
+/** Options of {@link Message.extend} and {@link Queue.extend}. */
+export interface ExtendOptions extends CallOptions {
+  /** The progress to show in the message's result, in up to 256 bytes. It needs feature level 5. */
+  readonly progress?: string | undefined;
 }
 
 /** The result for one receipt in a call to {@link Queue.tombstone}, {@link Queue.extend} or {@link Queue.release}. */
@@ -190,7 +208,8 @@ export interface WorkOptions {
   readonly concurrency?: number;
   /**
    * How many messages the worker fetches before a handler is free for them, from 0 to 10,000. By default the worker
-   * prefetches as many messages as its handlers finish in 50 ms, but at least `concurrency` and at most 1,000.
+   * prefetches as many messages as its handlers finish in 50 ms, but at least `concurrency` and at most 1,000. It
+   * never prefetches from a queue with limits, and prefetches at most `concurrency` from a queue with priorities.
    */
   readonly prefetch?: number;
   /**
@@ -213,11 +232,14 @@ export interface WorkOptions {
    * Default: 600,000. The value 0 disables the thread.
    */
   readonly blockedMaxMs?: number;
-  /** The backoff before a failed message is retried. Default: 1 s, doubling with each delivery up to 5 minutes. */
+  /**
+   * The backoff before a failed message is retried. Default: the queue's retry policy or, if it has none, 1 s, doubling
+   * with each delivery up to 5 minutes.
+   */
   readonly retry?: RetryDelays;
   /**
-   * Returns the retry delay in milliseconds for a failed message. A delay above 900,000 is shortened to that limit and
-   * reported to `onError`. Use either this option or `retry`.
+   * Returns the retry delay in milliseconds for a failed message. A delay above 30 days, or above 15 minutes below
+   * feature level 5, is shortened to that limit and reported to `onError`. Use either this option or `retry`.
    */
   readonly retryDelayMs?: (message: Message, error: unknown) => number;
   /**
@@ -256,11 +278,11 @@ export interface WorkOptions {
  * `max`.
  */
 export interface RetryDelays {
-  /** The first delay, from 0 to 900,000 ms. Default: 1,000. */
+  /** The first delay, from 0 to 2,592,000,000 ms (30 days). Default: 1,000. */
   readonly first?: number;
   /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
   readonly factor?: number;
-  /** The longest delay, from `first` to 900,000 ms. Default: 300,000, or `first` if that is larger. */
+  /** The longest delay, from `first` to 2,592,000,000 ms. Default: 300,000, or `first` if that is larger. */
   readonly max?: number;
   /**
    * The largest fraction by which a delay is randomly shortened, from 0 to 1, so that messages that failed together are
@@ -339,16 +361,13 @@ export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>> 
   extend(
     receipts: readonly Receipt[],
     visibilityTimeoutMs: number,
-    options?: CallOptions,
+    options?: ExtendOptions,
   ): Promise<ReceiptOutcome[]>;
   /**
    * Returns received messages to the queue, where they become available after `delayMs` (default: 0). Resolves to one
    * outcome per receipt.
    */
-  release(
-    receipts: readonly Receipt[],
-    options?: CallOptions & { readonly delayMs?: number },
-  ): Promise<ReceiptOutcome[]>;
+  release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
   /** Starts a worker that calls `handler` for each message. */
   work(handler: Handler<Received>, options?: WorkOptions): Worker;
   /**

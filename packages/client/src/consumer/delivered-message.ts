@@ -2,14 +2,33 @@
 import { inspect } from "node:util";
 import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
-import type { CallOptions, Message, ReceiptOutcome } from "../api/types.ts";
+import type {
+  CallOptions,
+  ExtendOptions,
+  Message,
+  ReceiptOutcome,
+  ReleaseOptions,
+} from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
-import { CALL_RULES, checkLease, checkOptions, RELEASE_RULES } from "../validation/arguments.ts";
+import {
+  CALL_RULES,
+  checkLease,
+  checkOptions,
+  EXTEND_RULES,
+  RELEASE_RULES,
+} from "../validation/arguments.ts";
 import type { ParsedData } from "../validation/data-schema.ts";
 import type { LeaseBatch, Leased } from "./lease-batch.ts";
 import { PackedMessage } from "./packed-message.ts";
-import type { ReceiptAction, ReceiptRef, Receipts } from "./receipts.ts";
+import { extendArguments, releaseArguments } from "./receipt-options.ts";
+import {
+  type OperationArguments,
+  type ReceiptAction,
+  type ReceiptRef,
+  type Receipts,
+  releaseAction,
+} from "./receipts.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -18,6 +37,8 @@ export interface MessageContext {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly timers: Timers;
+  /** Returns the feature level that all nodes of the cluster support. */
+  featureLevel(): number;
 }
 
 /** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
@@ -214,6 +235,11 @@ export class DeliveredMessage implements Message, Leased {
     return this.#hot.deduplicationId;
   }
 
+  /** Whether the message was sent with `keepResultMs`. */
+  get keepsResult(): boolean {
+    return this.#hot.keepsResult === true;
+  }
+
   /** The internal reference to this delivery, which avoids building the receipt handle where possible. */
   get receipt(): ReceiptRef {
     return this.#hot instanceof PackedMessage ? this.#hot : this.#hot.receiptHandle;
@@ -229,9 +255,22 @@ export class DeliveredMessage implements Message, Leased {
 
   async ack(given: CallOptions = {}): Promise<boolean> {
     const options = checkOptions("ack", given, CALL_RULES);
+    return this.#acknowledge(() => this.#perform("tombstone", { ms: 0 }, options));
+  }
+
+  /** Like `ack`, but deletes the message with `complete`, which resolves to whether it did. */
+  completeWith(complete: () => Promise<boolean>): Promise<boolean> {
+    return this.#acknowledge(async () => {
+      const isDeleted = await complete();
+      if (isDeleted) this.done(true);
+      return isDeleted;
+    });
+  }
+
+  async #acknowledge(remove: () => Promise<boolean>): Promise<boolean> {
     this.settled = true;
     try {
-      const isDeleted = await this.#perform("tombstone", 0, options);
+      const isDeleted = await remove();
       if (!isDeleted) this.#onSettled(false);
       return isDeleted;
     } catch (error) {
@@ -244,17 +283,17 @@ export class DeliveredMessage implements Message, Leased {
     }
   }
 
-  async release(given: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
+  async release(given: ReleaseOptions = {}): Promise<boolean> {
     const options = checkOptions("release", given, RELEASE_RULES);
     this.settled = true;
     this.#onSettled(false);
-    return this.#perform("release", options.delayMs ?? 0, options);
+    return this.#perform(releaseAction(options.holdGroupMs), releaseArguments(options), options);
   }
 
-  async extend(leaseMs: number, given: CallOptions = {}): Promise<boolean> {
-    const options = checkOptions("extend", given, CALL_RULES);
-    const visibilityTimeoutMs = checkLease(leaseMs);
-    return this.#perform("extend", visibilityTimeoutMs, options);
+  async extend(leaseMs: number, given: ExtendOptions = {}): Promise<boolean> {
+    const options = checkOptions("extend", given, EXTEND_RULES);
+    const args = extendArguments(checkLease(leaseMs), options, this.#context.featureLevel());
+    return this.#perform("extend", args, options);
   }
 
   /** Records a successful extension: the lease lasts at least `ms` from `sentMs`. */
@@ -280,7 +319,11 @@ export class DeliveredMessage implements Message, Leased {
     this.#onSettled = callback;
   }
 
-  #perform(action: ReceiptAction, ms: number, options: CallOptions): Promise<boolean> {
+  #perform(
+    action: ReceiptAction,
+    args: OperationArguments,
+    options: CallOptions,
+  ): Promise<boolean> {
     return withDeadline(this.#context.timers, options, (resolve, reject) => {
       const settle = (result: ReceiptOutcome, sentMs: number): void => {
         if (result.outcome === "error") {
@@ -288,11 +331,11 @@ export class DeliveredMessage implements Message, Leased {
           return;
         }
         const effective = result.outcome === "effective";
-        if (effective && action === "extend") this.extended(ms, sentMs);
+        if (effective && action === "extend") this.extended(args.ms, sentMs);
         else if (effective) this.done(action === "tombstone");
         resolve(effective);
       };
-      const entry = { receipt: this.receipt, ms, settle, endsMs: 0 };
+      const entry = { receipt: this.receipt, settle, endsMs: 0, ...args };
       this.#context.receipts.addAwaited(action, entry, options.timeoutMs);
     });
   }

@@ -32,6 +32,8 @@ export interface LeasePolicy {
   readonly renewAfterFraction: number;
   /** A lease is considered lost this long before it expires. */
   readonly marginMs: number;
+  /** Whether a release at process exit lets the queue's retry policy choose the delay. */
+  readonly usesRetryPolicy?: boolean;
   /** A node reported that the lease has ended. */
   ended(message: Leased): void;
   /** The application changed the length of the lease itself. */
@@ -45,6 +47,8 @@ export class LeaseBatch {
   readonly policy: LeasePolicy;
   /** The messages by index. A slot is undefined once its lease is no longer tracked. */
   readonly messages: (Leased | undefined)[];
+  /** The progress that handlers have reported, by message index. Undefined until the first report. */
+  progress: Map<number, string> | undefined;
   /** The number of leases that are still tracked. */
   count: number;
   /** The lease length that the next renewal requests. */

@@ -32,9 +32,15 @@ export type ReceiptRef = string | PackedMessage;
 
 /**
  * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
- * count.
+ * count. `hold` is a release that also suspends the message's group. It has its own batches, so that a node that
+ * refuses holds does not fail other releases.
  */
-export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed";
+export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed" | "hold";
+
+/** Returns the action of a release with the given `holdGroupMs`. */
+export function releaseAction(holdGroupMs = 0): ReceiptAction {
+  return holdGroupMs > 0 ? "hold" : "release";
+}
 
 /** A delivery and the arguments of the operation on it. */
 export interface ReceiptOperation {
@@ -45,7 +51,16 @@ export interface ReceiptOperation {
   readonly failure?: string | undefined;
   /** For a release: the failure is permanent, so the message is dead-lettered. */
   readonly isFinal?: true | undefined;
+  /** For a release: the queue's retry policy, if it has one, replaces `ms`. */
+  readonly usesRetryPolicy?: boolean | undefined;
+  /** For a hold: how long the message's group is suspended. */
+  readonly holdGroupMs?: number | undefined;
+  /** For an extension: the handler's latest progress. */
+  readonly progress?: string | undefined;
 }
+
+/** The arguments of an operation, without its delivery. */
+export type OperationArguments = Omit<ReceiptOperation, "receipt">;
 
 /** An operation with callbacks, one of which is called once with its result. */
 export interface ReceiptEntry extends ReceiptOperation {
@@ -156,6 +171,7 @@ export class Receipts {
         extend: batcher("extend"),
         release: batcher("release"),
         releaseUnprocessed: batcher("releaseUnprocessed"),
+        hold: batcher("hold"),
       },
       awaited: new Map(),
     };
@@ -229,7 +245,7 @@ export class Receipts {
         if (failed === undefined) resolve(outcomes);
         else reject(failed);
       };
-      entries.forEach(({ receipt, ms }, at) => {
+      entries.forEach((operation, at) => {
         const settle = (outcome: ReceiptOutcome): void => {
           outcomes[at] = outcome;
           end();
@@ -238,7 +254,7 @@ export class Receipts {
           failed ??= error;
           end();
         };
-        this.addAwaited(action, { receipt, ms, settle, fail, endsMs: 0 });
+        this.addAwaited(action, { settle, fail, endsMs: 0, ...operation });
       });
     });
   }
@@ -267,8 +283,8 @@ export class Receipts {
   /** Lease renewals are not awaited, because they are of no use to a client that is closing. */
   #whenIdle(): Promise<unknown> {
     const batchers = [...this.#groups.values()].flatMap(({ unawaited, awaited }) => {
-      const { tombstone, release, releaseUnprocessed } = unawaited;
-      return [tombstone, release, releaseUnprocessed, ...awaited.values()];
+      const { tombstone, release, releaseUnprocessed, hold } = unawaited;
+      return [tombstone, release, releaseUnprocessed, hold, ...awaited.values()];
     });
     return Promise.all(batchers.map((batcher) => batcher.idle()));
   }
@@ -299,11 +315,12 @@ export class Receipts {
   #call(action: ReceiptAction, entries: readonly ReceiptOperation[]): Call<BatchResponse> {
     const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
     return {
-      method: METHOD[action === "releaseUnprocessed" ? "release" : action],
+      method: METHOD[action === "tombstone" || action === "extend" ? action : "release"],
       queue: this.#queue,
       partitionKey: entries[0] === undefined ? 0 : groupOf(entries[0]),
       mutates: true,
       isLongPoll: false,
+      jobFeature: action === "hold" ? "holdGroupMs" : undefined,
       write: (writer) => writeRequest(writer, action, head, entries),
       read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
@@ -359,8 +376,9 @@ function writeRequest(
     case "extend": {
       const request = create(ExtendRequestSchema, {
         ...head,
-        entries: entries.map(({ receipt, ms }) => ({
+        entries: entries.map(({ receipt, ms, progress }) => ({
           receiptHandle: handleOf(receipt),
+          progress,
           visibilityTimeoutMs: Math.trunc(ms),
         })),
       });
@@ -368,16 +386,28 @@ function writeRequest(
       return;
     }
     case "release":
+    case "hold":
     case "releaseUnprocessed": {
       const request = create(ReleaseRequestSchema, {
         ...head,
         notBegun: action === "releaseUnprocessed",
-        entries: entries.map(({ receipt, ms, failure = "", isFinal = false }) => ({
-          receiptHandle: handleOf(receipt),
-          delayMs: Math.trunc(ms),
-          failure,
-          final: isFinal,
-        })),
+        entries: entries.map(
+          ({
+            receipt,
+            ms,
+            failure = "",
+            isFinal = false,
+            usesRetryPolicy = false,
+            holdGroupMs = 0,
+          }) => ({
+            receiptHandle: handleOf(receipt),
+            delayMs: Math.trunc(ms),
+            failure,
+            final: isFinal,
+            useRetryPolicy: usesRetryPolicy,
+            holdGroupMs: Math.ceil(holdGroupMs),
+          }),
+        ),
       });
       writer.raw(toBinary(ReleaseRequestSchema, request));
       return;

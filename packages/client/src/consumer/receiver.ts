@@ -21,6 +21,12 @@ const TRANSIT_MS = 10_000;
 /** The maximum number of distinct visibility timeouts for which polls are shared. */
 const SHARED_TIMEOUTS_MAX = 16;
 
+/**
+ * How far a consumer may receive ahead of its handlers, according to the latest response: not at all (`limited`), a
+ * little (`prioritized`) or freely, which is assumed before the first response.
+ */
+export type Pacing = "limited" | "prioritized" | "free";
+
 /** Implements `receive` for one queue. */
 export class Receiver {
   readonly #context: MessageContext;
@@ -32,6 +38,7 @@ export class Receiver {
   /** The number of cancelled calls that may still get a response, plus the messages that are being released. */
   #pendingCleanups = 0;
   #whenDrained: (() => void)[] = [];
+  #pacing: Pacing = "free";
 
   constructor(context: MessageContext, rpc: RpcClient, ids: RequestIds) {
     this.#context = context;
@@ -55,6 +62,10 @@ export class Receiver {
       { maxMessages, waitMs },
       { signal, timeoutMs },
     );
+  }
+
+  get pacing(): Pacing {
+    return this.#pacing;
   }
 
   get isDrained(): boolean {
@@ -126,8 +137,10 @@ export class Receiver {
         request.firstAttempt = false;
       },
       read: (bytes, start, { roundTripMs }) => {
-        const { messages, packed } = decodeReceiveResponse(bytes, start);
+        const { messages, packed, pacing } = decodeReceiveResponse(bytes, start);
         const all = packed === undefined ? messages : unpackMessages(packed);
+        if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
+        else if (all.length > 0) this.#pacing = "free";
         const respondedMs = this.#context.timers.nowMs() - roundTripMs;
         return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
       },

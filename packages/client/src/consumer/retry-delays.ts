@@ -1,5 +1,5 @@
 /** Computes the exponential backoff before a failed message is redelivered. */
-import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isRecord, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { Message, RetryDelays, WorkOptions } from "../api/types.ts";
 import { checkedLater, checkRange, invalidValue, type RulesOf } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
@@ -42,7 +42,7 @@ function exponentialBackoff(
   random: () => number,
 ): (message: Message) => number {
   warnUnknownOptions("retry", retry, RETRY);
-  const { max: delayMax } = RELAXED_LIMITS.delayMs;
+  const { max: delayMax } = JOB_LIMITS.retryDelayMs;
   const first = checkRange("retry.first", retry.first ?? FIRST_MS, 0, delayMax);
   const max = checkRange("retry.max", retry.max ?? Math.max(first, LONGEST_MS), first, delayMax);
   const factor = checkRange("retry.factor", retry.factor ?? FACTOR, 1, FACTOR_MAX);

@@ -63,6 +63,8 @@ interface LeaseManagerOptions {
    * renews each lease until its handler has finished.
    */
   readonly shortensLeases?: boolean;
+  /** See `LeasePolicy.usesRetryPolicy`. */
+  readonly usesRetryPolicy?: () => boolean;
 }
 
 /** Renews the leases of one worker or one `messages()` iteration. */
@@ -73,6 +75,7 @@ export class LeaseManager {
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
   readonly #shortensLeases: boolean;
+  readonly #usesRetryPolicy: LeaseManagerOptions["usesRetryPolicy"];
   /** Whether the queue's visibility timeout is long enough to be shortened. */
   #isLong = false;
   /** Whether the queue's visibility timeout is too short to be usable. */
@@ -88,6 +91,7 @@ export class LeaseManager {
     this.#timers = deps.timers;
     this.#receipts = deps.receipts;
     this.#onLost = onLost;
+    this.#usesRetryPolicy = options.usesRetryPolicy;
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
     this.#shortensLeases = shortensLeases && this.#renewalThread !== undefined;
@@ -129,6 +133,15 @@ export class LeaseManager {
     return !this.#isLost(message);
   }
 
+  /** Sets the progress that the renewals of a lease carry. */
+  setProgress(message: Leased, progress: string): void {
+    const { batch, batchIndex } = message;
+    if (batch === undefined || batch.progress?.get(batchIndex) === progress) return;
+    batch.progress ??= new Map();
+    batch.progress.set(batchIndex, progress);
+    this.#renewalThread?.progressed(message, progress);
+  }
+
   /** Stops tracking a lease. Returns false if it was not tracked. */
   drop(message: Leased): boolean {
     const { batch } = message;
@@ -157,6 +170,7 @@ export class LeaseManager {
     return {
       renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
+      usesRetryPolicy: this.#usesRetryPolicy?.() === true,
       ended: (message) => this.#onLeaseEnded(message, "the lease has ended"),
       extended: (message) => {
         const { batch, deadlineMs } = message;
@@ -250,6 +264,7 @@ export class LeaseManager {
       this.#receipts.add("extend", {
         receipt: message.receipt,
         ms: leaseMs,
+        progress: batch.progress?.get(message.batchIndex),
         settle: (outcome, sentMs) => onResponse(message, outcome, sentMs),
       });
     }

@@ -42,12 +42,20 @@ export interface LeaseRef {
   readonly at: number;
 }
 
+/** A renewal that the main thread has made. */
+export interface Renewal extends LeaseRef {
+  readonly untilMs: number;
+  readonly progress?: string | undefined;
+}
+
 /** A message from the main thread. Most new batches arrive through the shared ring instead. */
 export interface ToThread {
   readonly added?: ThreadBatch;
   /** The node URLs in order of preference. If omitted, the previous list stays in use. */
   readonly urls?: readonly string[];
-  readonly renewed?: readonly (LeaseRef & { readonly untilMs: number })[];
+  readonly renewed?: readonly Renewal[];
+  /** A handler's progress. A message with this property has no others. */
+  readonly progress?: LeaseRef & { readonly text: string };
   /** Batches in which some leases have ended, with the indexes of the remaining ones. */
   readonly remaining?: readonly { readonly batch: number; readonly indexes: readonly number[] }[];
   /** The ids of batches in which all leases have ended. */
@@ -70,6 +78,7 @@ export interface Release {
     readonly receiptHandle: string;
     readonly delayMs: number;
     readonly failure?: string;
+    readonly useRetryPolicy?: boolean;
   }[];
   readonly notBegun: boolean;
   readonly omitSuccesses: true;
@@ -99,6 +108,7 @@ interface Lease extends LeaseRef {
   /** When the main thread should have renewed the lease. */
   dueMs: number;
   busy: boolean;
+  progress?: string | undefined;
 }
 
 const ENTRIES_MAX = 1_000;
@@ -182,7 +192,9 @@ function runLoop(): void {
     // Read the ring first, because the message may refer to batches that were written there before it.
     readRing();
     if (message === undefined) break;
-    handleMessage(message);
+    // Progress does not count as contact, because a handler that blocks the main thread may report it too.
+    if (message.progress === undefined) handleMessage(message);
+    else setProgress(message.progress);
   }
   renewOverdue();
   if (requestsInFlight > 0) {
@@ -230,6 +242,12 @@ function addBatch(added: ThreadBatch): void {
   if (lastContactMs >= probeMs) void probe();
 }
 
+function setProgress({ batch: id, at, text }: LeaseRef & { readonly text: string }): void {
+  const batch = batches.get(id);
+  const lease = batch === undefined ? undefined : leasesOf(batch).get(at);
+  if (lease !== undefined) lease.progress = text;
+}
+
 function handleMessage({
   added,
   renewed = [],
@@ -239,13 +257,14 @@ function handleMessage({
 }: ToThread): void {
   lastContactMs = nowMs();
   if (added !== undefined) addBatch(added);
-  for (const { batch: id, at, untilMs } of renewed) {
+  for (const { batch: id, at, untilMs, progress } of renewed) {
     const batch = batches.get(id);
     const lease = batch === undefined ? undefined : leasesOf(batch).get(at);
     if (batch === undefined || lease === undefined) continue;
     // The main thread may have shortened the lease.
     batch.untilMs = Math.min(batch.untilMs, untilMs);
     lease.untilMs = untilMs;
+    lease.progress = progress;
     lease.dueMs = untilMs - lease.spec.leaseMs / 2;
   }
   for (const { batch: id, indexes } of remaining) {
@@ -322,7 +341,11 @@ async function renew(due: readonly Lease[]): Promise<void> {
   for (const lease of due) lease.busy = true;
   const sentMs = nowMs();
   const entries = due.map((lease) => {
-    return { receiptHandle: handleOf(lease), visibilityTimeoutMs: leaseMs };
+    return {
+      receiptHandle: handleOf(lease),
+      visibilityTimeoutMs: leaseMs,
+      progress: lease.progress,
+    };
   });
   const response = await callCluster(
     "Extend",

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Timers } from "../api/transport.ts";
@@ -141,4 +142,33 @@ test("a renewal that fails in the thread causes a warning with the reason", asyn
     thread.collect();
     expect(warned.mock.calls.join()).toMatch(/could not be renewed.*certificate/);
   }, 10_000);
+});
+
+test("the renewal thread sends a handler's progress with its renewals", async () => {
+  const bodies: string[] = [];
+  const server = createServer((request, response) => {
+    void text(request).then(
+      (body) => {
+        bodies.push(body);
+        // A failed renewal is repeated, so one of them follows the report of the progress.
+        response.writeHead(503).end("{}");
+      },
+      () => response.destroy(),
+    );
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const timers: Timers = { nowMs: () => performance.now(), schedule: () => () => {} };
+  const thread = new RenewalThread(
+    timers,
+    () => [`ws://127.0.0.1:${port}${STREAM_PATH}`],
+    undefined,
+  );
+  onTestFinished(() => {
+    thread.close();
+    server.closeAllConnections();
+    server.close();
+  });
+  thread.progressed(trackLease(thread, timers.nowMs()), "frame 7");
+  await vi.waitFor(() => expect(bodies.join()).toContain('"progress":"frame 7"'), 10_000);
 });

@@ -18,7 +18,7 @@ import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
 import { receiptRunsOf } from "../consumer/packed-message.ts";
 import { defaultRetryDelay } from "../consumer/retry-delays.ts";
 import { LEASE_THREAD } from "../gen/lease-thread.ts";
-import type { FromThread, LeaseRef, Release, ThreadData, ToThread } from "./renewal-thread-main.ts";
+import type { FromThread, Release, Renewal, ThreadData, ToThread } from "./renewal-thread-main.ts";
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";
 import { ThreadTime } from "./thread-time.ts";
 
@@ -32,6 +32,9 @@ const EXIT_TIMEOUT_MS = 3_000;
 const ADDRESSES_EVERY_MS = 1_000;
 /** The maximum number of entries in one release request. */
 const RELEASE_MAX = 1_000;
+/** At most this many progress reports per window go to the thread, so that a tight loop cannot flood it. */
+const PROGRESS_REPORTS_MAX = 100;
+const PROGRESS_WINDOW_MS = 100;
 
 /** How the thread renews the leases of one batch. */
 export interface RenewalOptions {
@@ -66,7 +69,9 @@ export class RenewalThread {
   #thread: Thread | undefined;
   #failed = false;
   #isConnected = false;
-  #renewed: (LeaseRef & { readonly untilMs: number })[] = [];
+  #renewed: Renewal[] = [];
+  #progressReports = 0;
+  #progressWindowEndsMs = Number.NEGATIVE_INFINITY;
   #ended: number[] = [];
   #changesLater: NodeJS.Timeout | undefined;
   #idle: NodeJS.Timeout | undefined;
@@ -126,6 +131,7 @@ export class RenewalThread {
       batch: batch.threadBatchId,
       at,
       untilMs: this.#time.toShared(deadlineMs),
+      progress: batch.progress?.get(at),
     });
     if (this.#isReportScheduled) return;
     this.#isReportScheduled = true;
@@ -133,6 +139,19 @@ export class RenewalThread {
       this.#isReportScheduled = false;
       this.#reportChanges();
     });
+  }
+
+  /** Reports a handler's progress at once, because the handler may block the main thread next. */
+  progressed({ batch, batchIndex: at }: Leased, text: string): void {
+    if (batch === undefined || batch.threadBatchId === 0) return;
+    const nowMs = this.#timers.nowMs();
+    if (nowMs >= this.#progressWindowEndsMs) {
+      this.#progressWindowEndsMs = nowMs + PROGRESS_WINDOW_MS;
+      this.#progressReports = 0;
+    }
+    if (this.#progressReports === PROGRESS_REPORTS_MAX) return;
+    this.#progressReports += 1;
+    this.#post({ progress: { batch: batch.threadBatchId, at, text } });
   }
 
   /** Reports that one of the batch's leases no longer needs renewal. */
@@ -298,10 +317,11 @@ export class RenewalThread {
 
 /**
  * Builds the releases for process exit. A message whose handler has not started is not counted as received. A message
- * whose handler has started counts as failed and gets the default retry delay.
+ * whose handler has started counts as failed and gets the default retry delay or the queue's retry policy.
  */
 function releasesOf(batch: LeaseBatch): Release[] {
   const held = batch.held();
+  const policy = batch.policy.usesRetryPolicy === true ? { useRetryPolicy: true } : {};
   return [true, false].flatMap((notBegun) => {
     const some = held.filter(({ isStarted }) => isStarted !== notBegun);
     const releases: Release[] = [];
@@ -310,7 +330,7 @@ function releasesOf(batch: LeaseBatch): Release[] {
         const { receiptHandle } = message;
         if (notBegun) return { receiptHandle, delayMs: 0 };
         const failure = "the worker's process exited while processing this message";
-        return { receiptHandle, delayMs: defaultRetryDelay(message), failure };
+        return { receiptHandle, delayMs: defaultRetryDelay(message), failure, ...policy };
       });
       const queue = some[at]?.queue ?? "";
       releases.push({ queue, entries, notBegun, omitSuccesses: true });

@@ -1,5 +1,12 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
-import { type HotAttribute, isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  type HotAttribute,
+  type HotJobOptions,
+  isRecord,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { JobOptions } from "../api/job-types.ts";
 import type {
   AttributeValue,
   BodyMessage,
@@ -8,6 +15,7 @@ import type {
   NewMessage,
 } from "../api/new-message.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
+import { JOB_OPTIONS, jobOptionsOf } from "../jobs/job-options.ts";
 import {
   checkedLater,
   checkValues,
@@ -28,6 +36,7 @@ export interface OutgoingMessage {
   readonly traceHeader: string | undefined;
   readonly groupId?: string | undefined;
   readonly deduplicationId?: string | undefined;
+  readonly job?: HotJobOptions | undefined;
   readonly bytes: number;
 }
 
@@ -40,7 +49,7 @@ export interface QueueTraits {
   readonly isFifo: boolean;
 }
 
-const OPTIONS: RulesOf<MessageOptions> = {
+const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
   delayMs: integerInRange(RELAXED_LIMITS.messageDelayMs),
   at: isDate,
   traceHeader: isTraceHeader,
@@ -49,7 +58,12 @@ const OPTIONS: RulesOf<MessageOptions> = {
   key: isId,
   attributes: checkedLater,
 };
-const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, ...OPTIONS };
+const MESSAGE: RulesOf<BodyMessage> = {
+  data: checkedLater,
+  body: checkedLater,
+  ...OPTIONS,
+  ...JOB_OPTIONS,
+};
 const IGNORED_BECAUSE = {
   data: "a message has either data or a body, and this one has a body",
   at: "it must be a valid Date, on a message without delayMs",
@@ -89,8 +103,9 @@ export function toOutgoingMessage(
     bytes += Buffer.byteLength(name) + type.length + value.length;
   }
   const message = { body, delayMs, attributes, traceHeader, bytes: checkSize(bytes) };
-  if (groupId === undefined && deduplicationId === undefined) return message;
-  return { ...message, groupId, deduplicationId };
+  const job = jobOptionsOf(input, queue.isFifo);
+  if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
+  return { groupId, deduplicationId, job, ...message };
 }
 
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
@@ -130,7 +145,8 @@ function isDate(value: unknown): string | undefined {
   return "a Date, such as new Date(Date.now() + 60000)";
 }
 
-function delayOf({ delayMs, at }: MessageOptions): number | undefined {
+/** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
+export function delayOf({ delayMs, at }: MessageOptions): number | undefined {
   if (at === undefined) return delayMs;
   const untilMs = Math.max(0, at.getTime() - Date.now());
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;

@@ -32,6 +32,7 @@ import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validat
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
+import { divideRejected, isMissingIdError } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
 
 /**
@@ -94,7 +95,7 @@ export class Sender {
       config,
       isFifo: this.#traits.isFifo,
       partitionCount: () => rpc.partitionCountOf(queue),
-      start: (entries, done, partition) => this.#runBatch(entries, done, partition),
+      start: (entries, done, partition) => this.#runBatches([entries], done, partition),
     });
   }
 
@@ -190,10 +191,20 @@ export class Sender {
     return this.#lanes.idle();
   }
 
-  #runBatch(entries: SendEntry[], done: () => void, partition: PartitionChoice | undefined): void {
+  /** Sends batches one after another. There are several only after a rejected batch has been divided. */
+  #runBatches(
+    batches: readonly (readonly SendEntry[])[],
+    done: () => void,
+    partition: PartitionChoice | undefined,
+  ): void {
+    const [entries, ...later] = batches;
+    if (entries === undefined) {
+      done();
+      return;
+    }
     const live = entries.filter((entry) => !entry.isAbandoned);
     if (live.length === 0) {
-      done();
+      this.#runBatches(later, done, partition);
       return;
     }
     const messages = live.map((entry) => entry.message);
@@ -204,15 +215,28 @@ export class Sender {
       cancelBatchTimeout();
       cancelQueuedTimeout();
     };
+    const onRejected = (batch: readonly SendEntry[], thrown: unknown): void => {
+      const { rejected, remaining } = divideRejected(batch, later, thrown);
+      const error = this.#translateError(thrown);
+      for (const entry of rejected) entry.reject(error);
+      this.#runBatches(remaining, done, partition);
+    };
     this.#call(messages, false, { timeoutMs }, partition).then(
       ({ results }) => {
         cancelTimeouts();
-        done();
+        // A node stores a batch with deduplication keys in parts, and a full queue refuses each part as a whole.
+        const refused: SendEntry[] = [];
+        let queueFull: KQueueyError | undefined;
         for (const result of results) {
           const entry = live[result.index];
           if (result.ok) entry?.resolve(sentOf(result));
-          else entry?.reject(result.error);
+          else if (result.error.code === "QUEUE_FULL" && entry !== undefined) {
+            refused.push(entry);
+            queueFull = result.error;
+          } else entry?.reject(result.error);
         }
+        if (queueFull === undefined) this.#runBatches(later, done, partition);
+        else onRejected(refused, queueFull);
         if (results.length >= live.length) return;
         // A response must have a result for every message. If it does not, no caller may be left waiting forever.
         const error = new KQueueyError(
@@ -223,18 +247,7 @@ export class Sender {
       },
       (thrown: unknown) => {
         cancelTimeouts();
-        const toReject = isMissingIdError(thrown)
-          ? live.filter(({ message }) => !hasId(message))
-          : live;
-        const error = this.#translateError(thrown);
-        for (const entry of toReject) entry.reject(error);
-        // A FIFO queue rejects the whole request if one message lacks a deduplication id, so resend the others.
-        const rejected = new Set(toReject);
-        this.#runBatch(
-          live.filter((entry) => !rejected.has(entry)),
-          done,
-          partition,
-        );
+        onRejected(live, thrown);
       },
     );
   }
@@ -298,7 +311,9 @@ export class Sender {
         ? this.#ids.next()
         : this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#queue, omitSuccesses, requestId };
-    const write = messages.every(isPlain)
+    const isPacked = messages.every(isPlain);
+    const hasJobs = !isPacked && messages.some(({ job }) => job !== undefined);
+    const write = isPacked
       ? packedWriter(head, messages)
       : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
     return this.#rpc.call(
@@ -308,6 +323,7 @@ export class Sender {
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
+        jobFeature: hasJobs ? "the job options of a message" : undefined,
         write,
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
@@ -373,8 +389,8 @@ function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"
 
 /** Whether a message has only a body, so that it can use the packed encoding. */
 function isPlain(message: OutgoingMessage): boolean {
-  const { delayMs, attributes, traceHeader, groupId, deduplicationId } = message;
-  if (groupId !== undefined || deduplicationId !== undefined) return false;
+  const { delayMs, attributes, traceHeader, groupId, deduplicationId, job } = message;
+  if (groupId !== undefined || deduplicationId !== undefined || job !== undefined) return false;
   return delayMs === undefined && attributes === undefined && traceHeader === undefined;
 }
 
@@ -388,16 +404,6 @@ function packedWriter(
     bodyBytes[at] = bytes;
   });
   return (writer) => encodePackedSendRequest(writer, { bodies, bodyBytes, ...head });
-}
-
-/** Whether this is the error of a FIFO queue without content-based deduplication for a message without an id. */
-function isMissingIdError(error: unknown): boolean {
-  if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") return false;
-  return error.message.includes("ContentBasedDeduplication");
-}
-
-function hasId({ deduplicationId }: OutgoingMessage): boolean {
-  return deduplicationId !== undefined;
 }
 
 function sentOf({ messageId, sequence, duplicate }: Sent): Sent {

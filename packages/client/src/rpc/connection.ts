@@ -110,6 +110,8 @@ export class Connection {
   leaderUrl: string | undefined;
   /** The feature level that all nodes of the cluster support. It may increase. */
   featureLevel = 0;
+  /** The protocol version that the node and this client have negotiated. */
+  protocolVersion = 0;
 
   constructor(config: ConnectionConfig, transport: Transport, events: ConnectionEvents) {
     this.url = config.url;
@@ -297,6 +299,7 @@ export class Connection {
       return;
     }
     this.#state = "ready";
+    this.protocolVersion = welcome.protocolVersion;
     this.nodeId = welcome.nodeId;
     this.clusterId = welcome.clusterId;
     this.leaderUrl = welcome.leaderUrl;

@@ -9,6 +9,7 @@
 
 import {
   type Frame,
+  JOBS_PROTOCOL_VERSION,
   KQueueyError,
   METHOD,
   type Method,
@@ -53,6 +54,8 @@ export interface Call<A> {
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
   readonly isLongPoll: boolean;
+  /** Names the job control feature that the call uses, if any. Such a call is never sent to a node without it. */
+  readonly jobFeature?: string | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
@@ -347,7 +350,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey } = this.#call;
+    const { queue, method, partitionKey, jobFeature } = this.#call;
     const connection = this.#pool.pick(queue, avoid, partitionKey);
     if (connection === undefined) {
       const rejection = this.#pool.authenticationError() ?? this.#pool.tlsError();
@@ -360,6 +363,10 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#cancelWait = noop;
+    if (jobFeature !== undefined && connection.protocolVersion < JOBS_PROTOCOL_VERSION) {
+      this.fail(jobsUnsupported(jobFeature, connection));
+      return;
+    }
     this.#connection = connection;
     let id: number | undefined;
     try {
@@ -459,6 +466,15 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#options = NO_OPTIONS;
     return options;
   }
+}
+
+/**
+ * A node without job control would ignore the fields that it does not know, so the client must refuse the call. A newer
+ * node checks the cluster's feature level itself.
+ */
+function jobsUnsupported(feature: string, { url }: Connection): KQueueyError {
+  const text = `the node at ${url} does not support ${feature}: upgrade all nodes, then run kqueuey cluster upgrade`;
+  return new KQueueyError("UNSUPPORTED", text, { details: { feature } });
 }
 
 /** Creates the error for a call whose signal was aborted. */

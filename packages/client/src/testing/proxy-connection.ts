@@ -12,6 +12,7 @@ import {
   FRAME_KIND,
   type Frame,
   type FrameHeader,
+  JobService,
   KQueueyError,
   METHOD,
   type MethodName,
@@ -56,7 +57,9 @@ const TICK_MS = 10;
 
 /** The request type of each method that can name a queue. */
 const REQUEST_SCHEMAS: ReadonlyMap<string, DescMessage> = new Map<string, DescMessage>([
-  ...QueueService.methods.map(({ localName, input }) => [localName, input] as const),
+  ...[...QueueService.methods, ...JobService.methods].map(
+    ({ localName, input }) => [localName, input] as const,
+  ),
   ["peekMessages", PeekMessagesRequestSchema],
   ["explainMessage", ExplainMessageRequestSchema],
 ]);

@@ -231,3 +231,14 @@ test("no message is lost under faults, and the same seed reproduces the same fau
   expect(await workUnderFaults(1)).toEqual(first);
   expect(await workUnderFaults(2)).not.toEqual(first);
 });
+
+test("a request that is delayed while the clock is stopped does not hang", async () => {
+  const kq = await startTestCluster({
+    faults: { seed: 1, lateFrames: 1, lostResponses: 0, deadLeaders: 0 },
+  });
+  const client = kq.client();
+  await client.createQueue("q");
+  await kq.advance("1s");
+  expect((await client.listQueues()).queues).toEqual(["q"]);
+  await kq.stop();
+});

@@ -4,7 +4,8 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import type { Client, ClientOptions, KQueueyClient } from "../api/client-types.ts";
+import type { Client, ClientOptions } from "../api/client-types.ts";
+import type { JobClient } from "../api/job-queue-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { streamUrl } from "../rpc/endpoint.ts";
@@ -45,7 +46,7 @@ export interface TestFaults {
 /** A cluster of real nodes that runs in this process, from {@link startTestCluster}. */
 export interface LocalCluster extends AsyncDisposable {
   /** Creates a client that uses this cluster and its clock. `stop` closes it. */
-  client(options?: Omit<ClientOptions, "endpoints" | "transport">): KQueueyClient;
+  client(options?: Omit<ClientOptions, "endpoints" | "transport">): JobClient;
   /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
   /** The transport to pass to your own `createClient({ endpoints, transport })`. */
@@ -142,7 +143,11 @@ class RunningCluster implements LocalCluster {
       clientUrl,
       faults: rates,
       seed,
-      onEvent: (what) => this.#record(what),
+      onEvent: (what) => {
+        this.#record(what);
+        // A delayed request reaches its node only if time advances, and no call has started that yet.
+        if (faults !== undefined) this.#time.onActivity();
+      },
       onCall: () => this.#time.onActivity(),
       onFault: warnOfServerFault,
     });
@@ -160,7 +165,7 @@ class RunningCluster implements LocalCluster {
     );
   }
 
-  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): KQueueyClient {
+  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): JobClient {
     const { endpoints, transport } = this;
     const client = createClient({ ...options, endpoints, transport });
     this.#clients.add(client);

@@ -183,7 +183,7 @@ test("each unknown option causes one warning, with a suggestion if a known optio
     warnings.push(text);
   });
   for (let i = 0; i < 2; i++) {
-    await queue.send(js({ body: "x", delay: 5, priority: 1, absent: undefined }));
+    await queue.send(js({ body: "x", delay: 5, weight: 1, absent: undefined }));
     await queue.receive(js({ max: 1 }));
     await queue
       .work(
@@ -196,7 +196,7 @@ test("each unknown option causes one warning, with a suggestion if a known optio
   expect(warnings).toEqual([
     "a message has no option delay: did you mean delayMs?",
     expect.stringContaining(
-      "a message has no option priority: valid options are data, body, delayMs, at,",
+      "a message has no option weight: valid options are data, body, delayMs, at,",
     ),
     "receive has no option max: did you mean maxMessages?",
     "work has no option concurency: did you mean concurrency?",

@@ -5,11 +5,12 @@
 import {
   type ErrorCode,
   isRecord,
+  JOB_LIMITS,
   KQueueyError,
   parseQueueName,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { CallOptions } from "../api/types.ts";
+import type { CallOptions, ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 
@@ -140,7 +141,7 @@ export function rejectMisplacedOptions(
 /**
  * Accepts a number in a range. Fractions are allowed, because durations are often differences between clock readings.
  */
-function numberInRange(min: number, max: number): Rule {
+export function numberInRange(min: number, max: number): Rule {
   return (value) =>
     typeof value === "number" && value >= min && value <= max
       ? undefined
@@ -192,16 +193,21 @@ export const CALL_RULES: RulesOf<CallOptions> = {
   timeoutMs: isTimeout,
 };
 
-const { visibilityTimeoutMs, receiveWaitMs, delayMs } = RELAXED_LIMITS;
+const { visibilityTimeoutMs, receiveWaitMs } = RELAXED_LIMITS;
 /** Accepts a visibility timeout. */
 export const isLease: Rule = numberInRange(visibilityTimeoutMs.min, visibilityTimeoutMs.max);
 /** Accepts the wait time of a long poll. */
 export const isWait: Rule = numberInRange(receiveWaitMs.min, receiveWaitMs.max);
 /** The rules for the options of `release`. */
-export const RELEASE_RULES: RulesOf<CallOptions & { delayMs: number }> = {
+export const RELEASE_RULES: RulesOf<ReleaseOptions> = {
   ...CALL_RULES,
-  delayMs: numberInRange(delayMs.min, delayMs.max),
+  delayMs: numberInRange(0, JOB_LIMITS.retryDelayMs.max),
+  holdGroupMs: numberInRange(0, JOB_LIMITS.holdGroupMs.max),
+  useRetryPolicy: oneOf(true, false),
+  error: checkedLater,
 };
+/** The rules for the options of `extend`. */
+export const EXTEND_RULES: RulesOf<ExtendOptions> = { ...CALL_RULES, progress: checkedLater };
 
 /**
  * Validates the argument of `sendBatch`. A string or byte array is iterable, but it is rejected because the caller must
@@ -220,6 +226,12 @@ export function checkLease(given: unknown): number {
   const expected = isLease(isNumericString(given) ? Number(given) : given);
   if (expected !== undefined) throw invalidValue("visibilityTimeoutMs", given, expected);
   return Number(given);
+}
+
+/** Returns a message id after checking that it is a string. */
+export function checkMessageId(messageId: unknown): string {
+  if (typeof messageId === "string") return messageId;
+  throw invalidValue("messageId", messageId, "a string: the id of a sent message");
 }
 
 /** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */

@@ -45,19 +45,19 @@ export class InvalidMessage {
   }
 }
 
-/** Serialises `data` as JSON. Throws INVALID_MESSAGE if that is impossible. */
-export function jsonOf(data: unknown): string {
+/** Serialises `data` as JSON. Throws INVALID_MESSAGE, which calls the value `name`, if that is impossible. */
+export function jsonOf(data: unknown, name = "data"): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(data);
   } catch (cause) {
     const reason = errorMessage(cause);
-    throw new KQueueyError("INVALID_MESSAGE", `data cannot be serialised as JSON: ${reason}`, {
+    throw new KQueueyError("INVALID_MESSAGE", `${name} cannot be serialised as JSON: ${reason}`, {
       cause,
     });
   }
   if (text !== undefined) return text;
-  throw invalidValue("data", data, "a JSON-serialisable value", "INVALID_MESSAGE");
+  throw invalidValue(name, data, "a JSON-serialisable value", "INVALID_MESSAGE");
 }
 
 /** Applies a Standard Schema to the messages of one queue. */

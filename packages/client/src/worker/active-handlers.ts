@@ -1,40 +1,47 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
-import { isRecord, KQueueyError } from "@kqueuey/contract";
-import type { HandlerContext } from "../api/types.ts";
+import type { KQueueyError } from "@kqueuey/contract";
+import type { JobContext } from "../api/job-queue-types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
+import type { FollowUps } from "../jobs/completion.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
-
-/**
- * Whether `error` comes from a deliberate abort: it is the abort `reason` itself, a CANCELLED error or an AbortError.
- */
-export function isAbort(error: unknown, reason: unknown): boolean {
-  if (error === reason && reason !== undefined) return true;
-  try {
-    if (KQueueyError.is(error)) return error.code === "CANCELLED";
-    return isRecord(error) && error["name"] === "AbortError";
-  } catch {
-    // The error's getters or proxy traps threw.
-    return false;
-  }
-}
+import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
-export class ActiveHandler implements HandlerContext {
+export class ActiveHandler implements JobContext {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
   readonly startedMs: number;
   readonly #leases: LeaseManager;
+  readonly #outputs: HandlerOutputs;
+  followUps: FollowUps | undefined;
+  /** Whether the handler has returned or thrown. */
+  hasEnded = false;
   /** Cancels the timer for the timeout or, after the timeout, for abandoning the handler. */
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;
   #controller: AbortController | undefined;
 
-  constructor(message: DeliveredMessage, leases: LeaseManager, startedMs = 0) {
+  constructor(
+    message: DeliveredMessage,
+    leases: LeaseManager,
+    outputs: HandlerOutputs,
+    startedMs = 0,
+  ) {
     this.message = message;
     this.startedMs = startedMs;
     this.#leases = leases;
+    this.#outputs = outputs;
+  }
+
+  /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
+  get send(): JobContext["send"] {
+    return (queue, message) => this.#outputs.send(this, queue, message);
+  }
+
+  get progress(): JobContext["progress"] {
+    return (text) => this.#outputs.progress(this, text);
   }
 
   get signal(): AbortSignal {

@@ -189,11 +189,11 @@ test("a retry delay beyond the limit is reported", async () => {
   const { kq, jobs } = await start(1);
   const errors: unknown[] = [];
   jobs.work(() => Promise.reject(new Error("try later")), {
-    retryDelayMs: () => 3_600_000,
+    retryDelayMs: () => 3_000_000_000,
     onError: (error) => errors.push(error),
   });
   await kq.until(() => errors.length === 2);
-  expect(String(errors[1])).toContain("returned 3600000, but a retry can be delayed by at most");
+  expect(String(errors[1])).toContain("returned 3000000000, but a retry can be delayed by at most");
   await kq.stop();
 });
 

@@ -2,7 +2,7 @@
  * Chooses the retry delay and the stored error text for a failed message by calling the user's callbacks. If a callback
  * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
  */
-import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { JOB_LIMITS, JOBS_LEVEL, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
@@ -10,30 +10,67 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { defaultRetryDelay } from "../consumer/retry-delays.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import { truncateFailure } from "./failure-text.ts";
+import { RetryLater } from "./retry-later.ts";
+import type { Retry } from "./settlements.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
+
+const UPGRADE = "upgrade all nodes, then run kqueuey cluster upgrade";
+
+type FailureSettings = Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasOwnRetryDelays">;
 
 /** Applies one worker's `retryDelayMs` and `errorText` options. */
 export class FailurePolicy {
-  readonly #settings: Pick<WorkerSettings, "errorText" | "retryDelayMs">;
+  readonly #settings: FailureSettings;
   readonly #context: CallerContext;
   readonly #report: (error: unknown, message: Message) => void;
+  readonly #featureLevel: () => number;
 
   constructor(
-    settings: Pick<WorkerSettings, "errorText" | "retryDelayMs">,
+    settings: FailureSettings,
     context: CallerContext,
     report: (error: unknown, message: Message) => void,
+    featureLevel: () => number,
   ) {
+    this.#featureLevel = featureLevel;
     this.#settings = settings;
     this.#context = context;
     this.#report = report;
   }
 
-  /** Returns the retry delay and the text that the next consumer reads as `lastError`. */
-  evaluate(
-    message: DeliveredMessage,
-    error: unknown,
-  ): { readonly delayMs: number; readonly text: string | undefined } {
-    return { delayMs: this.#delayOf(message, error), text: this.#textOf(message, error) };
+  /** Whether the queue's retry policy, if it has one, chooses the delay after an ordinary failure. */
+  get usesRetryPolicy(): boolean {
+    return !this.#settings.hasOwnRetryDelays && this.#hasJobs;
+  }
+
+  get #hasJobs(): boolean {
+    return this.#featureLevel() >= JOBS_LEVEL;
+  }
+
+  /** Returns how to release a message whose handler failed with `error`. */
+  evaluate(message: DeliveredMessage, error: unknown): Retry {
+    const { delayMs, holdGroupMs = 0 } = requestOf(error);
+    return {
+      ms: this.#delayOf(message, error, delayMs),
+      failure: this.#textOf(message, error),
+      usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
+      holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
+    };
+  }
+
+  /** Reports a hold that is impossible. The message is then retried without it. */
+  #canHold(message: DeliveredMessage): boolean {
+    if (this.#hasJobs && message.groupId !== undefined) return true;
+    const error = this.#hasJobs
+      ? new KQueueyError(
+          "INVALID_ARGUMENT",
+          "holdGroupMs has no effect, because the message has no groupId",
+        )
+      : new KQueueyError(
+          "UNSUPPORTED",
+          `holdGroupMs needs feature level ${JOBS_LEVEL}: ${UPGRADE}`,
+        );
+    this.#report(error, message);
+    return false;
   }
 
   #textOf(message: DeliveredMessage, error: unknown): string | undefined {
@@ -53,10 +90,11 @@ export class FailurePolicy {
     }
   }
 
-  #delayOf(message: DeliveredMessage, error: unknown): number {
-    const { max } = RELAXED_LIMITS.delayMs;
+  #delayOf(message: DeliveredMessage, error: unknown, chosenMs: number | undefined): number {
+    const { max } = this.#hasJobs ? JOB_LIMITS.retryDelayMs : RELAXED_LIMITS.delayMs;
     try {
-      const requested: unknown = this.#context.run(this.#settings.retryDelayMs, message, error);
+      const requested: unknown =
+        chosenMs ?? this.#context.run(this.#settings.retryDelayMs, message, error);
       warnIfRejected(requested);
       if (typeof requested !== "number" || Number.isNaN(requested)) {
         throw invalidValue("the result of retryDelayMs", requested, "a number of milliseconds");
@@ -70,9 +108,20 @@ export class FailurePolicy {
   }
 }
 
+/** Returns the times that a `RetryLater` asks for. */
+function requestOf(error: unknown): Partial<Pick<RetryLater, "delayMs" | "holdGroupMs">> {
+  try {
+    return RetryLater.is(error) ? { delayMs: error.delayMs, holdGroupMs: error.holdGroupMs } : {};
+  } catch {
+    // The error's getters or proxy traps threw.
+    return {};
+  }
+}
+
 function shortenedDelayError(requestedMs: number, maxMs: number): KQueueyError {
+  const advice = maxMs < JOB_LIMITS.retryDelayMs.max ? UPGRADE : "send a new message with delayMs";
   const text =
     `retryDelayMs returned ${requestedMs}, but a retry can be delayed by at most ${maxMs} ms, so the message is ` +
-    "retried after that time: to wait longer, send a new message with delayMs";
+    `retried after that time: to wait longer, ${advice}`;
   return new KQueueyError("INVALID_ARGUMENT", text);
 }

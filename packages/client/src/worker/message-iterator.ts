@@ -81,9 +81,10 @@ class Fetcher implements Iteration {
     for (;;) {
       if (this.#closed) return undefined;
       const message = this.#takeSafe();
-      if (this.#prefetched.length <= this.#settings.prefetch / 2 && this.#error === undefined) {
-        this.#poll ??= this.#startPoll();
-      }
+      const needsMore = this.#mayPrefetch
+        ? this.#prefetched.length <= this.#settings.prefetch / 2
+        : message === undefined;
+      if (needsMore && this.#error === undefined) this.#poll ??= this.#startPoll();
       if (message !== undefined) {
         message.isStarted = true;
         return message;
@@ -101,12 +102,7 @@ class Fetcher implements Iteration {
   shutDown(): void {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
     this.#abort.abort();
-    for (const message of this.#prefetched) {
-      this.#leases.drop(message);
-      const { receipt } = message;
-      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
-    }
-    this.#prefetched = [];
+    this.#releaseBeyond(0);
   }
 
   /** Stops polling and releases the messages that were not yielded. */
@@ -123,6 +119,20 @@ class Fetcher implements Iteration {
     await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(noop);
   }
 
+  /** A prefetched message of a queue with limits would be processed later than the limits planned. */
+  get #mayPrefetch(): boolean {
+    return this.#deps.pacing() !== "limited";
+  }
+
+  /** Keeps the first `count` prefetched messages, and releases the others without counting the receive. */
+  #releaseBeyond(count: number): void {
+    for (const message of this.#prefetched.splice(count)) {
+      this.#leases.drop(message);
+      const { receipt } = message;
+      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
+    }
+  }
+
   #takeSafe(): DeliveredMessage | undefined {
     for (;;) {
       const message = this.#prefetched.shift();
@@ -135,7 +145,8 @@ class Fetcher implements Iteration {
     const { prefetch, visibilityTimeoutMs: configuredMs, waitMs } = this.#settings;
     const visibilityTimeoutMs = configuredMs ?? this.#leases.firstLeaseMs;
     const { timers, isFifo } = this.#deps;
-    const maxMessages = isFifo ? 1 : Math.max(1, prefetch - this.#prefetched.length);
+    const maxMessages =
+      isFifo || !this.#mayPrefetch ? 1 : Math.max(1, prefetch - this.#prefetched.length);
     const signal = this.#abort.signal;
     const startedMs = timers.nowMs();
     try {
@@ -143,6 +154,8 @@ class Fetcher implements Iteration {
       const messages = await this.#deps.receiver.receive(options);
       this.#prefetched.push(...messages);
       this.#leases.track(messages, configuredMs);
+      // This response may be the first to show that the queue has limits.
+      if (!this.#mayPrefetch) this.#releaseBeyond(1);
       const pauseMs = pauseAfterEmpty(startedMs, timers.nowMs());
       if (messages.length > 0 || pauseMs <= 0) return;
       await withDeadline(timers, { signal, timeoutMs: pauseMs }, noop).catch(noop);

@@ -4,6 +4,9 @@
  * Under load, one poll at a time requests as many messages as the worker has capacity for. While messages arrive one at
  * a time, a few polls run concurrently, so that a poll is always waiting at the leader. The leader can then store and
  * lease a new message in a single write.
+ *
+ * The worker does not prefetch from a queue that is near a limit, because handlers would then start later than the
+ * limit planned, and in bursts.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
@@ -11,7 +14,7 @@ import { whenAborted } from "../async/abort-listeners.ts";
 import { ArrivalRate } from "../async/arrival-rate.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import type { Receiver } from "../consumer/receiver.ts";
+import type { Pacing, Receiver } from "../consumer/receiver.ts";
 import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
 import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-prefetch.ts";
 import type { GroupSequencer } from "./group-sequencer.ts";
@@ -26,6 +29,7 @@ const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 
 interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
   readonly receiver: Pick<Receiver, "receive">;
+  pacing(): Pacing;
 }
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
@@ -96,12 +100,19 @@ export class Poller {
     this.#abort.abort();
   }
 
+  /** The number of messages that the worker may hold beyond its concurrency. */
+  get #prefetch(): number {
+    const tuner = this.#worker.prefetchTuner;
+    return Math.min(tuner.count, tuner.cap(this.#deps.pacing()));
+  }
+
   /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
     if (!this.#isTrafficSparse) return 1;
-    const { groups, prefetchTuner } = this.#worker;
+    const { groups } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
-    return this.#settings.concurrency + prefetchTuner.count >= CONCURRENT_POLLS_MIN_CAPACITY
+    if (this.#deps.pacing() === "limited") return 1;
+    return this.#settings.concurrency + this.#prefetch >= CONCURRENT_POLLS_MIN_CAPACITY
       ? POLLS_MAX
       : 1;
   }
@@ -111,7 +122,7 @@ export class Poller {
     const { concurrency } = this.#settings;
     const worker = this.#worker;
     const waiting = worker.waiting();
-    const capacity = concurrency + worker.prefetchTuner.count;
+    const capacity = concurrency + this.#prefetch;
     const held = worker.running() + waiting + this.#requested;
     // A small poll costs as much as a large poll, so wait until half of the prefetched messages are used up.
     const hasEnoughWaiting = waiting > (capacity - concurrency) / 2;
@@ -129,8 +140,8 @@ export class Poller {
     const heads = worker.running() + worker.waiting();
     const polls = { polls: this.#polls, requested: this.#requested };
     const limits = {
-      prefetch: worker.prefetchTuner.count,
-      isPrefetchFixed: prefetch !== undefined,
+      prefetch: this.#prefetch,
+      isPrefetchFixed: prefetch !== undefined || this.#prefetch === 0,
     };
     const wanted = worker.groupPrefetch.nextPollSize({
       concurrency,

@@ -2,6 +2,7 @@
  * Tunes how many messages a worker prefetches when `prefetch` is not set. With too few, fast handlers wait for polls.
  * With too many, messages wait behind slow handlers although another worker could process them.
  */
+import type { Pacing } from "../consumer/receiver.ts";
 
 /** The worker prefetches as many messages as its handlers finish in this time, which covers a few polls. */
 const PREFETCH_WINDOW_MS = 50;
@@ -11,22 +12,33 @@ export const SURPLUS_MS = 500;
 
 /** Derives one worker's prefetch count from the throughput of its handlers. */
 export class PrefetchTuner {
+  readonly #concurrency: number;
   readonly #minimum: number;
   readonly #isFixed: boolean;
   #count: number;
   #done = 0;
   #sinceMs: number;
 
-  /** If `configured` is set, the count is fixed. Otherwise it is tuned and never falls below `minimum`. */
-  constructor(configured: number | undefined, minimum: number, nowMs: number) {
+  /** If `configured` is set, the count is fixed. Otherwise it is tuned and never falls below `concurrency`. */
+  constructor(configured: number | undefined, concurrency: number, nowMs: number) {
+    this.#concurrency = concurrency;
     this.#isFixed = configured !== undefined;
-    this.#minimum = configured ?? minimum;
+    this.#minimum = configured ?? concurrency;
     this.#count = this.#minimum;
     this.#sinceMs = nowMs;
   }
 
   get count(): number {
     return this.#count;
+  }
+
+  /**
+   * Returns the most messages that the queue's features allow the worker to prefetch. A tuned count needs no cap for
+   * priorities, because it already limits how long an urgent message waits behind prefetched ones.
+   */
+  cap(pacing: Pacing): number {
+    if (pacing === "limited") return 0;
+    return pacing === "prioritized" && this.#isFixed ? this.#concurrency : Number.POSITIVE_INFINITY;
   }
 
   /** Updates the count. `done` is the total number of handlers that have finished since the worker started. */

@@ -5,7 +5,15 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import type { ReceiptAction, ReceiptEntry, ReceiptRef, Receipts } from "../consumer/receipts.ts";
+import {
+  type ReceiptAction,
+  type ReceiptEntry,
+  type ReceiptOperation,
+  type ReceiptRef,
+  type Receipts,
+  releaseAction,
+} from "../consumer/receipts.ts";
+import type { CompletionOutcome } from "../jobs/completion.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */
 export interface SettlementsDeps {
@@ -20,6 +28,9 @@ export interface SettlementsDeps {
   ended(): void;
 }
 
+/** How a failed message is released. */
+export type Retry = Pick<ReceiptOperation, "ms" | "failure" | "usesRetryPolicy" | "holdGroupMs">;
+
 /** One pending tombstone or release. */
 class Settlement implements ReceiptEntry {
   readonly action: ReceiptAction;
@@ -28,36 +39,51 @@ class Settlement implements ReceiptEntry {
   readonly ms: number;
   readonly failure: string | undefined;
   readonly isFinal: true | undefined;
+  readonly usesRetryPolicy: boolean | undefined;
+  readonly holdGroupMs: number | undefined;
   /** For a tombstone: true if the handler was not aborted, and so assumed that it still held the lease. */
   readonly expectsLease: boolean;
+  readonly #onSettled: (() => void) | undefined;
   readonly #owner: Settlements;
 
   constructor(
     owner: Settlements,
     action: ReceiptAction,
     message: DeliveredMessage,
-    { ms = 0, failure, isFinal, expectsLease = false }: Details = NO_DETAILS,
+    {
+      ms = 0,
+      failure,
+      isFinal,
+      usesRetryPolicy,
+      holdGroupMs,
+      onSettled,
+      expectsLease = false,
+    }: Details = NO_DETAILS,
   ) {
     this.#owner = owner;
+    this.#onSettled = onSettled;
     this.action = action;
     this.message = message;
     this.receipt = message.receipt;
     this.ms = ms;
     this.failure = failure;
     this.isFinal = isFinal;
+    this.usesRetryPolicy = usesRetryPolicy;
+    this.holdGroupMs = holdGroupMs;
     this.expectsLease = expectsLease;
   }
 
   settle(outcome: ReceiptOutcome): void {
+    this.#onSettled?.();
     this.#owner.settled(this, outcome);
   }
 }
 
-interface Details {
-  readonly ms?: number;
-  readonly failure?: string | undefined;
+interface Details extends Partial<Retry> {
   readonly isFinal?: true;
   readonly expectsLease?: boolean;
+  /** Called when the operation has ended, whatever its outcome. */
+  readonly onSettled?: () => void;
 }
 
 const NO_DETAILS: Details = {};
@@ -91,9 +117,15 @@ export class Settlements {
     );
   }
 
-  /** Releases a message for a retry. `failure` becomes its `lastError`. */
-  release(message: DeliveredMessage, delayMs: number, failure?: string): void {
-    this.#begin(new Settlement(this, "release", message, { ms: delayMs, failure }));
+  /** Reports the outcome of a `Complete` call like that of a tombstone. */
+  completed(message: DeliveredMessage, outcome: CompletionOutcome, expectsLease: boolean): void {
+    if (expectsLease && outcome === "stale") this.#deps.late(lateError(message), message);
+    this.#deps.tombstoned(message, outcome === "effective");
+  }
+
+  /** Releases a message for a retry. */
+  release(message: DeliveredMessage, retry: Retry & Pick<Details, "onSettled">): void {
+    this.#begin(new Settlement(this, releaseAction(retry.holdGroupMs), message, retry));
   }
 
   /** Moves a message to the dead-letter queue with a final release. */

@@ -7,6 +7,7 @@ import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { DeadLetter } from "./dead-letters.ts";
 import { failureText } from "./failure-text.ts";
+import { RetryLater } from "./retry-later.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
@@ -20,6 +21,8 @@ export interface WorkerSettings {
   readonly handlerTimeoutMs: number | undefined;
   readonly blockedMaxMs: number;
   readonly retryDelayMs: (message: Message, error: unknown) => number;
+  /** Whether the user has chosen the retry delays, so that the queue's retry policy does not apply. */
+  readonly hasOwnRetryDelays: boolean;
   readonly invalidData: "retry" | "dead-letter";
   readonly errorText: (error: unknown) => string | undefined;
   /** Never throws. */
@@ -59,6 +62,7 @@ export function settingsOf(
     // A handler may not block the event loop for longer than it may run.
     blockedMaxMs: Math.min(blocked, handlerTimeoutMs ?? blocked),
     retryDelayMs: retryDelaysOf(options, random),
+    hasOwnRetryDelays: options.retry !== undefined || options.retryDelayMs !== undefined,
     invalidData: options.invalidData ?? "retry",
     errorText: options.errorText ?? failureText,
     onError: contained(options.onError ?? ((error, message) => warnOfError(queue, error, message))),
@@ -67,8 +71,9 @@ export function settingsOf(
   };
 }
 
-/** The default `onError`. A `DeadLetter` is deliberate, so its stack trace is omitted. */
+/** The default `onError`. A `DeadLetter` or `RetryLater` is deliberate, so its stack trace is omitted. */
 function warnOfError(queue: string, error: unknown, message: Message | undefined): void {
   const delivery = message && `, message ${message.id}, attempt ${message.receiveCount}`;
-  warn(DeadLetter.is(error) ? failureText(error) : error, `queue ${queue}${delivery ?? ""}`);
+  const isDeliberate = DeadLetter.is(error) || RetryLater.is(error);
+  warn(isDeliberate ? failureText(error) : error, `queue ${queue}${delivery ?? ""}`);
 }

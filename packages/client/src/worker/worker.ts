@@ -8,25 +8,33 @@
  */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { Handler, Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
+import type { JobHandler } from "../api/job-queue-types.ts";
+import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
+import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
-import type { Receiver } from "../consumer/receiver.ts";
+import type { Pacing, Receiver } from "../consumer/receiver.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
-import { ActiveHandler, ActiveHandlers, isAbort } from "./active-handlers.ts";
+import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
 import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
 import { GroupSequencer } from "./group-sequencer.ts";
+import {
+  discardedOutputsError,
+  HandlerOutputs,
+  type HandlerOutputsDeps,
+  hasOutputs,
+} from "./handler-outputs.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { PrefetchTuner, SURPLUS_MS } from "./prefetch.ts";
-import { Settlements } from "./settlements.ts";
+import { type Retry, Settlements } from "./settlements.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
@@ -41,11 +49,11 @@ const ABORT_GRACE_MS = 1_000;
 const LEASE_MIN_MS = 1_000;
 /** How long `stop` waits for a node to confirm the cancellation of the last poll. */
 export const LAST_POLL_MS = 1_000;
-/** The `lastError` of a message whose handler was interrupted by `stop`. */
-const INTERRUPTED = "the worker stopped while processing this message";
+/** The release of a message whose handler was interrupted by `stop`. */
+const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
 /** The collaborators of a worker. */
-export interface WorkerDeps extends LeaseManagerDeps {
+export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "drained">;
@@ -54,6 +62,7 @@ export interface WorkerDeps extends LeaseManagerDeps {
   readonly isFifo: boolean;
   /** Returns a number in [0, 1). */
   random(): number;
+  pacing(): Pacing;
   /** Whether the client has been closed, after which every call fails. */
   isClosed(): boolean;
 }
@@ -61,7 +70,8 @@ export interface WorkerDeps extends LeaseManagerDeps {
 /** The implementation of `Worker`. */
 export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
-  readonly #handler: Handler;
+  readonly #handler: JobHandler;
+  readonly #outputs: HandlerOutputs;
   readonly #settings: WorkerSettings;
   readonly #deps: WorkerDeps;
   readonly #leases: LeaseManager;
@@ -95,7 +105,7 @@ export class QueueWorker implements Worker {
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
-  constructor(handler: Handler, options: WorkOptions, deps: WorkerDeps) {
+  constructor(handler: JobHandler, options: WorkOptions, deps: WorkerDeps) {
     this.#handler = handler;
     this.#settings = settingsOf(deps.queue, options, deps.random);
     this.#deps = deps;
@@ -103,24 +113,30 @@ export class QueueWorker implements Worker {
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
-    const leaseOptions = { blockedMaxMs, shortensLeases: visibilityTimeoutMs === undefined };
-    this.#leases = new LeaseManager(
-      deps,
-      (message, error) => this.#onLeaseLost(message, error),
-      leaseOptions,
-    );
+    const shortensLeases = visibilityTimeoutMs === undefined;
+    const usesRetryPolicy = (): boolean => this.#failurePolicy.usesRetryPolicy;
+    this.#leases = new LeaseManager(deps, (message, error) => this.#onLeaseLost(message, error), {
+      blockedMaxMs,
+      shortensLeases,
+      usesRetryPolicy,
+    });
+    this.#outputs = new HandlerOutputs(deps, this.#leases);
     this.#overdue = new OverdueHandlers(concurrency, {
       timers: deps.timers,
       isFull: () => this.#occupiedSlots >= concurrency,
       abandoned: (running) => this.#onAbandoned(running),
     });
     this.#timeSlice = new TimeSlice(deps.timers, () => this.#resume());
-    this.#failurePolicy = new FailurePolicy(this.#settings, this.#context, (error, message) =>
-      this.#report(error, message),
+    const report = (error: unknown, message: Message): void => this.#report(error, message);
+    this.#failurePolicy = new FailurePolicy(
+      this.#settings,
+      this.#context,
+      report,
+      deps.featureLevel,
     );
     this.#settlements = new Settlements({
       receipts: deps.receipts,
-      failed: (error, message) => this.#report(error, message),
+      failed: report,
       late: (error, message) => {
         this.#lost += 1;
         this.#report(error, message);
@@ -211,12 +227,11 @@ export class QueueWorker implements Worker {
         this.#releaseUnprocessed(message);
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
-    if (this.#hasLastAttempt()) {
-      const free = Math.max(0, concurrency - this.#occupiedSlots);
-      for (const message of this.#waiting.splice(free)) this.#releaseUnprocessed(message);
-      this.#releaseBlocked();
-    }
-    if (groups !== undefined && this.#groupPrefetch.isSlow) this.#releaseBlocked();
+    const free = Math.max(0, concurrency - this.#occupiedSlots);
+    // The poll may have been sent before any response showed that the queue has limits or priorities.
+    const cap = this.#hasLastAttempt() ? 0 : this.#prefetchTuner.cap(this.#deps.pacing());
+    for (const message of this.#waiting.splice(free + cap)) this.#releaseUnprocessed(message);
+    if (cap === 0 || (groups !== undefined && this.#groupPrefetch.isSlow)) this.#releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
     this.#leases.track(kept, visibilityTimeoutMs);
     this.#startHandlers();
@@ -351,6 +366,7 @@ export class QueueWorker implements Worker {
     const running = new ActiveHandler(
       message,
       this.#leases,
+      this.#outputs,
       this.#groups && this.#deps.timers.nowMs(),
     );
     this.#running.add(running);
@@ -376,29 +392,37 @@ export class QueueWorker implements Worker {
       this.#handlerThrew(running, message.dataError);
       return;
     }
-    let promise: Promise<void> | undefined;
+    let value: unknown;
     try {
-      promise = this.#context.run(this.#callHandler, message, running);
+      value = this.#context.run(this.#callHandler, message, running);
     } catch (error) {
       this.#handlerThrew(running, error);
       return;
     }
-    if (promise !== undefined) {
-      promise.then(
-        () => this.#handlerReturned(running),
+    if (value instanceof Promise) {
+      value.then(
+        (result: unknown) => this.#handlerReturned(running, result),
         (error: unknown) => this.#handlerThrew(running, error),
       );
-    } else this.#handlerReturned(running);
+    } else this.#handlerReturned(running, value);
   }
 
-  /** Returns undefined if the handler is synchronous. A thenable's own code also runs in the handler's context. */
-  readonly #callHandler = (message: Message, running: ActiveHandler): Promise<void> | undefined => {
+  /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
+  readonly #callHandler = (message: Message, running: ActiveHandler): unknown => {
     const result = this.#handler(message, running);
-    return isPromiseLike(result) ? Promise.resolve(result) : undefined;
+    return isPromiseLike(result) ? Promise.resolve(result) : result;
   };
 
-  #handlerReturned(running: ActiveHandler): void {
+  #handlerReturned(running: ActiveHandler, value: unknown): void {
     const { message } = running;
+    running.hasEnded = true;
+    if (hasOutputs(running, value)) {
+      if (!message.settled) {
+        this.#complete(running, value);
+        return;
+      }
+      if (running.abortReason === undefined) this.#report(discardedOutputsError(message), message);
+    }
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
     if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
@@ -406,8 +430,27 @@ export class QueueWorker implements Worker {
     this.#handlerEnded(running);
   }
 
+  /** The handler counts as running until the call ends, so that the lease is renewed and `stop` waits for it. */
+  #complete(running: ActiveHandler, value: unknown): void {
+    const { message, abortReason } = running;
+    running.cancelTimeout?.();
+    message.settled = true;
+    this.#outputs.complete(running, value).then(
+      (outcome) => {
+        if (abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
+        this.#settlements.completed(message, outcome, abortReason === undefined);
+        this.#handlerEnded(running);
+      },
+      (error: unknown) => {
+        message.settled = false;
+        this.#handlerThrew(running, error);
+      },
+    );
+  }
+
   #handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message, abortReason } = running;
+    running.hasEnded = true;
     const isInterrupted = this.#isInterrupted(running, error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
     // already been reported.
@@ -415,7 +458,7 @@ export class QueueWorker implements Worker {
       this.#failed += 1;
       this.#report(error, message);
     }
-    if (isInterrupted && !message.settled) this.#release(message, 0, INTERRUPTED);
+    if (isInterrupted && !message.settled) this.#release(message, INTERRUPTED);
     // A message whose lease is lost may already belong to another worker, so it is not released.
     else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
       const reason = deadLetterReason(message, error, this.#settings.invalidData);
@@ -474,15 +517,26 @@ export class QueueWorker implements Worker {
     this.#resume();
   }
 
-  #release(message: DeliveredMessage, delayMs: number, failure?: string): void {
+  #release(message: DeliveredMessage, retry: Retry): void {
     this.#removeFromGroup(message);
     this.#leases.drop(message);
-    this.#settlements.release(message, delayMs, failure);
+    if (retry.holdGroupMs === undefined) {
+      this.#settlements.release(message, retry);
+      return;
+    }
+    // The group's prefetched messages must not start either. Releasing them before the hold would redeliver them.
+    const held = this.#waiting.filter(({ groupId }) => groupId === message.groupId);
+    this.#waiting = this.#waiting.filter(({ groupId }) => groupId !== message.groupId);
+    this.#settlements.release(message, {
+      onSettled: () => {
+        for (const other of held) this.#releaseUnprocessed(other);
+      },
+      ...retry,
+    });
   }
 
   #retry(message: DeliveredMessage, error: unknown): void {
-    const { delayMs, text } = this.#failurePolicy.evaluate(message, error);
-    this.#release(message, delayMs, text);
+    this.#release(message, this.#failurePolicy.evaluate(message, error));
   }
 
   /** Releases a message that no handler started, without counting the receive. */

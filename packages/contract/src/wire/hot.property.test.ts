@@ -38,6 +38,7 @@ import {
 import {
   decodeReceiveRequest,
   decodeReceiveResponse,
+  encodePacing,
   encodeReceiveRequest,
   encodeReceiveResponse,
   type HotReceivedMessage,
@@ -120,6 +121,18 @@ function present<T extends object>(value: T): Present<T> {
 }
 
 describe("send", () => {
+  const name = text.filter((value) => value !== "");
+  const positive = u32.filter((value) => value > 0);
+  const job = fc
+    .record({
+      priority: maybe(name),
+      ttlMs: maybe(positive),
+      slot: maybe(name),
+      maxDelayMs: maybe(u32),
+      keepResultMs: maybe(positive),
+    })
+    .map(present)
+    .filter((options) => Object.keys(options).length > 0);
   const message = fc.record({
     body: fc.oneof(data, text),
     delayMs: maybe(u32),
@@ -127,6 +140,7 @@ describe("send", () => {
     traceHeader: maybe(text),
     groupId: maybe(text),
     deduplicationId: maybe(text),
+    job: maybe(job),
   });
   const request = fc.record({
     queue: text,
@@ -164,6 +178,20 @@ describe("send", () => {
         expect(plain(decodeSendRequest(bytes))).toEqual(plain(normal));
       }),
     );
+  });
+
+  test("job options that all have their defaults decode as no options", () => {
+    const messages = [{ body: "a", job: { priority: "", ttlMs: 0, slot: "", keepResultMs: 0 } }];
+    const sent = { queue: "q", messages, omitSuccesses: false, requestId: "" };
+    const [read] = decodeSendRequest(written(() => encodeSendRequest(writer, sent))).messages;
+    expect(read).toStrictEqual({ body: utf8.encode("a"), attributes: [] });
+  });
+
+  test("job options that occur twice in a message are merged, as the generated codec does", () => {
+    const bytes = Uint8Array.of(0x12, 8, 0x42, 2, 0x10, 5, 0x42, 2, 0x28, 7);
+    const merged = { ttlMs: 5, keepResultMs: 7 };
+    expect(fromBinary(SendRequestSchema, bytes).messages[0]?.job).toMatchObject(merged);
+    expect(decodeSendRequest(bytes).messages[0]?.job).toEqual(merged);
   });
 
   test("a text body decodes to its UTF-8 bytes, and an attribute without a type gets the default type", () => {
@@ -265,10 +293,12 @@ describe("receive", () => {
       sequenceNumber: maybe(text),
       deduplicationId: maybe(text),
       lastFailure: maybe(text),
+      keepsResult: maybe(fc.boolean()),
     });
     fc.assert(
-      fc.property(fc.array(message, { maxLength: 6 }), (messages) => {
+      fc.property(fc.array(message, { maxLength: 6 }), maybe(text), (messages, pacing) => {
         const expected = create(ReceiveResponseSchema, {
+          ...present({ pacing }),
           messages: messages.map((m) => ({
             ...present(m),
             body: { case: "data" as const, value: m.body },
@@ -278,10 +308,13 @@ describe("receive", () => {
             fencingToken: BigInt(m.fencingToken),
           })),
         });
-        const bytes = written(() => encodeReceiveResponse(writer, messages));
+        const bytes = written(() => {
+          encodeReceiveResponse(writer, messages);
+          encodePacing(writer, pacing);
+        });
         expectSame(ReceiveResponseSchema, bytes, expected);
         const back = decodeReceiveResponse(toBinary(ReceiveResponseSchema, expected));
-        expect(plain(back)).toEqual(plain({ messages, packed: undefined }));
+        expect(plain(back)).toEqual(plain({ messages, packed: undefined, pacing }));
       }),
     );
   });

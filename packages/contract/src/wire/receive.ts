@@ -51,6 +51,8 @@ export interface HotReceivedMessage {
   readonly deduplicationId?: string | undefined;
   /** The failure reason reported by the last worker that processed the message. */
   readonly lastFailure?: string | undefined;
+  /** True if the sender asked for the result to be kept. */
+  readonly keepsResult?: boolean | undefined;
 }
 
 /** Writes a ReceiveRequest. */
@@ -153,14 +155,22 @@ export function encodeReceiveResponse(
     if (message.sequenceNumber !== undefined) writer.textField(15, message.sequenceNumber);
     if (message.deduplicationId !== undefined) writer.textField(16, message.deduplicationId);
     if (message.lastFailure !== undefined) writer.textField(17, message.lastFailure);
+    if (message.keepsResult !== undefined) writer.wideBoolField(18, message.keepsResult);
     writer.end(mark);
   }
+}
+
+/** Appends `pacing` to a ReceiveResponse in either form, unless it is undefined. */
+export function encodePacing(writer: WireWriter, pacing: string | undefined): void {
+  if (pacing !== undefined) writer.textField(3, pacing);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
 export interface HotReceiveResponse {
   readonly messages: readonly HotReceivedMessage[];
   readonly packed: HotPackedMessages | undefined;
+  /** `limited` or `prioritized` if the worker should restrict its prefetching. */
+  readonly pacing?: string | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -168,12 +178,14 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   const reader = new WireReader(bytes, start);
   const messages: HotReceivedMessage[] = [];
   let packed: HotPackedMessages | undefined;
+  let pacing: string | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
+    else if (reader.field === 3) pacing = reader.text();
     else reader.skip();
   }
-  return { messages, packed };
+  return { messages, packed, pacing };
 }
 
 function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {
@@ -234,6 +246,9 @@ function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {
       case 17:
         message.lastFailure = reader.text();
         break;
+      case 18:
+        message.keepsResult = reader.bool();
+        break;
       default:
         reader.skip();
     }
@@ -263,6 +278,7 @@ function newReceivedMessage(): Mutable<HotReceivedMessage> {
     sequenceNumber: undefined,
     deduplicationId: undefined,
     lastFailure: undefined,
+    keepsResult: undefined,
   };
 }
 

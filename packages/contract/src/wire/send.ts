@@ -7,6 +7,7 @@ import {
   type HotAttribute,
   NO_ATTRIBUTES,
 } from "./attributes.ts";
+import { decodeJobOptions, encodeJobOptions, type HotJobOptions } from "./job-options.ts";
 import { checkPackedBodies, MESSAGE_ID_BYTES, type PackedBodies, uuidText } from "./packed.ts";
 import { malformed, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
@@ -20,6 +21,8 @@ export interface HotNewMessage {
   readonly traceHeader?: string;
   readonly groupId?: string;
   readonly deduplicationId?: string;
+  /** Absent if no job option is set. */
+  readonly job?: HotJobOptions | undefined;
 }
 
 /** A message to encode: a text body is written as UTF-8. */
@@ -30,6 +33,7 @@ export interface HotNewMessageInput {
   readonly traceHeader?: string | undefined;
   readonly groupId?: string | undefined;
   readonly deduplicationId?: string | undefined;
+  readonly job?: HotJobOptions | undefined;
 }
 
 /** A decoded SendRequest. */
@@ -71,7 +75,7 @@ export interface HotSendResponse extends SendSummary {
 
 /** Writes one element of `SendRequest.messages`, so that a client can build a batch incrementally. */
 export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput): void {
-  const { body, delayMs, attributes, traceHeader, groupId, deduplicationId } = message;
+  const { body, delayMs, attributes, traceHeader, groupId, deduplicationId, job } = message;
   const mark = writer.begin(2, body.length + 8);
   if (typeof body === "string") writer.textField(2, body);
   else writer.bytesField(2, body);
@@ -82,6 +86,7 @@ export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput
   if (traceHeader !== undefined) writer.textField(5, traceHeader);
   if (groupId !== undefined) writer.textField(6, groupId);
   if (deduplicationId !== undefined) writer.textField(7, deduplicationId);
+  if (job !== undefined) encodeJobOptions(writer, 8, job);
   writer.end(mark);
 }
 
@@ -269,6 +274,7 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
   let traceHeader: string | undefined;
   let groupId: string | undefined;
   let deduplicationId: string | undefined;
+  let job: HotJobOptions | undefined;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -293,12 +299,18 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
       case 7:
         deduplicationId = reader.text();
         break;
+      case 8:
+        job = decodeJobOptions(reader, job);
+        break;
       default:
         reader.skip();
     }
   }
   reader.leave(outer);
-  const message = { body, attributes: attributes ?? NO_ATTRIBUTES };
+  const message =
+    job === undefined
+      ? { body, attributes: attributes ?? NO_ATTRIBUTES }
+      : { body, attributes: attributes ?? NO_ATTRIBUTES, job };
   // Fast path: most messages have no optional fields. Only the others pay for a second object.
   const isGrouped = groupId !== undefined || deduplicationId !== undefined;
   if (delayMs === undefined && traceHeader === undefined && !isGrouped) return message;

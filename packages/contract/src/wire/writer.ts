@@ -70,7 +70,10 @@ export class WireWriter {
 
   /** Ensures capacity for `more` additional bytes. */
   reserve(more: number): void {
-    if (this.#at + more <= this.#bytes.length) return;
+    if (this.#at + more > this.#bytes.length) this.#grow(more);
+  }
+
+  #grow(more: number): void {
     const length = this.#at - this.#start;
     const needed = length + more;
     const large = needed > SHARED_SLAB_MAX;
@@ -187,6 +190,12 @@ export class WireWriter {
   /** A bool field unless it is false (implicit presence). */
   boolFieldUnlessFalse(field: number, value: boolean): void {
     if (value) this.uintField(field, 1);
+  }
+
+  /** A bool field, even when false, whose number is 16 or higher and therefore needs a longer tag. */
+  wideBoolField(field: number, value: boolean): void {
+    this.varint((field << 3) | VARINT);
+    this.u8(value ? 1 : 0);
   }
 
   /** A bytes field, even when empty. */

@@ -12,8 +12,7 @@ import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, Texts } from "../commands/attributes.ts";
 import {
-  DEFAULT_ATTRIBUTES,
-  decodeAttributes,
+  decodeAllAttributes,
   decodeTexts,
   encodeAttributes,
   encodeTexts,
@@ -269,7 +268,7 @@ export class Catalogue {
     record.state = state;
     if (version === REMOTE_UNIT_VERSION) record.remote = decodeRemoteQueue(reader);
     if (hasCreation === 1) {
-      const attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
+      const attributes = decodeAllAttributes(reader);
       const extra = textsWithoutRemovals(decodeTexts(reader));
       const tags = textsWithoutRemovals(decodeTexts(reader));
       if (extra === undefined || tags === undefined) return false;

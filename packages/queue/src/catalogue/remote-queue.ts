@@ -4,8 +4,7 @@
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import {
-  DEFAULT_ATTRIBUTES,
-  decodeAttributes,
+  decodeAllAttributes,
   decodeTexts,
   encodeAttributes,
   encodeTexts,
@@ -52,7 +51,7 @@ export function encodeDefinition(writer: ByteWriter, definition: QueueDefinition
 /** Reads a definition. Malformed bytes fail the reader. */
 export function decodeDefinition(reader: ByteReader): QueueDefinition {
   return {
-    attributes: { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) },
+    attributes: decodeAllAttributes(reader),
     extra: decodeCompleteTexts(reader),
     tags: decodeCompleteTexts(reader),
     createdAtMs: reader.u48(),

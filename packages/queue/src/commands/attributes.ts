@@ -1,4 +1,5 @@
 /** Queue attributes and text maps (tags and extra attributes): their types, defaults, valid ranges and codec. */
+
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
@@ -15,6 +16,12 @@ import {
   TEXTS_MAX,
 } from "../limits.ts";
 import { durationMs, durationWord } from "./duration.ts";
+import {
+  changeJobAttributes,
+  decodeJobAttributes,
+  encodeJobAttributes,
+  type JobAttributes,
+} from "./job-attributes.ts";
 
 /** A dead-letter policy: where a message goes after too many receives without a tombstone. */
 export interface DeadLetter {
@@ -61,6 +68,8 @@ export interface QueueAttributes {
   readonly fifo: FifoAttributes | undefined;
   /** Standard queues only. Undefined selects the defaults: at least 30 messages and more than 10 %. */
   readonly fairness: Fairness | undefined;
+  /** Absent unless a job feature is turned on. A change lists only the job attributes that it changes. */
+  readonly jobs?: JobAttributes;
 }
 
 /** A partial update of attributes. An absent key is left unchanged; `deadLetter: undefined` removes the policy. */
@@ -96,6 +105,8 @@ const DEAD_LETTER_SET = 1 << NUMBERS.length;
 const DEAD_LETTER_REMOVED = 2 << NUMBERS.length;
 /** Mask bit: attributes specific to the queue type follow, either the FIFO attributes or the fairness thresholds. */
 const KIND_SET = 4 << NUMBERS.length;
+/** A byte that is no valid mask. It announces job attributes, which precede the real mask. */
+const JOBS_FIRST = DEAD_LETTER_SET | DEAD_LETTER_REMOVED;
 const GROUP_SCOPE = 1;
 const CONTENT_BASED = 2;
 const FAIRNESS = 4;
@@ -105,7 +116,8 @@ export function changeAttributes(
   attributes: QueueAttributes,
   changes: QueueAttributeChanges,
 ): QueueAttributes {
-  const changed = { ...attributes, ...changes, fifo: attributes.fifo };
+  const jobs = changeJobAttributes(attributes.jobs, changes.jobs);
+  const changed = withJobs({ ...attributes, ...changes, fifo: attributes.fifo }, jobs);
   if (attributes.fifo === undefined) return changed;
   if (changes.fifo === undefined) return { ...changed, fairness: undefined };
   const { contentBasedDeduplication } = changes.fifo;
@@ -113,11 +125,30 @@ export function changeAttributes(
   return { ...changed, fifo, fairness: undefined };
 }
 
+/** Returns `attributes` with all of its job attributes replaced. */
+export function withJobs(
+  { jobs: _, ...attributes }: QueueAttributes,
+  jobs: JobAttributes | undefined,
+): QueueAttributes {
+  return jobs === undefined ? attributes : { jobs, ...attributes };
+}
+
+/** Decodes a complete set of attributes. Those that are absent get their defaults. */
+export function decodeAllAttributes(reader: ByteReader): QueueAttributes {
+  const decoded = decodeAttributes(reader);
+  const jobs = changeJobAttributes(undefined, decoded.jobs);
+  return withJobs({ ...DEFAULT_ATTRIBUTES, ...decoded }, jobs);
+}
+
 /**
  * Encodes attribute changes, or a complete set of attributes. Ranges are not checked here: a value that is out of range
  * is rejected as malformed when it is decoded.
  */
 export function encodeAttributes(writer: ByteWriter, changes: QueueAttributeChanges): void {
+  if (changes.jobs !== undefined) {
+    writer.u8(JOBS_FIRST);
+    encodeJobAttributes(writer, changes.jobs);
+  }
   let mask = 0;
   NUMBERS.forEach(([name], bit) => {
     if (changes[name] !== undefined) mask |= 1 << bit;
@@ -160,10 +191,14 @@ function decodeFairness(reader: ByteReader): Fairness {
 
 /** Decodes the output of `encodeAttributes`. A value that is out of range fails the reader. */
 export function decodeAttributes(reader: ByteReader): QueueAttributeChanges {
-  const mask = reader.u8();
+  const changes: { -readonly [K in keyof QueueAttributes]?: QueueAttributes[K] } = {};
+  let mask = reader.u8();
+  if (mask === JOBS_FIRST) {
+    changes.jobs = decodeJobAttributes(reader);
+    mask = reader.u8();
+  }
   const both = DEAD_LETTER_SET | DEAD_LETTER_REMOVED;
   if ((mask & both) === both) reader.fail();
-  const changes: { -readonly [K in keyof QueueAttributes]?: QueueAttributes[K] } = {};
   NUMBERS.forEach(([name, from, to], bit) => {
     if ((mask & (1 << bit)) === 0) return;
     // The size attribute is not a duration, but it is far below 2^31, where `durationMs` starts to change values.

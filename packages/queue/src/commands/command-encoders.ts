@@ -2,6 +2,7 @@
  * Encodes each command in the layout that command.ts describes. The encoders trust their caller; `validateCommand`
  * checks their output as well as bytes from untrusted sources.
  */
+
 import type { ByteWriter, Crc32 } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
@@ -42,6 +43,7 @@ import {
   REQUEST_SESSION,
 } from "./command.ts";
 import { durationWord } from "./duration.ts";
+import { writeKey } from "./message-options.ts";
 import { RECEIPT_PART_BYTES } from "./receipt.ts";
 
 /** Appends the start of a command, and returns its offset for `end`. */
@@ -120,11 +122,6 @@ export function encodeSendFifo(writer: ByteWriter, command: SendFifoCommand, crc
     encodeBodyRecord(writer, message, crc32);
   }
   end(writer, start);
-}
-
-function writeKey(writer: ByteWriter, key: Uint8Array): void {
-  assert(key.length === KEY_BYTES, "a group, deduplication or attempt key must have 16 bytes");
-  writer.raw(key);
 }
 
 /** Appends a `send` of packed bodies. The bytes equal those that `encodeSend` produces for the same messages. */

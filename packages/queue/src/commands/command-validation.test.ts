@@ -6,6 +6,7 @@ import { describe, expect, it } from "vitest";
 import { encodeCommand, keyOf, recordBytes, sum32, type TestCommand } from "../../test/commands.ts";
 import { encodeEntry } from "../../test/driver.ts";
 import { GROUP_COMMANDS } from "../../test/group-commands.ts";
+import { encodeJobCommand, JOB_COMMANDS } from "../../test/job-driver.ts";
 import { arriving, deliver, itemsOf, recall, settle } from "../../test/transfer-commands.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { bodyRecordLength, decodeBodyRecord } from "./body-record.ts";
@@ -132,6 +133,13 @@ describe("validateCommand", () => {
       expect(valid.operations).toBe(operationsOf(command));
       kinds.add(valid.kind);
     }
+    for (const [command, operations] of JOB_COMMANDS) {
+      const bytes = encodeJobCommand(command);
+      const { op: kind, queue: queueId } = command;
+      const { length } = bytes;
+      expect(validateCommand(bytes)).toEqual({ ok: true, kind, queueId, operations, length });
+      kinds.add(kind);
+    }
     for (const bytes of GROUP_COMMANDS) {
       const valid = validateCommand(bytes);
       expect(valid).toMatchObject({ ok: true, length: bytes.length });
@@ -199,7 +207,7 @@ describe("validateCommand", () => {
       { op: "fail", queue: 1, leases: [[1, 1, 0]], failure: "x".repeat(257) },
     ],
     ["a raise to feature level 1", { op: "raise", level: 1 }],
-    ["a raise to an unknown feature level", { op: "raise", level: 5 }],
+    ["a raise to an unknown feature level", { op: "raise", level: 6 }],
     ["a move rate over the maximum", { op: "startMove", queue: 1, task: 1, perSecond: 100_001 }],
     ["a tombstone without leases", { op: "tombstone", queue: 1, leases: [] }],
     ["an empty queue name", { op: "reserve", name: "" }],
@@ -262,7 +270,7 @@ describe("validateCommand", () => {
     ["a delivery to queue 0", deliver(1, arriving(1)), 23, 0],
     ["a delivery with origin queue 0", deliver(1, arriving(1)), 29, 0],
     ["a delivery with origin sequence 0", deliver(1, arriving(1)), 35, 0],
-    ["an unknown delivery result", settle(1, 3), 22, 4],
+    ["an unknown delivery result", settle(1, 3), 22, 5],
     ["an unknown reason for a recall", recall(itemsOf(1, 2, 3)), 12, 2],
     ["the reserved kind 17", { op: "purge", queue: 1 }, 0, 17],
     ["the reserved kind 18", { op: "purge", queue: 1 }, 0, 18],

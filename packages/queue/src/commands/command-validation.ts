@@ -32,6 +32,8 @@ import {
   type CommandKind,
   DEAD_LETTER_NOW,
   EXTEND_REVIVES,
+  isJobCommand,
+  type JobCommandKind,
   PAUSE_FLAG,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
@@ -41,6 +43,8 @@ import {
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
 import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
+import { walkJobCommand } from "./job-command-fields.ts";
+import { readSendJobs } from "./job-commands.ts";
 import { readRecoverGroup } from "./recover-command.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { readDeliver, readRecall, readResults, readShip } from "./transfer-commands.ts";
@@ -94,7 +98,9 @@ export function validateCommand(bytes: Uint8Array, start = 0): ValidateResult {
   if (!walkRequestId(reader)) return invalid("malformed request id");
   const queueId = reader.u48();
   if ((queueId === 0) !== WITHOUT_QUEUE.has(kind)) return invalid("malformed queue id");
-  const operations = walkFields(kind, reader);
+  const operations = isJobCommand(kind)
+    ? walkJobCommand(kind, reader).operations
+    : walkFields(kind, reader);
   if (!reader.ok || reader.remaining !== 0) return invalid(`malformed ${kind}`);
   return {
     ok: true,
@@ -128,7 +134,7 @@ export function walkRequestId(reader: ByteReader): boolean {
 }
 
 /** Advances past the fields and returns the number of message operations. Invalid fields fail the reader. */
-function walkFields(kind: CommandKind, reader: ByteReader): number {
+function walkFields(kind: Exclude<CommandKind, JobCommandKind>, reader: ByteReader): number {
   switch (kind) {
     case "send":
       return walkSend(reader, 0);
@@ -197,10 +203,14 @@ function walkLeases(
   reader: ByteReader,
 ): number {
   const count = walkCount(reader);
+  if (kind === "tombstone" || kind === "undelivered") {
+    reader.skip(12 * count);
+    return count;
+  }
   for (let i = 0; i < count && reader.ok; i++) {
     reader.skip(12);
     if (kind === "fail") walkFailure(reader);
-    else if (kind === "extend" || kind === "release") walkLeaseMs(reader, kind);
+    else walkLeaseMs(reader, kind);
   }
   return count;
 }
@@ -264,17 +274,23 @@ function walkSend(reader: ByteReader, keyBytes: number): number {
 }
 
 /**
- * Counts the messages of a valid `send` or `sendGrouped` that have no delay and are therefore available as soon as it
+ * Counts the messages of a valid send to a standard queue that have no delay and are therefore available as soon as it
  * is applied. `queueDelayMs` is the queue's default delay. Returns 0 for other commands, including FIFO sends, for
  * which availability depends on the state of the message groups.
  */
 export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number): number {
   const reader = new ByteReader(command);
   const kind = NAMES.get(reader.u8());
-  if (kind !== "send" && kind !== "sendGrouped") return 0;
+  if (kind !== "send" && kind !== "sendGrouped" && kind !== "sendJobs") return 0;
   reader.skip(4);
   walkRequestId(reader);
   reader.u48();
+  if (kind === "sendJobs") {
+    // A message in a slot may replace another, or have to wait for one.
+    return readSendJobs(reader, false).filter(
+      ({ options }) => (options.delayMs ?? queueDelayMs) === 0 && options.slot === undefined,
+    ).length;
+  }
   const count = walkCount(reader);
   let undelayed = 0;
   for (let i = 0; i < count && reader.ok; i++) {

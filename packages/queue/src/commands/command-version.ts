@@ -1,8 +1,10 @@
 /** Determines the entry format version that a command requires. An entry uses the highest version of its commands. */
+
 import { ByteReader } from "@kqueuey/base";
 import { decodeAttributes, decodeTexts, hasKindAttributes } from "./attributes.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_SESSION } from "./command.ts";
-import { isPartitionSync } from "./sync-commands.ts";
+import { decodeSyncQueue, isPartitionSync } from "./sync-commands.ts";
+import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
 
 /** The first command kinds that require entry versions 2 to 5. */
 const FIRST_KIND_OF_2 = 19;
@@ -25,6 +27,7 @@ const QUEUE_ID_BYTES = 6;
  * - 3: `fail` commands.
  * - 4: the commands for data groups, reservations with candidate groups, and pauses.
  * - 5: everything that creates, changes or addresses partitions.
+ * - 6: job control: its commands, its queue attributes, and shipments with job records or a full queue's results.
  * - The feature level plus 1: `raiseLevel`.
  * - 1: everything else.
  */
@@ -34,6 +37,7 @@ export function commandVersion(command: Uint8Array): number {
   const tag = command[COMMAND_HEADER_BYTES];
   const requestBytes = tag === REQUEST_HASH || tag === REQUEST_SESSION ? 17 : 1;
   const fields = COMMAND_HEADER_BYTES + requestBytes + QUEUE_ID_BYTES;
+  if (usesJobControl(command, fields)) return 6;
   if (kind >= FIRST_KIND_OF_5) return 5;
   if (kind === COMMAND.syncQueue) return isPartitionSync(command, fields) ? 5 : 4;
   if (kind === COMMAND.startMove) return command.length > fields + START_MOVE_BYTES ? 5 : 2;
@@ -55,6 +59,33 @@ export function commandVersion(command: Uint8Array): number {
       return command.length > fields ? 2 : 1;
     default:
       return 1;
+  }
+}
+
+/** `fields` is the offset of the command's own fields. */
+function usesJobControl(command: Uint8Array, fields: number): boolean {
+  const kind = command[0] ?? 0;
+  switch (kind) {
+    case COMMAND.createQueue:
+    case COMMAND.reserveQueue: {
+      const reader = new ByteReader(command, fields + (kind === COMMAND.createQueue ? 4 : 2));
+      reader.text();
+      return decodeAttributes(reader).jobs !== undefined;
+    }
+    case COMMAND.setQueue:
+      return decodeAttributes(new ByteReader(command, fields)).jobs !== undefined;
+    case COMMAND.syncQueue: {
+      const { queue } = decodeSyncQueue(new ByteReader(command, fields));
+      return queue?.definition.attributes.jobs !== undefined;
+    }
+    case COMMAND.deliver:
+      return readDeliver(new ByteReader(command, fields)).messages.some(
+        (message) => message !== undefined && usesJobFields(message.envelope),
+      );
+    case COMMAND.settleShipment:
+      return readResults(new ByteReader(command, fields)).results.includes(DELIVERY.queueFull);
+    default:
+      return kind >= COMMAND.sendJobs;
   }
 }
 

@@ -51,16 +51,44 @@ export const COMMAND = {
   recoverGroup: 34,
   partitionQueue: 35,
   advancePartition: 36,
+  sendJobs: 37,
+  sendFifoJobs: 38,
+  extendJobs: 39,
+  releaseJobs: 40,
+  complete: 41,
+  changeMessage: 42,
+  putSchedule: 43,
+  changeSchedule: 44,
+  fireSchedule: 45,
 } as const;
 
 /** The name of a command. */
 export type CommandKind = keyof typeof COMMAND;
 
-/** The commands that carry new message bodies. */
+/** The name of a command of job control. */
+export type JobCommandKind =
+  | "sendJobs"
+  | "sendFifoJobs"
+  | "extendJobs"
+  | "releaseJobs"
+  | "complete"
+  | "changeMessage"
+  | "putSchedule"
+  | "changeSchedule"
+  | "fireSchedule";
+
+/** Whether a command belongs to job control, and therefore needs feature level 5. */
+export function isJobCommand(kind: CommandKind): kind is JobCommandKind {
+  return COMMAND[kind] >= COMMAND.sendJobs;
+}
+
+/** The commands that always carry new message bodies. `complete` and `fireSchedule` may do so too. */
 export const SENDS: ReadonlySet<CommandKind> = new Set([
   "send",
   "sendGrouped",
   "sendFifo",
+  "sendJobs",
+  "sendFifoJobs",
   "deliver",
 ]);
 

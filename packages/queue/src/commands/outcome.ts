@@ -36,7 +36,9 @@ export type RejectionReason =
   /** The queue was already purged within the interval that the purge specifies. */
   | "purged-recently"
   /** The queue is a sealed partition, so the call must go on to a newer generation. */
-  | "moved";
+  | "moved"
+  /** The messages would exceed the queue's maximum length. */
+  | "queue-full";
 
 /** The result for one receipt of a batch. These are the values of `SettledOutcome.results`. */
 export const SETTLED = {
@@ -65,8 +67,8 @@ export interface SentOutcome {
   readonly firstSequence: Sequence;
   readonly count: number;
   /**
-   * Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. A message
-   * that a sealed partition turned away has `MOVED_SEQUENCE`.
+   * Set when a FIFO send contained duplicates, or a message took the place of another in its slot: the sequence number
+   * of each message, or of its original. A message that a sealed partition turned away has `MOVED_SEQUENCE`.
    */
   readonly sequences?: Float64Array | undefined;
   /**
@@ -120,6 +122,10 @@ export interface GrantedOutcome {
   readonly sourceQueues: Float64Array | undefined;
   /** The last failure reason of each message, or "" if it has none. Undefined if no message has one. */
   readonly failures?: readonly string[] | undefined;
+  /** Set if workers should prefetch nothing ("limited") or little ("prioritized") from this queue. */
+  readonly pacing?: "limited" | "prioritized" | undefined;
+  /** 1 for each message whose sender wants its result, and otherwise 0. Absent if no sender does. */
+  readonly keepsResult?: Uint8Array | undefined;
 }
 
 /** The outcome of tombstone, extend, release, undelivered and fail: one `SETTLED` value per receipt, in order. */
@@ -188,6 +194,48 @@ export interface MoveOutcome {
   readonly replayed: boolean;
 }
 
+/** The results of the commands of job control. The order must not change, because the index is persisted. */
+export const JOB_RESULTS = [
+  /** Any command: the message or the schedule does not exist. */
+  "gone",
+  // `changeMessage`. A reschedule is too late if the retention period would end first.
+  "cancelled",
+  "rescheduled",
+  "retried",
+  "in-flight",
+  "moving",
+  "too-late",
+  "not-dead-letter",
+  "source-gone",
+  // `complete`
+  "completed",
+  "stale",
+  // `putSchedule` and `changeSchedule`
+  "created",
+  "updated",
+  "unchanged",
+  // `fireSchedule`
+  "sent",
+  "skipped",
+] as const;
+/** One of `JOB_RESULTS`. */
+export type JobResult = (typeof JOB_RESULTS)[number];
+
+/** The two numbers from which the id of a message is derived. */
+export interface StoredMessage {
+  readonly queueId: QueueId;
+  readonly sequence: Sequence;
+}
+
+/** The outcome of `complete`, `changeMessage` and the commands of schedules. */
+export interface JobOutcome {
+  readonly kind: "job";
+  readonly result: JobResult;
+  /** The messages that the command has sent, in order. */
+  readonly messages: readonly StoredMessage[];
+  readonly replayed: boolean;
+}
+
 /** The result of any command. */
 export type Outcome =
   | RejectedOutcome
@@ -199,7 +247,8 @@ export type Outcome =
   | SessionOutcome
   | HeldOutcome
   | DeliveredOutcome
-  | MoveOutcome;
+  | MoveOutcome
+  | JobOutcome;
 
 /** Receives the outcomes of one entry in order. `ordinal` is the command's zero-based position in the entry. */
 export interface OutcomeSink {

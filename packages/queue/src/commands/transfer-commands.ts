@@ -10,11 +10,13 @@
  *     item     u48 source queue · u48 sequence · u48 target queue
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
  *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
- *              text failure reason · body record
+ *              text failure reason · [job record] · body record
  */
+
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { decodeJob, encodeJob, type Job } from "../jobs/job.ts";
 import { FAILURE_BYTES_MAX, SHIPMENT_MESSAGES_MAX } from "../limits.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "./command.ts";
@@ -29,6 +31,8 @@ export const DELIVERY = {
   noQueue: 2,
   /** The target is a FIFO queue that has reached its maximum number of message groups. */
   full: 3,
+  /** The target has reached its maximum length, and the message is one that must wait for room. */
+  queueFull: 4,
 } as const;
 
 /** Identifies a message in an outbox, together with the queue to which it is addressed. */
@@ -69,6 +73,10 @@ export interface Envelope {
   readonly groupKey: Key | undefined;
   /** The last failure reason, or "" if there is none. */
   readonly failure: string;
+  /** The message's job record. That of a follow-up message has the options with which it was sent. */
+  readonly job?: Job | undefined;
+  /** Set for a single retried dead letter, which may exceed the target's maximum length. */
+  readonly isRetry?: true;
 }
 
 /** A message of a delivery. */
@@ -110,6 +118,13 @@ export interface RecallCommand {
 const PRESENT = 1;
 const FIFO = 2;
 const GROUPED = 4;
+const HAS_JOB = 8;
+const RETRY = 16;
+
+/** Whether an envelope needs feature level 5. */
+export function usesJobFields({ job, isRetry }: Envelope): boolean {
+  return job !== undefined || isRetry === true;
+}
 
 /** Appends a `ship`. */
 export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
@@ -166,7 +181,7 @@ export function writeResults(writer: ByteWriter, command: SettleShipmentCommand)
 export function readResults(reader: ByteReader): SettleShipmentCommand {
   const id = readShipmentId(reader);
   const results = Uint8Array.from(reader.raw(readCount(reader)));
-  if (results.some((result) => result > DELIVERY.full)) reader.fail();
+  if (results.some((result) => result > DELIVERY.queueFull)) reader.fail();
   return { ...id, results };
 }
 
@@ -215,8 +230,9 @@ function readItems(reader: ByteReader): OutboxItem[] {
 }
 
 function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage): void {
-  const { groupKey } = envelope;
-  writer.u8(PRESENT | (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED));
+  const { groupKey, job } = envelope;
+  const kind = (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED);
+  writer.u8(PRESENT | kind | (job === undefined ? 0 : HAS_JOB) | (envelope.isRetry ? RETRY : 0));
   writer.u48(envelope.target);
   writer.u48(envelope.originQueue);
   writer.u48(envelope.originSequence);
@@ -226,13 +242,14 @@ function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage
   writer.u48(envelope.ageMs);
   for (const word of groupKey ?? []) writer.u32(word);
   writer.text(envelope.failure);
+  if (job !== undefined) encodeJob(writer, job);
   writer.raw(record);
 }
 
 function readMessage(reader: ByteReader): LocatedMessage | undefined {
   const flags = reader.u8();
   if (flags === 0) return undefined;
-  if ((flags & ~(FIFO | GROUPED)) !== PRESENT) reader.fail();
+  if ((flags & ~(FIFO | GROUPED | HAS_JOB | RETRY)) !== PRESENT) reader.fail();
   const envelope: Envelope = {
     isFifo: (flags & FIFO) !== 0,
     target: readPositive(reader),
@@ -244,6 +261,8 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
     ageMs: reader.u48(),
     groupKey: (flags & GROUPED) === 0 ? undefined : readKey(reader),
     failure: reader.text(),
+    ...((flags & HAS_JOB) !== 0 && { job: decodeJob(reader) }),
+    ...((flags & RETRY) !== 0 && { isRetry: true }),
   };
   const { failure } = envelope;
   if (failure !== "" && encodeUtf8(failure).length > FAILURE_BYTES_MAX) reader.fail();

@@ -5,7 +5,14 @@
 import type { GroupId } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
-import type { GrantedOutcome, Outcome } from "../commands/outcome.ts";
+import {
+  type GrantedOutcome,
+  JOB_RESULTS,
+  type JobOutcome,
+  type Outcome,
+  type ReservedOutcome,
+  type StoredMessage,
+} from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
@@ -53,6 +60,8 @@ function outcomeOf(
   switch (kind) {
     case "send":
     case "sendGrouped":
+    case "sendJobs":
+    case "sendFifoJobs":
     case "sendFifo": {
       const firstSequence = reader.u48() as Sequence;
       const sent = { kind: "sent", queueId, firstSequence, count: reader.u16() } as const;
@@ -63,21 +72,21 @@ function outcomeOf(
     case "extend":
     case "release":
     case "undelivered":
+    case "extendJobs":
+    case "releaseJobs":
     case "fail": {
       const count = reader.u16();
       const results = reader.u8() === 1 ? new Uint8Array(count) : reader.raw(count).slice();
       return { kind: "settled", queueId, results, replayed: true };
     }
+    case "complete":
+    case "changeMessage":
+    case "putSchedule":
+    case "changeSchedule":
+    case "fireSchedule":
+      return readJobOutcome(reader);
     case "reserveQueue":
-      return {
-        kind: "reserved",
-        queueId: reader.u48() as QueueId,
-        group: reader.u16() as GroupId,
-        placement: reader.u32(),
-        state: STATES[reader.u8()] ?? "reserved",
-        created: reader.u8() === 1,
-        replayed: true,
-      };
+      return readReserved(reader);
     case "openSession":
       return { kind: "session", sessionId: reader.u48() as SessionId, replayed: true };
     case "startMove":
@@ -114,6 +123,26 @@ function outcomeOf(
 
 /** The states of a catalogue entry, in the order in which retry records number them. */
 export const STATES = ["reserved", "active", "deleting"] as const;
+
+function readReserved(reader: ByteReader): ReservedOutcome {
+  return {
+    kind: "reserved",
+    queueId: reader.u48() as QueueId,
+    group: reader.u16() as GroupId,
+    placement: reader.u32(),
+    state: STATES[reader.u8()] ?? "reserved",
+    created: reader.u8() === 1,
+    replayed: true,
+  };
+}
+
+function readJobOutcome(reader: ByteReader): JobOutcome {
+  const result = JOB_RESULTS[reader.u8()] ?? "gone";
+  const messages: StoredMessage[] = [];
+  while (reader.remaining > 0 && reader.ok)
+    messages.push({ queueId: reader.u48() as QueueId, sequence: reader.u48() as Sequence });
+  return { kind: "job", result, messages, replayed: true };
+}
 
 function readSequences(reader: ByteReader, count: number): Float64Array {
   return Float64Array.from({ length: count }, () => reader.u48());

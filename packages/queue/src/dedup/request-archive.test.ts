@@ -13,6 +13,8 @@ const GENERATION_MS = 60_000;
 const RETRY_WINDOW_MS = 5 * 60_000;
 const DAY_MS = 24 * 60 * 60_000;
 const CHUNK_RECORDS = 1_800;
+/** The number of records of sends that one step archives. */
+const STEP_RECORDS = 249;
 
 /** Returns a well-distributed hash for the n-th request id. */
 function hashOf(n: number): Uint8Array {
@@ -54,7 +56,8 @@ function generation(
 
 function archiveAll(archive: RequestArchive, closed: ClosedGeneration): void {
   archive.beginArchiving(closed);
-  for (let i = 0; i <= closed.chunks.length; i++) archive.advance(closed.endedAt);
+  while (archive.archiveStep()) {}
+  archive.advance(closed.endedAt);
 }
 
 describe("RequestArchive", () => {
@@ -92,7 +95,7 @@ describe("RequestArchive", () => {
 
   test("with a size limit of 0, a generation is still found until it is completely archived", () => {
     const archive = new RequestArchive(0);
-    const closed = generation({ from: 0, end: 3 * CHUNK_RECORDS }, 0);
+    const closed = generation({ from: 0, end: 3 * STEP_RECORDS }, 0);
     archive.beginArchiving({ ...closed, find: () => sent(1) });
     const isKnown = [1, 2, 3].map(() => {
       archive.advance(GENERATION_MS);
@@ -133,7 +136,7 @@ describe("RequestArchive", () => {
       find,
     });
     expect([archive.find(hashOf(0)), archive.find(hashOf(1))]).toEqual([undefined, sent(1)]);
-    // Each call archives one chunk.
+    // Each call archives at most one chunk.
     const finished = [1, 2].map(() => [...archive.generations()]);
     expect(finished.map(({ length }) => length)).toEqual([0, 1]);
     expect(finished[1]).toMatchObject([{ of: "calls", startedAt: 0, endedAt: GENERATION_MS }]);
@@ -159,7 +162,7 @@ describe("RequestArchive", () => {
     expect(archive.find(keyed)).toBeUndefined();
   });
 
-  test("deduplication keys are indexed incrementally, one chunk per entry", () => {
+  test("deduplication keys are indexed incrementally, a few per entry", () => {
     const archive = new RequestArchive();
     const closed = generation({ from: 0, end: 20 * CHUNK_RECORDS }, 0);
     for (const { records } of closed.chunks) {
@@ -169,7 +172,8 @@ describe("RequestArchive", () => {
       }
     }
     archive.beginArchiving(closed);
-    const grown = closed.chunks.map(() => {
+    const entries = closed.chunks.length * Math.ceil(CHUNK_RECORDS / STEP_RECORDS);
+    const grown = Array.from({ length: entries }, () => {
       const before = archive.bytes;
       archive.advance(GENERATION_MS);
       return archive.bytes - before;
@@ -191,7 +195,7 @@ describe("RequestArchive", () => {
     const archive = new RequestArchive();
     archive.beginArchiving(closed);
     for (const archived of other.generations()) expect(archive.restore(archived)).toBe(true);
-    for (const _ of closed.chunks) archive.advance(GENERATION_MS);
+    while (archive.archiveStep()) {}
     expect([...archive.generations()]).toEqual([...other.generations()]);
     expect(archive.bytes).toBe(other.bytes);
   });

@@ -21,6 +21,11 @@ export const RETRY_WINDOW_MS = 300_000;
 /** Above this size the oldest generations are evicted early. It is enough for 25,000 individual sends per second. */
 export const ARCHIVE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
+/**
+ * How many bytes of ledger records one step archives, which is about 250 records. This code runs only once a minute, so
+ * it is often not optimised, and a whole chunk would then block the event loop for tens of milliseconds.
+ */
+const STEP_BYTES = 8 * 1024;
 
 const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
   COMMAND.receive,
@@ -29,6 +34,8 @@ const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
   COMMAND.release,
   COMMAND.undelivered,
   COMMAND.sendFifo,
+  COMMAND.extendJobs,
+  COMMAND.releaseJobs,
 ]);
 
 /**
@@ -56,8 +63,9 @@ interface PendingGeneration {
   readonly keys: Uint8Array[];
   readonly calls: RecordChunker;
   readonly keyed: RecordChunker;
-  /** The index of the next chunk to copy. */
+  /** The index of the next chunk to copy, and the offset of its next record. */
   next: number;
+  offset: number;
 }
 
 /** Keeps the outcomes of commands after the request ledger has dropped them. */
@@ -66,7 +74,7 @@ export class RequestArchive {
   /** Oldest first. */
   readonly #generations: IndexedGeneration[] = [];
   readonly #keys = new DedupKeyArchive();
-  /** The generations that are being archived, one chunk at a time, oldest first. */
+  /** The generations that are being archived in steps, oldest first. */
   readonly #pending: PendingGeneration[] = [];
 
   constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
@@ -98,11 +106,11 @@ export class RequestArchive {
   }
 
   /**
-   * Yields the completely archived generations, oldest first. Each call also archives a chunk, so polling makes
-   * progress.
+   * Yields the completely archived generations, oldest first. Each call also archives some records, so polling
+   * makes progress.
    */
   *generations(): Iterable<ArchivedGeneration> {
-    this.archiveNextChunk();
+    this.archiveStep();
     for (const generation of this.#generations) {
       if (this.#pending.some(({ into }) => into === generation)) continue;
       const { startedAt, endedAt, records } = generation;
@@ -151,12 +159,13 @@ export class RequestArchive {
         if (!hasKeys && this.#keys.addChunk(startedAt, chunk)) keys.push(chunk);
       }),
       next: 0,
+      offset: 0,
     });
   }
 
-  /** Called for every entry: archives one chunk and evicts what is too old or exceeds the size limit. */
+  /** Called for every entry: archives some records and evicts what is too old or exceeds the size limit. */
   advance(now: number): void {
-    this.archiveNextChunk();
+    this.archiveStep();
     this.#keys.evict(now);
     const [oldest] = this.#generations;
     if (oldest === undefined || oldest === this.#pending[0]?.into) return;
@@ -165,14 +174,29 @@ export class RequestArchive {
     }
   }
 
-  /** Archives one chunk. The ledger also calls this for each new chunk, so archiving keeps pace with its growth. */
+  /** Archives a few records. Returns true if more remain. */
+  archiveStep(): boolean {
+    if (this.#pending.length > 0) this.#archive(STEP_BYTES);
+    return this.#pending.length > 0;
+  }
+
+  /** The ledger calls this for each of its new chunks, so that archiving keeps pace with its growth. */
   archiveNextChunk(): void {
+    this.#archive(Number.POSITIVE_INFINITY);
+  }
+
+  /** Archives about `bytes` of the current chunk. */
+  #archive(bytes: number): void {
     const [source] = this.#pending;
     if (source === undefined) return;
     const { from, keys, calls, keyed } = source;
-    const chunk = from.chunks[source.next];
+    const records = from.chunks[source.next]?.records.view();
+    if (records !== undefined) {
+      source.offset = copyRecords(records, bytes, source);
+      if (source.offset < records.length) return;
+    }
     source.next += 1;
-    if (chunk !== undefined) copyRecords(chunk.records.view(), source);
+    source.offset = 0;
     if (source.next < from.chunks.length) return;
     calls.end();
     keyed.end();
@@ -192,13 +216,16 @@ export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
   return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
 }
 
-function copyRecords(records: Uint8Array, { calls, keyed }: PendingGeneration): void {
-  const reader = new ByteReader(records);
-  while (reader.remaining > 0) {
+/** Copies about `bytes` of a chunk's records from the generation's offset, and returns the offset after them. */
+function copyRecords(records: Uint8Array, bytes: number, source: PendingGeneration): number {
+  const { calls, keyed, offset } = source;
+  const reader = new ByteReader(records, offset);
+  while (reader.remaining > 0 && reader.position - offset < bytes) {
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
     if (SAFE_TO_REPEAT.has(outcome[0] ?? 0)) continue;
     if (isKeyHash(hash)) keyed.add(hash, outcome);
     else calls.add(hash, outcome);
   }
+  return reader.position;
 }

@@ -10,6 +10,7 @@
 
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import type { Located } from "../jobs/job-index.ts";
 import {
   FIFO_GROUPS_MAX,
   GROUPS_LEVEL,
@@ -149,7 +150,9 @@ function stepTask(
     return steps;
   }
   const { fifo } = source;
-  if (fifo !== undefined) refreshReadyHeads(core.pool, fifo, source.nextSequence);
+  // A group that a limit has parked has a ready head, but is not in the round.
+  const mayHaveParked = (source.jobs?.wakeups.size ?? 0) > 0;
+  if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
   const cursor = fifo?.readyHeads ?? { from: 0 };
   for (let left = steps; ; left--) {
     const next = nextMovable(source, cursor, task.horizon);
@@ -158,7 +161,7 @@ function stepTask(
       return left;
     }
     if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
-    if (source.outboxMoves >= OUTBOX_MOVES_MAX) {
+    if (source.outboxMoves >= OUTBOX_MOVES_MAX || isDestinationFull(core, task, next)) {
       waitOneStep(task);
       return left;
     }
@@ -285,9 +288,18 @@ function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean 
   return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
 }
 
+function destinationOf(task: MoveTask, { page, slot }: Found): number {
+  return task.destination === 0 ? page.sourceQueue(slot) : task.destination;
+}
+
+/** Whether the message's destination is in this Raft group and has reached its maximum length. */
+function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean {
+  return (core.queues.get(destinationOf(task, message))?.room ?? 1) <= 0;
+}
+
 /** Moves one message, or puts it in the outbox. Returns the reason if it cannot be moved. */
 function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
-  const destination = task.destination === 0 ? page.sourceQueue(slot) : task.destination;
+  const destination = destinationOf(task, { page, slot });
   if (destination === 0) return "no-source";
   const here = core.queues.get(destination);
   const target = here?.sealedAtMs === undefined ? here : undefined;
@@ -306,13 +318,19 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
     return undefined;
   }
   task.moved += 1;
-  const enqueuedSecond = Math.floor(core.now / 1_000);
-  const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
-  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
+  moveAsNew(core, { page, slot }, target);
   return undefined;
 }
 
-function canTakeFrom(target: QueueState, source: QueueState): boolean {
+/** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */
+export function moveAsNew(core: Core, { page, slot }: Located, target: QueueState): void {
+  const enqueuedSecond = Math.floor(core.now / 1_000);
+  const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
+  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
+}
+
+/** Whether a queue can take a message of another queue. */
+export function canTakeFrom(target: QueueState, source: QueueState): boolean {
   if (target.fifo === undefined || source.fifo === undefined) return target.fifo === source.fifo;
   return target.fifo.groups.count < FIFO_GROUPS_MAX;
 }

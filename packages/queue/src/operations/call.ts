@@ -1,4 +1,5 @@
 /** The execution context of one command, and the functions that complete a command with an outcome. */
+
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
 import {
@@ -9,11 +10,18 @@ import {
   REQUEST_SESSION,
 } from "../commands/command.ts";
 import { FLAG_WIDE_WINDOW } from "../commands/entry.ts";
-import type { Outcome, RejectionReason } from "../commands/outcome.ts";
+import {
+  JOB_RESULTS,
+  type JobResult,
+  type Outcome,
+  type RejectionReason,
+  type StoredMessage,
+} from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_BYTES, type Key, readKey } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
+import { countEvent } from "../jobs/job-events.ts";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 
@@ -25,7 +33,7 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class Call {
   data: Uint8Array = NO_BYTES;
-  #view: DataView = new DataView(NO_BYTES.buffer);
+  view: DataView = new DataView(NO_BYTES.buffer);
   /** The offset of the next field. The command has been validated, so reads stay in bounds. */
   at = 0;
   /** The offset at which the command ends. */
@@ -55,7 +63,7 @@ export class Call {
   enter(index: number, data: Uint8Array, needsOutcome: boolean): void {
     this.index = index;
     this.data = data;
-    this.#view = new DataView(data.buffer, data.byteOffset, data.byteLength);
+    this.view = new DataView(data.buffer, data.byteOffset, data.byteLength);
     this.needsOutcome = needsOutcome;
     this.hasNarrowWindow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
   }
@@ -73,35 +81,35 @@ export class Call {
     if (tag === REQUEST_HASH || tag === REQUEST_SESSION) length = 17;
     this.requestId = tag === REQUEST_NONE ? undefined : this.data.subarray(tagAt, tagAt + length);
     this.at = tagAt + length;
-    this.#end = start + COMMAND_HEADER_BYTES + this.#view.getUint32(start + 1, true);
+    this.#end = start + COMMAND_HEADER_BYTES + this.view.getUint32(start + 1, true);
     this.queueId = this.u48() as QueueId | 0;
   }
 
   u8(): number {
     this.at += 1;
-    return this.#view.getUint8(this.at - 1);
+    return this.view.getUint8(this.at - 1);
   }
 
   u16(): number {
     this.at += 2;
-    return this.#view.getUint16(this.at - 2, true);
+    return this.view.getUint16(this.at - 2, true);
   }
 
   u32(): number {
     this.at += 4;
-    return this.#view.getUint32(this.at - 4, true);
+    return this.view.getUint32(this.at - 4, true);
   }
 
   u48(): number {
     const at = this.at;
     this.at = at + 6;
-    return this.#view.getUint32(at, true) + this.#view.getUint16(at + 4, true) * 0x1_0000_0000;
+    return this.view.getUint32(at, true) + this.view.getUint16(at + 4, true) * 0x1_0000_0000;
   }
 
   u53(): number {
     const at = this.at;
     this.at = at + 8;
-    return this.#view.getUint32(at, true) + this.#view.getUint32(at + 4, true) * 0x1_0000_0000;
+    return this.view.getUint32(at, true) + this.view.getUint32(at + 4, true) * 0x1_0000_0000;
   }
 
   text(): string {
@@ -138,9 +146,10 @@ export class Call {
   }
 }
 
-/** Returns the kind byte for a retry record. Sends with and without message groups count as the same action. */
+/** Returns the kind byte for a retry record. Sends with and without groups or job options count as the same action. */
 export function recordedKind(kind: CommandKind): number {
-  return COMMAND[kind === "sendGrouped" ? "send" : kind];
+  if (kind === "sendGrouped" || kind === "sendJobs") return COMMAND.send;
+  return COMMAND[kind === "sendFifoJobs" ? "sendFifo" : kind];
 }
 
 const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
@@ -159,6 +168,7 @@ const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
   "not-as-expected": 17,
   "purged-recently": 18,
   moved: 19,
+  "queue-full": 20,
 };
 
 /** Rejects the command, which must not have changed anything. */
@@ -166,6 +176,32 @@ export function reject(core: Core, call: Call, reason: RejectionReason): void {
   core.chain.mix(STEP.reject);
   core.chain.mix(REASON_CODES[reason]);
   if (call.needsOutcome) call.outcome = { kind: "rejected", reason };
+}
+
+/** Rejects a command whose `count` messages would exceed the queue's maximum length. */
+export function rejectAsFull(core: Core, call: Call, queue: QueueState, count: number): void {
+  countEvent(queue, "refused", count);
+  reject(core, call, "queue-full");
+}
+
+/** Completes a command whose outcome is a `JobOutcome`. */
+export function finishJob(
+  core: Core,
+  call: Call,
+  result: JobResult,
+  messages: readonly StoredMessage[] = [],
+): void {
+  const code = JOB_RESULTS.indexOf(result);
+  core.chain.mix(STEP.job);
+  core.chain.number(call.queueId);
+  core.chain.mix(code);
+  const record = call.beginRecord();
+  record?.u8(code);
+  for (const { queueId, sequence } of messages) {
+    record?.u48(queueId);
+    record?.u48(sequence);
+  }
+  if (call.needsOutcome) call.outcome = { kind: "job", result, messages, replayed: false };
 }
 
 /** Completes a command whose outcome is `done`. */

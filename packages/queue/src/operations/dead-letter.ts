@@ -7,17 +7,23 @@
  * another Raft group, the message waits in the source queue's outbox until the target has accepted it. A "detached"
  * message is between two states: see pages/state-transitions.ts.
  */
+
 import { assert } from "@kqueuey/base";
 import type { DeadLetter } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { ExpiryRecord } from "../expiry-record.ts";
+import { carriedJob, type Job } from "../jobs/job.ts";
+import { countEvent } from "../jobs/job-events.ts";
+import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-index.ts";
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { FLAG_ORIGIN, type Origin } from "../pages/page.ts";
 import {
   appendMessage,
+  deleteMessage,
   openPage,
   putReady,
   removeMessage,
@@ -25,6 +31,9 @@ import {
 } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
+
+/** The failure reason of a dead letter whose time to live has ended. */
+const EXPIRED = "expired";
 
 /** The shared group key of messages that are moved into a FIFO queue without a group. */
 export const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
@@ -72,7 +81,58 @@ export function isExhausted(core: Core, page: QueuePage, slot: number): boolean 
 export function requeue(core: Core, page: QueuePage, slot: number): void {
   if (deadLettersImmediately(page) && isExhausted(core, page, slot))
     moveToDeadLetterQueue(core, page, slot);
-  else putReady(core, page, slot);
+  else if (!dropIfObsolete(core, page, slot)) putReady(core, page, slot);
+}
+
+/**
+ * Removes a detached message that must not be delivered again, because its slot has a newer message or its time to
+ * live has ended. Returns whether it did.
+ */
+export function dropIfObsolete(core: Core, page: QueuePage, slot: number): boolean {
+  if (page.jobs === undefined) return false;
+  if (successorOf(page, slot) !== undefined) {
+    countEvent(page.queue, "replaced");
+    storeResult(core, { page, slot }, "cancelled");
+    deleteMessage(core, page, slot);
+    return true;
+  }
+  if (!hasExpired(core, page, slot)) return false;
+  expireMessage(core, page, slot);
+  return true;
+}
+
+/** Dead-letters or deletes a detached message whose time to live has ended. */
+export function expireMessage(core: Core, page: QueuePage, slot: number): void {
+  const { queue } = page;
+  core.chain.mix(STEP.timeToLive);
+  core.chain.number(page.firstSequence + slot);
+  // A FIFO message that has had its last attempt is still in its queue until a receive finds it.
+  if (isExhausted(core, page, slot)) {
+    moveToDeadLetterQueue(core, page, slot);
+    return;
+  }
+  countEvent(queue, "ttlExpired");
+  if (queue.attributes.jobs?.deadLetterExpired === true && hasDeadLetterQueue(core, queue)) {
+    page.setFailure(slot, EXPIRED);
+    moveToDeadLetterQueue(core, page, slot, "expired");
+    return;
+  }
+  queue.ttlExpiries ??= new ExpiryRecord();
+  recordExpiry(core, page, slot, queue.ttlExpiries);
+  deleteMessage(core, page, slot);
+}
+
+/** Records that a message is about to be deleted because its retention period or its time to live has ended. */
+export function recordExpiry(
+  core: Core,
+  page: QueuePage,
+  slot: number,
+  record: ExpiryRecord,
+): void {
+  const origin = page.originQueue(slot);
+  if (origin === 0) record.add(page.queue.id, page.firstSequence + slot, core.wall);
+  else record.add(origin, page.originSequence(slot), core.wall);
+  if (page.jobs !== undefined) storeResult(core, { page, slot }, "expired");
 }
 
 /**
@@ -84,10 +144,17 @@ export function deadLettersImmediately(page: QueuePage): boolean {
 }
 
 /** Moves a detached message to its dead-letter queue. If that queue is in another Raft group, puts it in the outbox. */
-export function moveToDeadLetterQueue(core: Core, page: QueuePage, slot: number): void {
+export function moveToDeadLetterQueue(
+  core: Core,
+  page: QueuePage,
+  slot: number,
+  ending: "dead" | "expired" = "dead",
+): void {
   const queue = page.queue;
   const policy = policyOf(core, queue);
   assert(policy !== undefined, "dead-lettering requires a usable dead-letter policy");
+  countEvent(queue, "deadLettered");
+  storeResult(core, { page, slot }, ending);
   core.chain.mix(STEP.move);
   core.chain.number(queue.id);
   core.chain.number(page.firstSequence + slot);
@@ -119,8 +186,9 @@ export function relocate(
     offset: page.offset(slot),
     sizeClass: page.sizeClass(slot),
   };
+  const job = carriedJob(page.job(slot));
   removeMessage(core, page, slot);
-  appendMovedMessage(core, target, body, arrival);
+  appendMovedMessage(core, target, body, { job, ...arrival });
 }
 
 /** The metadata that a moved message keeps. */
@@ -129,6 +197,7 @@ export interface Arrival {
   readonly firstReceived: number;
   /** The last failure reason, or "" if there is none. */
   readonly failure: string;
+  readonly job?: Job | undefined;
 }
 
 /** Appends a moved message to a queue and makes it ready. */
@@ -153,6 +222,7 @@ export function appendMovedMessage(
     page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
   if (arrival.failure !== "") page.setFailure(slot, arrival.failure);
+  if (arrival.job !== undefined) attachJob(core, page, slot, arrival.job);
   putReady(core, page, slot);
 }
 

@@ -1,5 +1,7 @@
 /** Routes each command kind to the function that applies it. */
+import { type CommandKind, isJobCommand, type JobCommandKind } from "../commands/command.ts";
 import type { Core } from "../core.ts";
+import { applyJobCommand } from "../jobs/apply-job-command.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
@@ -39,7 +41,17 @@ const BETWEEN_GROUPS = {
 
 /** Executes the validated command at which `call` is positioned. */
 export function dispatch(core: Core, call: Call): void {
-  switch (call.kind) {
+  const { kind } = call;
+  if (isJobCommand(kind)) applyJobCommand(core, call, kind);
+  else applyOtherCommand(core, call, kind);
+}
+
+function applyOtherCommand(
+  core: Core,
+  call: Call,
+  kind: Exclude<CommandKind, JobCommandKind>,
+): void {
+  switch (kind) {
     case "send":
     case "sendGrouped":
       applySend(core, call);
@@ -55,7 +67,7 @@ export function dispatch(core: Core, call: Call): void {
     case "release":
     case "undelivered":
     case "fail":
-      applySettle(core, call, call.kind);
+      applySettle(core, call, kind);
       return;
     case "reserveQueue":
       applyReserve(core, call);
@@ -98,7 +110,7 @@ export function dispatch(core: Core, call: Call): void {
     case "deliver":
     case "settleShipment":
     case "recall":
-      BETWEEN_GROUPS[call.kind](core, call);
+      BETWEEN_GROUPS[kind](core, call);
       return;
     case "startMove":
       applyStartMove(core, call);

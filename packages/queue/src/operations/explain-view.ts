@@ -1,9 +1,12 @@
 /** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
+
 import { sequenceOfId } from "../commands/message-id-inverse.ts";
+import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
+import { type Restriction, restrictionOf } from "../jobs/delivery-limits.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
-import { noisyTenants } from "../order/fair.ts";
+import { noisyTenants, priorityOf } from "../order/fair.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
@@ -23,6 +26,8 @@ const INVERSIONS_MAX = 500;
 const BLOCK: number = 2 ** 32;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
+/** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
+const PLAIN_RANK: number = PRIORITIES.indexOf("normal") * 2;
 
 /** The state of one message and the reasons why it is waiting. */
 export interface ExplainView {
@@ -41,13 +46,17 @@ export interface ExplainView {
   /** True if the FIFO queue has reached its in-flight limit. */
   readonly isFull: boolean;
   /**
-   * Why a message no longer exists, if this replica knows: it `expired` in the queue or its dead-letter queue, or it was
-   * `removed` in another way (acknowledged, purged or moved).
+   * Why a message no longer exists, if this replica knows: it `expired` with the retention period of the queue or its
+   * dead-letter queue, its time to live ended, or it was `removed` in another way (acknowledged, cancelled, purged or
+   * moved).
    */
-  readonly fate?: "expired" | "removed" | undefined;
+  readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
+  /** Set if a limit or a hold keeps a ready message from being leased now. */
+  readonly restriction?: Restriction;
 }
 
-interface Found {
+/** The location of a message. */
+export interface Found {
   readonly page: QueuePage;
   readonly slot: number;
 }
@@ -81,7 +90,11 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
 }
 
 /** Returns the sequence number of the message if it was sent to this queue, rather than moved here. */
-function ownSequence({ secret }: Core, queue: QueueState, id: Uint8Array): Sequence | undefined {
+export function ownSequence(
+  { secret }: Core,
+  queue: QueueState,
+  id: Uint8Array,
+): Sequence | undefined {
   const first = queue.partition?.firstNumber ?? 0;
   const range = { queue: queue.id, from: first - (first % BLOCK), end: queue.nextSequence };
   return secret && sequenceOfId(secret, id, range);
@@ -94,7 +107,8 @@ function explainGone(
   queue: QueueState,
   deadLetterQueue: QueueState | undefined,
 ): ExplainView {
-  const records = [queue.expiries, deadLetterQueue?.expiries];
+  if (queue.ttlExpiries?.has(queue.id, own)) return { ...NOT_FOUND, fate: "ttl-expired" };
+  const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];
   if (records.some((record) => record?.has(queue.id, own)))
     return { ...NOT_FOUND, fate: "expired" };
   // The message may have expired in a dead-letter queue in another Raft group.
@@ -106,7 +120,7 @@ function explainGone(
 }
 
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
-function findById(
+export function findById(
   core: Core,
   queue: QueueState,
   { id, own }: { readonly id: Uint8Array; readonly own: Sequence | undefined },
@@ -163,8 +177,9 @@ function findMoved(
 function explainFound(core: Core, { page, slot }: Found): ExplainView {
   const { queue } = page;
   const message = viewMessage(page, slot);
-  const found = { ...NOT_FOUND, message };
-  if (message.state !== "ready") return found;
+  if (message.state !== "ready") return { ...NOT_FOUND, message };
+  const restriction = restrictionOf(core, queue, page.group(slot));
+  const found = { ...NOT_FOUND, message, ...(restriction !== undefined && { restriction }) };
   if (queue.fifo !== undefined) return explainInGroup(core, found, { page, slot });
   const noisy = new Set(noisyTenants(queue));
   const isNoisy = noisy.has(page.group(slot));
@@ -172,11 +187,14 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
 }
 
 /**
- * Counts the ready messages that are delivered first. The order is: quiet or ungrouped before noisy, then redelivered
- * before fresh, then by sequence number. Pages with grouped messages are scanned slot by slot, up to `SCAN_MAX`.
+ * Counts the ready messages that are delivered first. The order is: by priority, quiet or ungrouped before noisy, then
+ * redelivered before fresh, then by sequence number. Pages with groups or priorities are scanned slot by slot, up to
+ * `SCAN_MAX`.
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
-  const isNoisy = noisy.has(of.page.group(of.slot));
+  const rankOf = (page: QueuePage, slot: number): number =>
+    PRIORITIES.indexOf(priorityOf(page, slot)) * 2 + Number(noisy.has(page.group(slot)));
+  const rank = rankOf(of.page, of.slot);
   const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
   let ahead = 0;
   let left = SCAN_MAX;
@@ -189,8 +207,8 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
       for (let slot = 0; slot < page.used; slot++) {
         const state = page.state(slot);
         if (!isReady(state)) continue;
-        if (noisy.has(page.group(slot)) !== isNoisy) {
-          if (isNoisy) ahead += 1;
+        if (rankOf(page, slot) !== rank) {
+          if (rankOf(page, slot) < rank) ahead += 1;
           continue;
         }
         const wasReceived = state === STATE.redelivered;
@@ -199,8 +217,9 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
       }
       continue;
     }
-    // No ready message in this page has a group, so none is noisy.
-    if (isNoisy) ahead += page.redeliveredCount + page.freshCount;
+    // No ready message in this page has a group or a priority.
+    if (rank < PLAIN_RANK) continue;
+    if (rank > PLAIN_RANK) ahead += page.redeliveredCount + page.freshCount;
     else if (isRedelivered) ahead += isBefore ? page.redeliveredCount : 0;
     else ahead += page.redeliveredCount + (isBefore ? page.freshCount : 0);
   }

@@ -3,18 +3,20 @@
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
+import { chargeGroup } from "../jobs/delivery-limits.ts";
+import { hasExpired } from "../jobs/job-index.ts";
 import { FLAG_LEASE } from "../pages/page.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import { detach, putLeased } from "../pages/state-transitions.ts";
 import type { QueuePage } from "../queue.ts";
 import type { Call } from "./call.ts";
-import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
+import { expireMessage, isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 
 /** The remaining budget of a receive. */
 export interface Allowance {
   messages: number;
   bytes: number;
-  /** How many more messages that have reached their maximum receive count the receive may dead-letter. */
+  /** How many more messages that have expired or reached their maximum receive count the receive may remove. */
   moves: number;
   readonly leaseMs: number;
 }
@@ -41,6 +43,7 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
   const firstReceived = before > 0 ? page.firstReceived(slot) : core.wall;
   page.setLease(slot, { token, leaseMs, firstReceived, count: before + 1 });
   core.chain.mix(page.firstSequence + slot);
+  if (queue.jobs !== undefined && page.group(slot) > 0) chargeGroup(core, queue, page.group(slot));
   if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);
   else page.setVisibleAt(slot, core.now);
 }
@@ -68,6 +71,8 @@ export function takeReady(
     moveToDeadLetterQueue(core, page, slot);
     return true;
   }
+  if (page.jobs !== undefined && hasExpired(core, page, slot))
+    return removeExpired(core, page, slot, allowance);
   const bytes = sizeOfClass(page.sizeClass(slot));
   if (allowance.messages === 0) return false;
   if (bytes > allowance.bytes && call.pages.length > 0) return false;
@@ -76,6 +81,24 @@ export function takeReady(
   grant(core, page, slot, allowance.leaseMs);
   call.pages.push(page);
   call.slots.push(slot);
+  return true;
+}
+
+/**
+ * Removes a ready message whose time to live has ended, because its timer is still behind others. Returns false and
+ * changes nothing if the receive's budget is used up.
+ */
+export function removeExpired(
+  core: Core,
+  page: QueuePage,
+  slot: number,
+  allowance: Allowance,
+): boolean {
+  if (allowance.moves === 0) return false;
+  allowance.moves -= 1;
+  core.touch(page);
+  detach(core, page, slot);
+  expireMessage(core, page, slot);
   return true;
 }
 

@@ -2,8 +2,9 @@
  * Time-driven transitions, which run at the start of every entry in this order:
  *
  * 1. Leases and delays expire, ordered by (deadline, queue, sequence).
- * 2. Messages past their retention period are deleted, ordered by (queue, sequence).
- * 3. Move tasks take their steps, ordered by queue.
+ * 2. The timers of job control run, ordered by queue.
+ * 3. Messages past their retention period are deleted, ordered by (queue, sequence).
+ * 4. Move tasks take their steps, ordered by queue.
  *
  * An entry performs at most 1,024 steps and leaves the rest to the next one. Every order is total and depends only on
  * replicated state.
@@ -12,6 +13,9 @@ import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { ExpiryRecord } from "../expiry-record.ts";
+import { countEvent } from "../jobs/job-events.ts";
+import { runJobTimers } from "../jobs/job-timers.ts";
+import { retryExpiredLease } from "../jobs/retry.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
 import { stepMoves } from "../moves/move.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
@@ -20,20 +24,20 @@ import { referenceTo, slotOf } from "../pages/page-pool.ts";
 import { deleteMessage, detach, putReady } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { MARK } from "../snapshot/units.ts";
-import { requeue } from "./dead-letter.ts";
+import { recordExpiry, requeue } from "./dead-letter.ts";
 
 /** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
 const UNLINKED = 0xffff_fffe;
 
 /** Performs the transitions that are due at `core.now`. */
 export function runHousekeeping(core: Core): void {
-  const left = expireDeadlines(core, HOUSEKEEPING_STEPS_MAX);
+  const left = runJobTimers(core, expireDeadlines(core, HOUSEKEEPING_STEPS_MAX));
   stepMoves(core, enforceRetention(core, left));
 }
 
 /** Whether work that is already due was deferred to the next entry. */
 export function isHousekeepingPending(core: Core): boolean {
-  if (core.wheel.due(core.now) >= 0) return true;
+  if (core.wheel.due(core.now) >= 0 || core.jobs.timers.dueAt <= core.now) return true;
   if (core.retentionSecond < Math.floor(core.now / 1_000)) return true;
   return (core.moves.nextStep() ?? Number.POSITIVE_INFINITY) <= core.now;
 }
@@ -71,8 +75,13 @@ function expireDeadline(core: Core, page: QueuePage, slot: number): void {
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + slot);
   detach(core, page, slot);
-  if (wasLeased) requeue(core, page, slot);
-  else putReady(core, page, slot);
+  if (!wasLeased) {
+    putReady(core, page, slot);
+    return;
+  }
+  countEvent(page.queue, "leaseExpired");
+  if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, slot);
+  else retryExpiredLease(core, page, slot);
 }
 
 /** Removes purged messages from the timing wheel and returns the other references. */
@@ -189,7 +198,9 @@ function enforcePageRetention(
     left -= 1;
     core.touch(page.queue);
     core.touch(page);
-    recordExpiry(core, page, slot);
+    core.expired += 1;
+    page.queue.expiries ??= new ExpiryRecord();
+    recordExpiry(core, page, slot, page.queue.expiries);
     core.chain.mix(STEP.retire);
     core.chain.number(page.queue.id);
     core.chain.number(page.firstSequence + slot);
@@ -199,15 +210,6 @@ function enforcePageRetention(
   }
   page.oldestSecond = oldest;
   return left;
-}
-
-function recordExpiry(core: Core, page: QueuePage, slot: number): void {
-  const { queue } = page;
-  const origin = page.originQueue(slot);
-  core.expired += 1;
-  queue.expiries ??= new ExpiryRecord();
-  if (origin === 0) queue.expiries.add(queue.id, page.firstSequence + slot, core.wall);
-  else queue.expiries.add(origin, page.originSequence(slot), core.wall);
 }
 
 /**

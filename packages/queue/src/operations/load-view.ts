@@ -41,8 +41,10 @@ export function viewStats({ queues }: Core): QueueStats[] {
 function statsOf(queue: QueueState): QueueStats {
   const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
   const first = queue.partition?.firstNumber ?? 1;
-  const taken = nextSequence - first;
-  const counts = { taken, granted: nextToken - first, removed: taken - stored };
+  // Follow-up messages for other queues only pass through the outbox.
+  const taken = nextSequence - first - (queue.jobs?.followUps ?? 0);
+  const removed = taken - stored + (queue.jobs?.waitingFollowUps ?? 0);
+  const counts = { taken, granted: nextToken - first, removed };
   const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
   const stats: QueueStats = { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
   return queue.partition === undefined ? stats : { parent: queue.partition.parent, ...stats };

@@ -2,9 +2,13 @@
  * Lists the messages of a queue without receiving them. A peek takes a bounded number of steps regardless of the
  * queue's size: when they run out, it returns a cursor from which the next peek continues.
  */
+
 import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
+import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
+import type { Job } from "../jobs/job.ts";
+import { isSuccessor } from "../jobs/job-index.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
 import type { FifoState } from "../order/fifo-state.ts";
@@ -53,6 +57,16 @@ export interface MessageView {
   readonly sourceQueue: QueueId | undefined;
   /** The last failure reason that a consumer reported, or "" if there is none. */
   readonly failure: string;
+  /** Absent if the message has no job options and no recorded attempts. */
+  readonly job?: JobView;
+}
+
+/** The job record of a message. `expiresAt` is in cluster time, or 0. */
+export interface JobView
+  extends Pick<Job, "priority" | "slot" | "expiresAt" | "progress" | "attempts"> {
+  readonly keepsResult: boolean;
+  /** True if the message is delayed until the in-flight message of its slot ends, and at least until `untilMs`. */
+  readonly waitsForSlot: boolean;
 }
 
 /** One page of peeked messages. */
@@ -109,19 +123,30 @@ export function viewMessage(page: QueuePage, slot: number): MessageView {
   const source = page.sourceQueue(slot);
   const sequence = page.firstSequence + slot;
   const ends = state === "delayed" || state === "in-flight";
+  const job = viewJob(page, slot);
+  const untilMs = job?.waitsForSlot ? (page.job(slot)?.dueAt ?? 0) : page.visibleAt(slot);
   return {
+    ...(job !== undefined && { job }),
     sequence: sequence as Sequence,
     state,
     entry: page.entry(slot) as LogIndex,
     offset: page.offset(slot),
     receiveCount: count,
     firstReceivedMs: count === 0 ? 0 : page.firstReceived(slot),
-    untilMs: ends ? (page.visibleAt(slot) as ClusterTimeMs) : undefined,
+    untilMs: ends ? (untilMs as ClusterTimeMs) : undefined,
     originQueue: (origin === 0 ? page.queue.id : origin) as QueueId,
     originSequence: (origin === 0 ? sequence : page.originSequence(slot)) as Sequence,
     sourceQueue: source === 0 ? undefined : (source as QueueId),
     failure: page.failure(slot),
   };
+}
+
+function viewJob(page: QueuePage, at: number): JobView | undefined {
+  const job = page.job(at);
+  if (job === undefined) return undefined;
+  const { priority, slot, expiresAt, progress, attempts } = job;
+  const flags = { keepsResult: job.keepResultMs > 0, waitsForSlot: isSuccessor(page, at) };
+  return { priority, slot, expiresAt, progress, attempts, ...flags };
 }
 
 function stateOf(slotState: number): MessageState {
@@ -155,6 +180,8 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
       steps -= 1;
       const slotState = page.state(slot);
       if (slotState === STATE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
+      // A follow-up message belongs to another queue, which the caller may not be allowed to read.
+      if (page.job(slot)?.followUp !== undefined) continue;
       if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
       collector.add(page, slot);
     }
@@ -176,8 +203,9 @@ function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollect
 }
 
 /**
- * Yields a standard queue's ready messages in receive order: noisy groups last, redelivered before fresh, then by
- * sequence.
+ * Yields a standard queue's ready messages in receive order: by priority, noisy groups last, redelivered before
+ * fresh, then by sequence. It leaves out the groups that a limit has parked, and ignores the turns of the oldest
+ * message.
  */
 function* readyOf(queue: QueueState): Iterable<number> {
   const { fair } = queue;
@@ -186,9 +214,14 @@ function* readyOf(queue: QueueState): Iterable<number> {
     yield* ungrouped;
     return;
   }
-  const noisy = new Set(noisyTenants(queue));
-  yield* merge(fair, ungrouped, fair.inOrder(noisy, false));
-  yield* fair.inOrder(noisy, true);
+  const noisy = new Set(noisyTenants(queue).filter((tenant) => !fair.parked.has(tenant)));
+  for (const priority of PRIORITIES) {
+    const level = fair.level(priority);
+    if (level === undefined) continue;
+    const quiet = level.inOrder(noisy, false);
+    yield* priority === "normal" ? merge(fair, ungrouped, quiet) : quiet;
+    yield* level.inOrder(noisy, true);
+  }
 }
 
 /** Yields the ready messages without a group, in receive order. */

@@ -2,6 +2,7 @@
  * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, and
  * cluster initialisation.
  */
+
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { CatalogueRecord, Creation } from "../catalogue/catalogue.ts";
 import type {
@@ -13,7 +14,7 @@ import type {
 import {
   changeAttributes,
   changeTexts,
-  DEFAULT_ATTRIBUTES,
+  decodeAllAttributes,
   decodeAttributes,
   decodeTexts,
 } from "../commands/attributes.ts";
@@ -21,13 +22,16 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { STATES } from "../dedup/replay.ts";
 import type { QueueId } from "../ids.ts";
+import { afterLimitsChanged } from "../jobs/delivery-limits.ts";
+import { clearJobIndexes } from "../jobs/job-index.ts";
+import { JOBS_LEVEL } from "../limits.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
 import { newGeneration } from "../partitions/new-generation.ts";
 import { readCandidates, readPartitionCount } from "../partitions/partition-commands.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
-import { QueueState } from "../queue.ts";
+import { jobsOf, QueueState } from "../queue.ts";
 import { clearOutbox } from "../transfer/outbox.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 
@@ -42,7 +46,7 @@ export function hashQueueCommand(core: Core, call: Call, id: number): void {
 export function readCreation(call: Call): { name: string; creation: Creation } {
   const reader = new ByteReader(call.data, call.at);
   const name = reader.text();
-  const attributes: QueueAttributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
+  const attributes: QueueAttributes = decodeAllAttributes(reader);
   const extra = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
   const tags = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
   call.at = reader.position;
@@ -81,9 +85,16 @@ export function addNewQueue(
   queue.createdAtMs = core.wall;
   queue.modifiedAtMs = core.wall;
   if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
+  if (queue.attributes.jobs !== undefined) useJobControl(core, queue);
   core.addQueue(queue);
   core.units.add(queue);
   return queue;
+}
+
+/** The level of a data group follows that of group 0, and may not have done so yet. */
+function useJobControl(core: Core, queue: QueueState): void {
+  raiseLevel(core, JOBS_LEVEL);
+  jobsOf(core, queue);
 }
 
 /** Applies `setQueue`. */
@@ -138,6 +149,8 @@ export function setAttributes(core: Core, queue: QueueState, attributes: QueueAt
   core.queueChanges += 1;
   const delayBefore = queue.attributes.delayMs;
   queue.attributes = attributes;
+  if (attributes.jobs !== undefined) useJobControl(core, queue);
+  if (queue.jobs !== undefined) afterLimitsChanged(core, queue);
   if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
   if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
 }
@@ -170,6 +183,7 @@ export function deleteQueue(core: Core, queue: QueueState): void {
 export function discardQueue(core: Core, queue: QueueState): void {
   core.touch(queue);
   removeAllMessages(core, queue);
+  queue.jobs?.drop();
   queue.deleted = true;
   core.wake(queue);
   core.removeQueue(queue);
@@ -211,6 +225,7 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   }
   queue.fair?.tenants.drop();
   queue.fair = undefined;
+  clearJobIndexes(core, queue);
   core.stored -= queue.stored;
   clearOutbox(core, queue);
   queue.available = 0;

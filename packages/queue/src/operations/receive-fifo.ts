@@ -3,9 +3,12 @@
  * A receive that is retried with the same attempt id gets the same messages and fencing tokens, provided that none of
  * the messages has changed since.
  */
+
 import { type ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
+import { limitOfGroup, limitsGroups, parkIfLimited } from "../jobs/delivery-limits.ts";
+import { hasExpired } from "../jobs/job-index.ts";
 import { ATTEMPT_BYTES_MAX, COMMAND_OPERATIONS_MAX, FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import type { FifoState } from "../order/fifo-state.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
@@ -15,7 +18,14 @@ import { detach, putLeased } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
-import { type Allowance, type Grant, grant, hasToken, writeRuns } from "./granting.ts";
+import {
+  type Allowance,
+  type Grant,
+  grant,
+  hasToken,
+  removeExpired,
+  writeRuns,
+} from "./granting.ts";
 
 /** Leases messages to the call, taking the message groups in round-robin order. */
 export function chooseFromGroups(
@@ -24,11 +34,11 @@ export function chooseFromGroups(
   from: { readonly queue: QueueState; readonly fifo: FifoState; readonly allowance: Allowance },
 ): void {
   const { queue, fifo, allowance } = from;
-  // A group leaves the round-robin list when its first message is leased, or when all its remaining messages are
-  // dead-lettered.
+  // A group leaves the round-robin list when its first message is leased, when a limit parks it, or when all its
+  // remaining messages are removed.
   let group = fifo.groups.roundFirst;
   while (group !== 0 && allowance.messages > 0 && queue.inFlight < FIFO_IN_FLIGHT_MAX) {
-    if (!chooseFrom(core, call, { group, fifo, allowance })) return;
+    if (!chooseFrom(core, call, { group, queue, fifo, allowance })) return;
     group = fifo.groups.roundFirst;
   }
 }
@@ -37,11 +47,20 @@ export function chooseFromGroups(
 function chooseFrom(
   core: Core,
   call: Call,
-  from: { readonly group: number; readonly fifo: FifoState; readonly allowance: Allowance },
+  from: {
+    readonly group: number;
+    readonly queue: QueueState;
+    readonly fifo: FifoState;
+    readonly allowance: Allowance;
+  },
 ): boolean {
-  const { group, fifo, allowance } = from;
+  const { group, queue, fifo, allowance } = from;
+  const isLimited = limitsGroups(queue);
+  // Only the front of a group is ever leased, so capping each receive caps the group's in-flight messages.
+  const most = isLimited ? (limitOfGroup(queue, group)?.inFlight ?? 0) : 0;
+  const end = most === 0 ? Number.POSITIVE_INFINITY : call.pages.length + most;
   let reference = fifo.groups.first(group);
-  while (reference !== NO_REFERENCE) {
+  while (reference !== NO_REFERENCE && call.pages.length < end) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
     const state = page.state(slot);
@@ -55,6 +74,11 @@ function chooseFrom(
       moveToDeadLetterQueue(core, page, slot);
       continue;
     }
+    if (page.jobs !== undefined && hasExpired(core, page, slot)) {
+      if (!removeExpired(core, page, slot, allowance)) return false;
+      continue;
+    }
+    if (isLimited && parkIfLimited(core, queue, group)) return true;
     const bytes = sizeOfClass(page.sizeClass(slot));
     if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;
     if (bytes > allowance.bytes && call.pages.length > 0) return false;

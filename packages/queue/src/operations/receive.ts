@@ -1,13 +1,16 @@
 /** Applies receives. Messages are chosen at apply time, so a lease is always replicated before a consumer sees it. */
+
 import type { ClusterTimeMs, DurationMs } from "@kqueuey/base";
 import { QUEUE_DEFAULT, RECEIVE_BOUNDED } from "../commands/command.ts";
 import type { GrantedOutcome } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
 import { FLAG_ORIGIN } from "../pages/page.ts";
-import type { QueueState } from "../queue.ts";
+import { leaseRun } from "../pages/runs.ts";
+import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf, reject } from "./call.ts";
 import { requeue } from "./dead-letter.ts";
@@ -41,11 +44,11 @@ export function applyReceive(core: Core, call: Call): void {
     reject(core, call, "in-flight-limit");
     return;
   }
-  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity);
+  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity, queueAllowance(core, queue));
   const leaseMs =
     requestedMs === QUEUE_DEFAULT ? queue.attributes.visibilityTimeoutMs : requestedMs;
   const grantFirst = queue.nextToken;
-  if (queue.available > 0) {
+  if (queue.available > 0 && messages > 0) {
     core.touch(queue);
     const allowance = { messages, bytes, moves: HOUSEKEEPING_STEPS_MAX, leaseMs };
     // A FIFO queue is served group by group. Otherwise redelivered messages precede fresh ones, each in sequence order.
@@ -55,6 +58,8 @@ export function applyReceive(core: Core, call: Call): void {
     else if (choose(core, call, queue, { allowance, redelivered: true })) {
       choose(core, call, queue, { allowance, redelivered: false });
     }
+    if (queue.jobs !== undefined && call.pages.length > 0)
+      chargeQueue(core, queue, call.pages.length);
   }
   const grant = { grantFirst, leaseMs };
   if (hasAttempt && leaseMs > 0 && call.pages.length > 0) {
@@ -108,6 +113,7 @@ function choose(
     while (slot >= 0) {
       if (!takeReady(core, call, { page, slot, redelivered, allowance })) return false;
       if (page.live === 0) break;
+      if (!redelivered) leaseRun(core, call, { page, first: slot }, allowance);
       slot = page.nextReady(slot + 1, redelivered);
     }
   }
@@ -157,7 +163,7 @@ export function grantedOutcome(
     if ((page.flags(slot) & FLAG_ORIGIN) !== 0) moved = true;
   }
   const origins = moved ? originColumns(call) : NO_ORIGINS;
-  return {
+  const outcome: GrantedOutcome = {
     kind: "granted",
     queueId: queue.id,
     replayed: grant.replayed,
@@ -177,6 +183,26 @@ export function grantedOutcome(
     originSequences: origins.originSequences,
     sourceQueues: origins.sourceQueues,
     failures: queue.failures.size > 0 ? failuresOf(call) : undefined,
+  };
+  return queue.jobs === undefined ? outcome : withJobFields(core, outcome, call, queue);
+}
+
+/** Adds what the worker needs to know about the job features of the queue and of the messages. */
+function withJobFields(
+  core: Core,
+  outcome: GrantedOutcome,
+  call: Call,
+  queue: QueueState,
+): GrantedOutcome {
+  const keeps = (page: QueuePage, i: number): boolean =>
+    (page.job(call.slots[i] ?? 0)?.keepResultMs ?? 0) > 0;
+  return {
+    ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
+    ...(isNearLimit(core, queue) && { pacing: "limited" }),
+    ...(call.pages.some(keeps) && {
+      keepsResult: Uint8Array.from(call.pages, (page, i) => Number(keeps(page, i))),
+    }),
+    ...outcome,
   };
 }
 

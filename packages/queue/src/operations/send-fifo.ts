@@ -7,12 +7,11 @@ import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import type { Sequence } from "../ids.ts";
 import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
-import type { FifoState } from "../order/fifo-state.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
 import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
-import { type Call, queueOf, reject } from "./call.ts";
+import { type Call, queueOf, reject, rejectAsFull } from "./call.ts";
 
 /** The two keys of a FIFO message. */
 interface FifoKeys {
@@ -42,11 +41,15 @@ export function applySendFifo(core: Core, call: Call): void {
     reject(core, call, "limit-reached");
     return;
   }
+  if (count > queue.room && countNew(core, call, queue, count) > Math.max(0, queue.room)) {
+    rejectAsFull(core, call, queue, count);
+    return;
+  }
   core.touch(queue);
   const first = queue.nextSequence;
   const sequences = new Float64Array(count);
   for (let i = 0; i < count; i++) {
-    sequences[i] = sendOne(core, call, { queue, fifo, expected: count - i });
+    sequences[i] = sendOne(core, call, { queue, expected: count - i });
   }
   const stored = queue.nextSequence - first;
   if (stored > 0) core.addedBodies.add(call.index, stored);
@@ -57,13 +60,27 @@ export function applySendFifo(core: Core, call: Call): void {
   completeSend(call, queue, sequences, stored < count ? (first as Sequence) : undefined);
 }
 
+/** Counts the messages of the call that are not duplicates, without moving its cursor. */
+function countNew(core: Core, call: Call, queue: QueueState, count: number): number {
+  const start = call.at;
+  let found = 0;
+  for (let i = 0; i < count; i++) {
+    call.key(groupKey);
+    call.key(deduplicationKey);
+    call.at += bodyRecordLength(call.data, call.at) ?? 0;
+    if (lookUpDuplicate(core, queue, keys) === undefined) found += 1;
+  }
+  call.at = start;
+  return found;
+}
+
 /** Enqueues one message and returns its sequence number, that of its original, or `MOVED_SEQUENCE`. */
 function sendOne(
   core: Core,
   call: Call,
-  to: { readonly queue: QueueState; readonly fifo: FifoState; readonly expected: number },
+  to: { readonly queue: QueueState; readonly expected: number },
 ): number {
-  const { queue, fifo } = to;
+  const { queue } = to;
   call.key(groupKey);
   call.key(deduplicationKey);
   const offset = call.at;
@@ -72,7 +89,6 @@ function sendOne(
   const original = lookUpDuplicate(core, queue, keys);
   if (original !== undefined) return original;
   if (turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
-  if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
   const page = openPage(core, queue, to.expected, Math.floor(core.now / 1_000));
   const body = { entry: call.index, offset, sizeClass: sizeClassOf(length) };
   const slot = appendMessage(core, page, body);
@@ -86,10 +102,21 @@ function sendOne(
     putReady(core, page, slot);
   }
   core.chain.mix(groupKey[0] ?? 0);
+  recordDeduplication(core, queue, keys, sequence);
+  return sequence;
+}
+
+/** Records the deduplication key of a new message, as `lookUpDuplicate` has left it. */
+export function recordDeduplication(
+  core: Core,
+  queue: QueueState,
+  keys: FifoKeys,
+  sequence: number,
+): void {
+  if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
   scratch.truncate(0);
   scratch.u48(sequence);
-  fifo.deduplications.record(deduplicationKey, core.now, scratch.view());
-  return sequence;
+  queue.fifo?.deduplications.record(keys.deduplication, core.now, scratch.view());
 }
 
 /**
@@ -117,7 +144,8 @@ function scopeKeyToGroup({ group, deduplication }: FifoKeys): void {
   }
 }
 
-function completeSend(
+/** Completes a send whose messages have these sequence numbers. */
+export function completeSend(
   call: Call,
   queue: QueueState,
   sequences: Float64Array,

@@ -9,11 +9,12 @@ import { isKeyHash } from "../dedup/request-hash.ts";
 import type { Sequence } from "../ids.ts";
 import { PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
+import { appendRun } from "../pages/runs.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/state-transitions.ts";
 import { takeSequence } from "../queue.ts";
 import type { Call } from "./call.ts";
-import { queueOf, reject } from "./call.ts";
+import { queueOf, reject, rejectAsFull } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 
@@ -29,11 +30,15 @@ export function applySend(core: Core, call: Call): void {
     reject(core, call, "moved");
     return;
   }
+  const count = call.u16();
+  if (count > queue.room) {
+    rejectAsFull(core, call, queue, count);
+    return;
+  }
   core.touch(queue);
   // The tag precedes the hash.
   const isKeyed = call.requestId !== undefined && isKeyHash(call.requestId, 1);
   if (isKeyed && core.level >= PARTITIONS_LEVEL) queue.keyedAtMs = core.now;
-  const count = call.u16();
   const first = queue.nextSequence;
   const second = Math.floor(core.now / 1_000);
   const index = call.index;
@@ -56,6 +61,8 @@ export function applySend(core: Core, call: Call): void {
       core.chain.mix(delayMs);
     } else {
       putReady(core, page, slot);
+      const max = count - i - 1;
+      if (max > 0 && call.kind === "send") i += appendRun(core, call, page, { max, delayWord });
     }
   }
   trackEnqueueSecond(core, queue, second);

@@ -2,19 +2,25 @@
  * Applies the commands that act on existing leases: `tombstone` (acknowledge), `extend`, `release`, `undelivered` (undo
  * a receive whose response was not delivered) and `fail` (release with a failure reason).
  */
+
 import { assert } from "@kqueuey/base";
 import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../commands/command.ts";
+import { hasLimits } from "../commands/job-attributes.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
-import { LEASE_TOTAL_MS_MAX } from "../limits.ts";
+import { countEvent } from "../jobs/job-events.ts";
+import { recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
+import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
 import { FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
+import { deleteRun } from "../pages/runs.ts";
 import { deleteMessage, detach, putDelayed, putLeased } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf } from "./call.ts";
 import {
   deadLettersImmediately,
+  dropIfObsolete,
   hasDeadLetterQueue,
   isExhausted,
   moveToDeadLetterQueue,
@@ -39,11 +45,22 @@ export function applySettle(core: Core, call: Call, kind: SettleKind): void {
     const token = call.u48();
     const ms = timed ? call.u32() : 0;
     const failure = kind === "fail" ? call.text() : "";
+    const max = kind === "tombstone" ? count - i - 1 : 0;
+    const run = max > 0 ? deleteRun(core, call, queue, { sequence, token, max }) : 0;
     const result = settle(core, queue, { kind, sequence, token, ms, failure });
     call.results[i] = result;
     if (result !== SETTLED.ok) allOk = false;
     core.chain.mix(sequence * 8 + result);
+    if (run === 0) continue;
+    call.results.fill(SETTLED.ok, i + 1, i + 1 + run);
+    core.chain.mixSeries((sequence + 1) * 8 + SETTLED.ok, 8, run);
+    i += run;
   }
+  completeSettle(call, queue, count, allOk);
+}
+
+/** Completes a settle command, whose `count` results are in `call.results`. */
+export function completeSettle(call: Call, queue: QueueState, count: number, allOk: boolean): void {
   const record = call.beginRecord();
   record?.u16(count);
   record?.u8(allOk ? 1 : 0);
@@ -61,13 +78,20 @@ interface Lease {
   readonly failure: string;
 }
 
-function settle(core: Core, queue: QueueState, lease: Lease): number {
+/** Returns `SETTLED.ok` if the message is still in its queue and `token` is its current fencing token. */
+export function checkLease(page: QueuePage, slot: number, token: number): number {
+  const state = page.state(slot);
+  if (state === STATE.dead || state === STATE.outbox) return SETTLED.gone;
+  return hasToken(page, slot, token) ? SETTLED.ok : SETTLED.stale;
+}
+
+/** Acts on one lease, and returns its `SETTLED` result. */
+export function settle(core: Core, queue: QueueState, lease: Lease): number {
   const page = queue.find(lease.sequence);
   if (page === undefined) return SETTLED.gone;
   const slot = lease.sequence - page.firstSequence;
-  const state = page.state(slot);
-  if (state === STATE.dead || state === STATE.outbox) return SETTLED.gone;
-  if (!hasToken(page, slot, lease.token)) return SETTLED.stale;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
   switch (lease.kind) {
     case "tombstone":
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
@@ -75,6 +99,7 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
       if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
       detach(core, page, slot);
+      if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
       deleteMessage(core, page, slot);
       return SETTLED.ok;
     case "undelivered":
@@ -95,20 +120,24 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
     case "fail":
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
+      countEvent(queue, "failed");
+      if (core.level >= JOBS_LEVEL) recordFailedAttempt(core, { page, slot }, lease.failure);
       if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
       return release(core, page, { slot, ms: lease.ms });
   }
 }
 
-function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
+/** Whether the message is no longer leased, or its lease has expired. */
+export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
   return page.state(slot) !== STATE.leased || page.visibleAt(slot) <= core.now;
 }
 
 /**
  * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
- * the message group.
+ * the message group. Nor may it in a queue with limits, where another lease may have taken its place.
  */
 function isRevivable(page: QueuePage, slot: number): boolean {
+  if (hasLimits(page.queue.attributes.jobs)) return false;
   return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;
 }
 
@@ -133,7 +162,7 @@ function release(core: Core, page: QueuePage, change: { slot: number; ms: number
   if (ms === 0) requeue(core, page, slot);
   else if (deadLettersImmediately(page) && isExhausted(core, page, slot))
     moveToDeadLetterQueue(core, page, slot);
-  else putDelayed(core, page, slot, core.now + ms);
+  else if (!dropIfObsolete(core, page, slot)) putDelayed(core, page, slot, core.now + ms);
   core.chain.mix(ms);
   return SETTLED.ok;
 }

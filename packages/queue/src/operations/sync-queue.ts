@@ -3,7 +3,7 @@
  * that the group has already passed must change nothing.
  */
 import { ByteReader } from "@kqueuey/base";
-import { changeAttributes } from "../commands/attributes.ts";
+import { changeAttributes, withJobs } from "../commands/attributes.ts";
 import { decodeSyncQueue, type SyncQueueCommand } from "../commands/sync-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
@@ -88,7 +88,9 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   const { purges, pausedAtMs } = definition;
   core.touch(queue);
   if (purges > (queue.synced?.purges ?? purges)) removeAllMessages(core, queue);
-  setAttributes(core, queue, changeAttributes(queue.attributes, definition.attributes));
+  // The definition is complete, so a job attribute that it lacks has been turned off.
+  const before = withJobs(queue.attributes, undefined);
+  setAttributes(core, queue, changeAttributes(before, definition.attributes));
   queue.extra = definition.extra;
   queue.tags = definition.tags;
   queue.createdAtMs = definition.createdAtMs;

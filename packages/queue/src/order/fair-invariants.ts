@@ -2,19 +2,20 @@
  * Checks the invariants of a standard queue's message groups: their counts, their heaps and the set of noisy groups.
  */
 
+import { PRIORITIES, type Priority } from "../commands/message-options.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../limits.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
-import { noisyTenants } from "./fair.ts";
+import { isInReadyHeap, noisyTenants, priorityOf } from "./fair.ts";
 import type { FairState } from "./fair-state.ts";
 
 interface Tenant {
   messages: number;
   ready: number;
   inFlight: number;
-  /** The tenant's first ready message. */
-  first: number;
+  /** The tenant's first ready message of each priority. */
+  readonly first: Map<Priority, number>;
 }
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
@@ -22,17 +23,21 @@ export function checkFair(queue: QueueState, fair: FairState): string | undefine
   const counted = countTenants(queue, fair);
   if (typeof counted === "string") return counted;
   const { tenants } = fair;
-  if (tenants.count !== counted.size) return "a message group has no messages";
-  for (const [tenant, { messages, ready, inFlight, first }] of counted) {
+  const groups = new Map([...counted].filter(([tenant]) => tenant > 0));
+  if (tenants.count !== groups.size) return "a message group has no messages";
+  for (const [tenant, { messages, ready, inFlight }] of groups) {
     const name = `group ${tenant}`;
     if (tenants.messageCount(tenant) !== messages)
       return `${name} has ${tenants.messageCount(tenant)} messages, counted ${messages}`;
     if (fair.ready(tenant) !== ready)
       return `${name} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
     if (fair.inFlight(tenant) !== inFlight) return `${name} has the wrong in-flight count`;
-    if (fair.first(tenant) !== first) return `${name} has the wrong first ready message`;
   }
-  return checkFirst(fair, counted) ?? checkNoisy(queue, counted);
+  const parked = [...fair.parked].map((tenant) => groups.get(tenant)?.ready ?? 0);
+  if (parked.includes(0)) return "a group without ready messages is parked";
+  if (parked.reduce((sum, ready) => sum + ready, 0) !== fair.parkedReady)
+    return "the count of the parked groups' messages is wrong";
+  return checkFirst(fair, counted) ?? checkNoisy(queue, groups);
 }
 
 function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> | string {
@@ -42,13 +47,13 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
     for (let slot = 0; slot < page.used; slot++) {
       const state = page.state(slot);
       const group = page.group(slot);
-      if (state === STATE.dead || group === 0) continue;
-      if (!fair.tenants.has(group)) return "a message belongs to a missing group";
+      if (state === STATE.dead || !isInReadyHeap(page, slot)) continue;
+      if (group > 0 && !fair.tenants.has(group)) return "a message belongs to a missing group";
       const tenant = counted.get(group) ?? {
         messages: 0,
         ready: 0,
         inFlight: 0,
-        first: NO_REFERENCE,
+        first: new Map<Priority, number>(),
       };
       counted.set(group, tenant);
       tenant.messages += 1;
@@ -56,7 +61,9 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
       if (state !== STATE.fresh && state !== STATE.redelivered) continue;
       tenant.ready += 1;
       grouped += 1;
-      tenant.first = earlier(fair, tenant.first, referenceTo(page, slot));
+      const priority = priorityOf(page, slot);
+      const first = tenant.first.get(priority) ?? NO_REFERENCE;
+      tenant.first.set(priority, earlier(fair, first, referenceTo(page, slot)));
     }
     if (page.groupedReady !== grouped)
       return "a page has the wrong count of grouped ready messages";
@@ -65,11 +72,20 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
 }
 
 function checkFirst(fair: FairState, counted: ReadonlyMap<number, Tenant>): string | undefined {
-  let first = NO_REFERENCE;
-  for (const tenant of counted.values()) first = earlier(fair, first, tenant.first);
-  return fair.firstOfAll() === first
-    ? undefined
-    : "the first ready message across all groups is wrong";
+  for (const priority of PRIORITIES) {
+    const level = fair.level(priority);
+    let firstOfAll = NO_REFERENCE;
+    for (const [tenant, of] of counted) {
+      if (tenant === 0 && priority === "normal") continue;
+      const first = of.first.get(priority) ?? NO_REFERENCE;
+      if ((level?.first(tenant) ?? NO_REFERENCE) !== first)
+        return `group ${tenant} has the wrong first ready message`;
+      if (!fair.parked.has(tenant)) firstOfAll = earlier(fair, firstOfAll, first);
+    }
+    if ((level?.firstOfAll() ?? NO_REFERENCE) !== firstOfAll)
+      return "the first ready message across all groups is wrong";
+  }
+  return undefined;
 }
 
 function checkNoisy(queue: QueueState, counted: ReadonlyMap<number, Tenant>): string | undefined {

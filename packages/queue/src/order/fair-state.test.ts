@@ -56,7 +56,7 @@ function toggleReady(fair: FairState, message: Message, wasReceived: boolean): v
     message.wasReceived = wasReceived;
     page.setState(slot, wasReceived ? STATE.redelivered : STATE.fresh);
   }
-  fair.changeReady(tenant, reference, message.isReady ? -1 : 1);
+  fair.changeReady(tenant, reference, "normal", message.isReady ? -1 : 1);
   message.isReady = !message.isReady;
 }
 
@@ -90,8 +90,8 @@ describe("FairState", () => {
         const least = random.between(1, 9);
         const own = ready.filter((each) => each.tenant === tenant);
         expect([
-          fair.firstOfAll(),
-          fair.first(tenant),
+          fair.level("normal")?.firstOfAll(),
+          fair.level("normal")?.first(tenant),
           fair.ready(tenant),
           ...fair.busiest((count) => count >= least).sort((a, b) => a - b),
         ]).toEqual([
@@ -113,7 +113,7 @@ describe("FairState", () => {
     toggleReady(fair, message, false);
     for (const { tenant } of messages) fair.tenants.release(tenant);
     fair.exclude([]);
-    expect(fair.firstOfAll()).toBe(NO_REFERENCE);
+    expect(fair.level("normal")?.firstOfAll()).toBe(NO_REFERENCE);
   });
 
   it("tenants take 88 bytes and one bit each, allocated in chunks of 256", () => {

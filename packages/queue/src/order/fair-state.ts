@@ -1,31 +1,35 @@
 /**
- * The fairness state of a standard queue, created when the queue first gets a message with a group. A tenant is a
- * message group that currently has messages in the queue. A tenant is noisy while it holds a large enough share of the
- * in-flight messages, and receives then serve it last. Whether a tenant is noisy is computed on demand and never
- * stored.
+ * The fairness state of a standard queue, created when the queue first gets a message with a group or a priority.
+ * A tenant is a message group that currently has messages in the queue. A tenant is noisy while it holds a large enough
+ * share of the in-flight messages, and receives then serve it last. Whether a tenant is noisy is computed on demand and
+ * never stored.
  *
  * There are three kinds of heap, none of them replicated: the ready messages of each tenant, the tenants ordered by
- * their first ready message, and the tenants ordered by their in-flight count. Messages without a group are in no heap;
- * they use the ready bitmaps of their pages, as in any other queue.
+ * their first ready message, and the tenants ordered by their in-flight count. The first two exist once per priority.
+ * Messages with neither a group nor a priority are in no heap; they use the ready bitmaps of their pages, as in any
+ * other queue.
  */
-import { Heap } from "@kqueuey/base";
+import type { Priority } from "../commands/message-options.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { STATE, TREE_WORDS } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
 import type { Unit } from "../snapshot/units.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
+import { LEVEL_WORDS, ReadyLevel, SeparateWords, tenantNodes } from "./ready-level.ts";
 
-/** The word that holds a tenant's first ready message. It and the following words extend those of `GroupTable`. */
-export const TOP: number = GROUP_WORDS;
-const READY: number = GROUP_WORDS + 1;
-const IN_FLIGHT: number = GROUP_WORDS + 2;
 /**
- * The tenant's heap nodes, in the ready heap and in the in-flight heap. Each has four words: left, right, parent, rank.
+ * The word that holds a tenant's first ready message of normal priority. It and the following words extend those of
+ * `GroupTable`.
  */
-const READY_NODE: number = GROUP_WORDS + 3;
-const IN_FLIGHT_NODE: number = GROUP_WORDS + 7;
-const TENANT_WORDS: number = GROUP_WORDS + 11;
+export const TOP: number = GROUP_WORDS;
+/** The word that counts a tenant's ready messages. */
+export const READY: number = TOP + LEVEL_WORDS;
+/** The word that counts a tenant's in-flight messages. */
+export const IN_FLIGHT: number = READY + 1;
+/** The four words of the tenant's node in the in-flight heap. */
+const IN_FLIGHT_NODE: number = IN_FLIGHT + 1;
+const TENANT_WORDS: number = IN_FLIGHT_NODE + 4;
 
 /** The parts of the machine that `FairState` needs. */
 export interface FairDeps extends UnitDeps {
@@ -37,9 +41,13 @@ export class FairState {
   readonly tenants: GroupTable;
   /** The heap nodes of each tenant's ready messages, ordered redelivered before fresh, then by sequence number. */
   readonly messages: HeapNodes;
-  /** The heap of tenants that have ready messages, ordered by their first one. */
-  readonly #readyTenants: HeapNodes;
-  #readyTop = NO_REFERENCE;
+  /** The tenants that have ready messages, but that receives skip because of a limit. */
+  readonly parked: Set<number> = new Set();
+  /** The number of ready messages of the parked tenants. */
+  parkedReady = 0;
+  readonly #normal: ReadyLevel;
+  /** The levels of the other priorities, each from its first message. */
+  readonly #others: Map<Priority, { level: ReadyLevel; words: SeparateWords }> = new Map();
   /** The heap of tenants that have in-flight messages, with the highest count on top. */
   readonly #busyTenants: HeapNodes;
   #busyTop = NO_REFERENCE;
@@ -49,22 +57,37 @@ export class FairState {
   constructor(deps: FairDeps, queueId: number) {
     const tenants = new GroupTable(deps, queueId, TENANT_WORDS);
     this.tenants = tenants;
-    const messages = new MessageNodes(deps.pool);
-    this.messages = messages;
-    this.#readyTenants = tenantNodes(tenants, READY_NODE, (a, b) =>
-      messages.isBefore(tenants.word(a, TOP), tenants.word(b, TOP)),
-    );
+    this.messages = new MessageNodes(deps.pool);
+    this.#normal = new ReadyLevel(this.messages, tenants, TOP);
     this.#busyTenants = tenantNodes(tenants, IN_FLIGHT_NODE, (a, b) => {
       return tenants.word(a, IN_FLIGHT) > tenants.word(b, IN_FLIGHT);
     });
   }
 
   get bytes(): number {
-    return this.tenants.bytes;
+    return [...this.#others.values()].reduce(
+      (sum, { words }) => sum + words.bytes,
+      this.tenants.bytes,
+    );
+  }
+
+  /** Whether a message with a priority other than normal may be ready. */
+  get hasPriorities(): boolean {
+    return this.#others.size > 0;
   }
 
   units(): Iterable<Unit> {
     return this.tenants.units();
+  }
+
+  /** Returns the heaps of a priority, or undefined if it has never had a ready message. */
+  level(priority: Priority): ReadyLevel | undefined {
+    return priority === "normal" ? this.#normal : this.#others.get(priority)?.level;
+  }
+
+  /** Returns the number of ready messages with a priority other than normal. */
+  readyWith(priority: "high" | "low"): number {
+    return this.level(priority)?.count ?? 0;
   }
 
   ready(tenant: number): number {
@@ -75,44 +98,54 @@ export class FairState {
     return this.tenants.word(tenant, IN_FLIGHT);
   }
 
-  /** Returns the tenant's first ready message, or `NO_REFERENCE`. */
-  first(tenant: number): number {
-    return this.tenants.word(tenant, TOP);
-  }
-
-  /** Returns the first ready message of all tenants that are not excluded. */
-  firstOfAll(): number {
-    return this.#readyTop === NO_REFERENCE ? NO_REFERENCE : this.first(this.#readyTop);
-  }
-
-  /** Excludes these tenants from `firstOfAll`, replacing the previous exclusion. */
+  /** Excludes these tenants from `firstOfAll` of every level, replacing the previous exclusion. */
   exclude(tenants: readonly number[]): void {
-    for (const tenant of this.#excluded) this.#addReadyTenant(tenant);
-    for (const tenant of tenants) this.#removeReadyTenant(tenant);
+    for (const tenant of this.#excluded) {
+      if (this.tenants.has(tenant) && !this.parked.has(tenant)) this.#setListed(tenant, true);
+    }
+    for (const tenant of tenants) if (!this.parked.has(tenant)) this.#setListed(tenant, false);
     this.#excluded = tenants;
   }
 
-  /** Adds a message to the tenant's ready messages (`by` is 1) or removes it (-1). */
-  changeReady(tenant: number, reference: number, by: 1 | -1): void {
-    const { tenants, messages } = this;
-    const before = this.first(tenant);
-    const after = (by === 1 ? insertNode : removeNode)(messages, before, reference);
-    tenants.setWord(tenant, READY, this.ready(tenant) + by);
-    if (after === before) return;
-    const isExcluded = this.#excluded.includes(tenant);
-    if (!isExcluded) this.#removeReadyTenant(tenant);
-    tenants.setWord(tenant, TOP, after);
-    if (!isExcluded) this.#addReadyTenant(tenant);
+  /** Makes receives skip a tenant that has ready messages, until it is unparked or has none. */
+  park(tenant: number): void {
+    if (!this.#excluded.includes(tenant)) this.#setListed(tenant, false);
+    this.parked.add(tenant);
+    this.parkedReady += this.ready(tenant);
   }
 
-  #addReadyTenant(tenant: number): void {
-    if (!this.tenants.has(tenant) || this.first(tenant) === NO_REFERENCE) return;
-    this.#readyTop = insertNode(this.#readyTenants, this.#readyTop, tenant);
+  unpark(tenant: number): void {
+    if (!this.parked.delete(tenant)) return;
+    this.parkedReady -= this.ready(tenant);
+    if (!this.#excluded.includes(tenant)) this.#setListed(tenant, true);
   }
 
-  #removeReadyTenant(tenant: number): void {
-    if (this.first(tenant) === NO_REFERENCE) return;
-    this.#readyTop = removeNode(this.#readyTenants, this.#readyTop, tenant);
+  #setListed(tenant: number, isListed: boolean): void {
+    const change = isListed ? "list" : "unlist";
+    this.#normal[change](tenant);
+    for (const { level } of this.#others.values()) level[change](tenant);
+  }
+
+  /**
+   * Adds a message to the tenant's ready messages (`by` is 1) or removes it (-1). Tenant 0 holds the messages that have
+   * a priority but no group.
+   */
+  changeReady(tenant: number, reference: number, priority: Priority, by: 1 | -1): void {
+    const isParked = this.parked.size > 0 && this.parked.has(tenant);
+    const isListed = !isParked && !this.#excluded.includes(tenant);
+    (this.level(priority) ?? this.#addLevel(priority)).change(tenant, reference, by, isListed);
+    if (tenant === 0) return;
+    this.tenants.setWord(tenant, READY, this.ready(tenant) + by);
+    if (!isParked) return;
+    this.parkedReady += by;
+    if (this.ready(tenant) === 0) this.parked.delete(tenant);
+  }
+
+  #addLevel(priority: Priority): ReadyLevel {
+    const words = new SeparateWords();
+    const level = new ReadyLevel(this.messages, words, 0);
+    this.#others.set(priority, { level, words });
+    return level;
   }
 
   /** Increments or decrements the tenant's in-flight count. */
@@ -137,40 +170,6 @@ export class FairState {
     }
     return found;
   }
-
-  /**
-   * Yields ready messages in receive order, either of the `noisy` tenants or of all the others. Each message takes a
-   * few steps, regardless of the size of the backlog.
-   */
-  *inOrder(noisy: ReadonlySet<number>, isOfNoisy: boolean): Generator<number, undefined> {
-    const next = new Heap<Candidate>((a, b) => this.messages.isBefore(a.message, b.message));
-    const open = (message: number, tenant: number): void => {
-      if (message !== NO_REFERENCE) next.push({ message, tenant });
-    };
-    const openTenant = (tenant: number): void => {
-      if (tenant !== NO_REFERENCE) open(this.first(tenant), tenant);
-    };
-    if (isOfNoisy) noisy.forEach(openTenant);
-    else openTenant(this.#readyTop);
-    for (let found = next.pop(); found !== undefined; found = next.pop()) {
-      const { message, tenant } = found;
-      if (!isOfNoisy && tenant !== NO_REFERENCE) {
-        openTenant(this.#readyTenants.left(tenant));
-        openTenant(this.#readyTenants.right(tenant));
-        if (noisy.has(tenant)) continue;
-      }
-      yield message;
-      open(this.messages.left(message), NO_REFERENCE);
-      open(this.messages.right(message), NO_REFERENCE);
-    }
-    return undefined;
-  }
-}
-
-/** A candidate for the next ready message. `tenant` is set if the message is that tenant's first. */
-interface Candidate {
-  readonly message: number;
-  readonly tenant: number;
 }
 
 /**
@@ -235,22 +234,4 @@ class MessageNodes implements HeapNodes {
     page.tree ??= new Uint32Array(page.rowCount * TREE_WORDS);
     page.tree[page.row(slotOf(node)) * TREE_WORDS + word] = value;
   }
-}
-
-function tenantNodes(
-  table: GroupTable,
-  at: number,
-  isBefore: (a: number, b: number) => boolean,
-): HeapNodes {
-  return {
-    left: (node) => table.word(node, at),
-    setLeft: (node, child) => table.setWord(node, at, child),
-    right: (node) => table.word(node, at + 1),
-    setRight: (node, child) => table.setWord(node, at + 1, child),
-    parent: (node) => table.word(node, at + 2),
-    setParent: (node, parent) => table.setWord(node, at + 2, parent),
-    rank: (node) => table.word(node, at + 3),
-    setRank: (node, rank) => table.setWord(node, at + 3, rank),
-    isBefore,
-  };
 }

@@ -2,6 +2,7 @@
  * Keeps the tenants (the non-empty message groups) of a standard queue up to date as their messages change state. It
  * also determines which tenants are noisy, that is, hold a large share of the in-flight messages.
  */
+import type { Priority } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../limits.ts";
@@ -32,16 +33,37 @@ export function isOfTenant(page: QueuePage, slot: number): boolean {
   return page.queue.fair !== undefined && page.group(slot) > 0;
 }
 
+/** Whether the message is in a heap of `FairState` while it is ready, and not in its page's bitmaps. */
+export function isInReadyHeap(page: QueuePage, slot: number): boolean {
+  if (page.queue.fair === undefined) return false;
+  return page.group(slot) > 0 || priorityOf(page, slot) !== "normal";
+}
+
+/** Returns the priority of a message. */
+export function priorityOf(page: QueuePage, slot: number): Priority {
+  return page.job(slot)?.priority ?? "normal";
+}
+
 /** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
 export function tenantReady(page: QueuePage, slot: number): void {
   page.groupedReady += 1;
-  page.queue.fair?.changeReady(page.group(slot), referenceTo(page, slot), 1);
+  page.queue.fair?.changeReady(
+    page.group(slot),
+    referenceTo(page, slot),
+    priorityOf(page, slot),
+    1,
+  );
 }
 
 /** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
 export function tenantNotReady(page: QueuePage, slot: number): void {
   page.groupedReady -= 1;
-  page.queue.fair?.changeReady(page.group(slot), referenceTo(page, slot), -1);
+  page.queue.fair?.changeReady(
+    page.group(slot),
+    referenceTo(page, slot),
+    priorityOf(page, slot),
+    -1,
+  );
 }
 
 /** The fairness statistics of a queue. */

@@ -1,5 +1,6 @@
 /** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
 import type { Core } from "../core.ts";
+import { startTimeToLive } from "../jobs/job-index.ts";
 import { STATE } from "../pages/page.ts";
 import { detach, putDelayed } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
@@ -15,6 +16,7 @@ export function changeDelays(core: Core, queue: QueueState, changeMs: number): v
       core.touch(page);
       const time = Math.max(core.now, page.visibleAt(slot) + changeMs);
       detach(core, page, slot);
+      startTimeToLive(core, { page, slot }, time);
       putDelayed(core, page, slot, time);
     }
   }

@@ -16,7 +16,7 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   let chained = 0;
   for (const group of fifo.groups.all()) {
     messages += fifo.groups.messageCount(group);
-    const found = checkGroup(core, fifo, group);
+    const found = checkGroup(core, fifo, group, queue.jobs?.wakeupOf.has(group) === true);
     if (typeof found === "string") return `group ${group} ${found}`;
     chained += found;
   }
@@ -28,7 +28,12 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
 }
 
 /** Returns the length of the group's message list, or a description of what is wrong with the group. */
-function checkGroup(core: Core, fifo: FifoState, group: number): number | string {
+function checkGroup(
+  core: Core,
+  fifo: FifoState,
+  group: number,
+  mayBeParked: boolean,
+): number | string {
   const { groups } = fifo;
   const first = groups.first(group);
   let previous = NO_REFERENCE;
@@ -55,7 +60,7 @@ function checkGroup(core: Core, fifo: FifoState, group: number): number | string
   const page = first === NO_REFERENCE ? undefined : core.pool.pageOf(first);
   const state = page?.state(slotOf(first));
   const isReady = state === STATE.fresh || state === STATE.redelivered;
-  if (isReady !== groups.ticket(group) > 0)
+  if (isReady !== groups.ticket(group) > 0 && !(isReady && mayBeParked))
     return isReady
       ? "has a ready first message but no round-robin position"
       : "has a round-robin position but no ready first message";

@@ -8,7 +8,7 @@ import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../pages/page-pool.ts";
-import type { QueuePage } from "../queue.ts";
+import type { QueuePage, QueueState } from "../queue.ts";
 import type { FifoState } from "./fifo-state.ts";
 
 const FIFO_STATE = "the FIFO state of the queue";
@@ -50,7 +50,7 @@ export function unlink(core: Core, page: QueuePage, slot: number): void {
     return;
   }
   groups.setFirst(group, next);
-  if (next !== NO_REFERENCE) joinRoundIfReady(core, fifo, page, group);
+  if (next !== NO_REFERENCE) joinRoundIfReady(core, page.queue, group);
 }
 
 /** Removes a message from its group for deletion. An outbox message is already unlinked. */
@@ -111,7 +111,7 @@ export function groupReady(core: Core, page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = page.group(slot);
   if (fifo.groups.first(group) === referenceTo(page, slot))
-    joinRoundIfReady(core, fifo, page, group);
+    joinRoundIfReady(core, page.queue, group);
 }
 
 /** Updates the round after the message was detached from its state. */
@@ -142,16 +142,21 @@ export function refreshReadyHeads(
   readyHeads.rebuild(sequences, end);
 }
 
-/** Adds the group to the round if its head is ready. Called when the head, or the head's state, changes. */
-function joinRoundIfReady(core: Core, fifo: FifoState, page: QueuePage, group: number): void {
-  const { groups } = fifo;
+/** Whether the group has a head, and that head is ready. */
+export function hasReadyHead(pool: PagePool, { groups }: FifoState, group: number): boolean {
   const first = groups.first(group);
-  const pageOfFirst = core.pool.pageOf(first);
-  const state = pageOfFirst.state(slotOf(first));
-  const isReady = state === STATE.fresh || state === STATE.redelivered;
-  if (!isReady || groups.ticket(group) > 0) return;
-  fifo.readyHeads.add(pageOfFirst.firstSequence + slotOf(first));
+  const state = first === NO_REFERENCE ? STATE.dead : pool.pageOf(first).state(slotOf(first));
+  return state === STATE.fresh || state === STATE.redelivered;
+}
+
+/** Adds the group to the round if its head is ready. Called when the head, or the head's state, changes. */
+export function joinRoundIfReady(core: Core, queue: QueueState, group: number): void {
+  const fifo = must(queue.fifo, FIFO_STATE);
+  const { groups } = fifo;
+  if (!hasReadyHead(core.pool, fifo, group) || groups.ticket(group) > 0) return;
+  const first = groups.first(group);
+  fifo.readyHeads.add(core.pool.pageOf(first).firstSequence + slotOf(first));
   groups.joinRound(group, fifo.nextTicket);
   fifo.nextTicket += 1;
-  core.wake(page.queue);
+  core.wake(queue);
 }

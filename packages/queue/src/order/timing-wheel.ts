@@ -13,7 +13,7 @@
 import { assert, must } from "@kqueuey/base";
 import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../pages/lease-plane.ts";
 import type { Page } from "../pages/page.ts";
-import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
+import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../pages/page-pool.ts";
 
 const FINE = 1_024;
 const COARSE = 65_536;
@@ -87,6 +87,26 @@ export class TimingWheel {
       if (this.#unlink(this.#coarse, bucket, reference)) clearBit(this.#coarseBits, bucket);
     }
     this.#size -= 1;
+  }
+
+  /** Inserts the `count` slots after `first`, which was just inserted with their deadline. The page is not packed. */
+  insertRun(page: Page, first: number, count: number): void {
+    const lease = leaseOf(page);
+    const start = referenceTo(page, first);
+    const next = lease[first * LEASE_WORDS + NEXT_WORD] ?? NO_REFERENCE;
+    for (let i = 0; i < count; i++) {
+      lease[(first + i) * LEASE_WORDS + NEXT_WORD] = start + i + 1;
+      lease[(first + i + 1) * LEASE_WORDS + PREVIOUS_WORD] = start + i;
+    }
+    this.#join(start + count, next);
+    this.#size += count;
+  }
+
+  /** Removes the `count` slots after `first`, which must follow it in its bucket too. The page is not packed. */
+  removeRun(page: Page, first: number, count: number): void {
+    const next = leaseOf(page)[(first + count) * LEASE_WORDS + NEXT_WORD] ?? NO_REFERENCE;
+    this.#join(referenceTo(page, first), next);
+    this.#size -= count;
   }
 
   /** Returns the earliest deadline if it is at most `now`, otherwise -1. */
@@ -220,6 +240,11 @@ export class TimingWheel {
     assert(heads[bucket] === reference, "a slot must be in the bucket of its deadline");
     heads[bucket] = next;
     return next === NO_REFERENCE;
+  }
+
+  #join(previous: number, next: number): void {
+    this.#setLink(previous, NEXT_WORD, next);
+    if (next !== NO_REFERENCE) this.#setLink(next, PREVIOUS_WORD, previous);
   }
 
   #setLink(reference: number, word: number, to: number): void {

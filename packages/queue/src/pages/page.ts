@@ -27,8 +27,11 @@
  * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
  * References, links and ready bitmaps always use slot numbers.
  */
+
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Key } from "../dedup/key-index.ts";
+import { encodeOptionalJob, type Job } from "../jobs/job.ts";
+import type { NumberedTimer } from "../jobs/timer-heap.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
 import {
   baseFor,
@@ -90,6 +93,8 @@ export const PAGE_SECONDS_MAX = 0xffff;
 export const PAGE_UNIT_VERSION = 2;
 /** The unit version of a page with failure reasons, each of which follows its slot. */
 export const FAILED_PAGE_UNIT_VERSION = 3;
+/** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
+export const JOB_PAGE_UNIT_VERSION = 4;
 
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
@@ -142,13 +147,20 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   chain: Uint32Array | undefined = undefined;
   /** Only in standard queues, from the first ready message with a group. */
   tree: Uint32Array | undefined = undefined;
+  /** The job records by slot, from the first message that has one. Packing does not shrink this or the next array. */
+  jobs: (Job | undefined)[] | undefined = undefined;
+  expiryTimers: (NumberedTimer | undefined)[] | undefined = undefined;
+  /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
+  isInLogOrder = true;
   /** The number of slots assigned so far. */
   used = 0;
   /** The number of slots whose message has not been deleted. */
   live = 0;
   freshCount = 0;
   redeliveredCount = 0;
-  /** The number of ready messages with a group in a standard queue. These are not in the ready bitmaps. */
+  /**
+   * The number of ready messages with a group or a priority in a standard queue. These are not in the ready bitmaps.
+   */
   groupedReady = 0;
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
@@ -296,6 +308,27 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.live += 1;
     if (rest.second < this.oldestSecond) this.oldestSecond = rest.second;
     return slot;
+  }
+
+  /** Points a message at another body record. */
+  replaceBody(slot: number, entry: number, offset: number, sizeClass: number): void {
+    const at = this.row(slot) * BASE_WORDS;
+    const { base } = this;
+    this.isInLogOrder = false;
+    base[at] = entry;
+    base[at + 1] = (offset << 8) | this.flags(slot);
+    base[at + 3] = (this.group(slot) << 8) | sizeClass;
+    base[at + 5] = (Math.floor(entry / HIGH) << 24) | ((base[at + 5] ?? 0) & 0xff_ffff);
+  }
+
+  job(slot: number): Job | undefined {
+    return this.jobs?.[slot];
+  }
+
+  setJob(slot: number, job: Job | undefined): void {
+    if (this.jobs === undefined && job === undefined) return;
+    this.jobs ??= Array.from({ length: this.size }, () => undefined);
+    this.jobs[slot] = job;
   }
 
   /** Stops assigning slots. The unused slots are marked as dead. */
@@ -536,9 +569,19 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return word * 32 + (31 - Math.clz32(bits & -bits));
   }
 
+  /** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
+  get unitVersion(): number {
+    if (this.jobs?.some((job) => job !== undefined)) return JOB_PAGE_UNIT_VERSION;
+    for (let slot = 0; slot < this.used && this.queue.failures.size > 0; slot++) {
+      if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0)
+        return FAILED_PAGE_UNIT_VERSION;
+    }
+    return PAGE_UNIT_VERSION;
+  }
+
   encode(writer: ByteWriter): void {
-    // Use the newer version only when necessary, so that older builds can read the page.
-    writer.u8(this.#hasFailures() ? FAILED_PAGE_UNIT_VERSION : PAGE_UNIT_VERSION);
+    const version = this.unitVersion;
+    writer.u8(version);
     writer.u48(this.queue.id);
     writer.u48(this.firstSequence);
     writer.u48(this.baseSecond);
@@ -546,16 +589,10 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     writer.u16(this.used);
     writer.u16(this.live);
     for (let slot = 0; slot < this.used; slot++) {
-      if (this.state(slot) !== STATE.dead) this.#encodeSlot(writer, slot);
+      if (this.state(slot) === STATE.dead) continue;
+      this.#encodeSlot(writer, slot);
+      if (version === JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
     }
-  }
-
-  #hasFailures(): boolean {
-    if (this.queue.failures.size === 0) return false;
-    for (let slot = 0; slot < this.used; slot++) {
-      if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0) return true;
-    }
-    return false;
   }
 
   #encodeSlot(writer: ByteWriter, slot: number): void {

@@ -217,7 +217,8 @@ class QueueWithModel {
     const redeliveredPage = pages.firstReady(true);
     const page = redeliveredPage ?? pages.firstReady(false);
     const plain = page && page.firstSequence + page.nextReady(0, redeliveredPage !== undefined);
-    return [plain, fair && this.sequenceOf(fair.firstOfAll())];
+    const level = fair?.level("normal");
+    return [plain, level && this.sequenceOf(level.firstOfAll())];
   }
 
   expectSame(): void {

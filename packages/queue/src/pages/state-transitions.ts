@@ -9,10 +9,13 @@
  * must follow. In between, the message is "detached". A newly appended message is detached too. The transitions
  * into and out of the outbox build on these functions, in transfer/outbox.ts.
  */
+
 import { assert, unreachable } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import { afterLeaseEnded } from "../jobs/delivery-limits.ts";
+import { detachJob, startTimeToLive } from "../jobs/job-index.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
-import { isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
+import { isInReadyHeap, isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
 import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { takeSequence } from "../queue.ts";
@@ -101,7 +104,7 @@ export function putReady(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const redelivered = page.receivesHere(slot) > 0;
   page.setState(slot, redelivered ? STATE.redelivered : STATE.fresh);
-  if (isOfTenant(page, slot)) tenantReady(page, slot);
+  if (isInReadyHeap(page, slot)) tenantReady(page, slot);
   else if (page.setReady(slot, redelivered)) queue.pages.setReady(page, redelivered, true);
   queue.available += 1;
   if (queue.fifo !== undefined) groupReady(core, page, slot);
@@ -115,6 +118,12 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
   page.setVisibleAt(slot, time);
   core.wheel.insert(referenceTo(page, slot), time);
   page.queue.delayed += 1;
+}
+
+/** Makes a detached message delayed until `time`, or ready if that time has come. */
+export function putDue(core: Core, page: QueuePage, slot: number, time: number): void {
+  if (time > core.now) putDelayed(core, page, slot, time);
+  else putReady(core, page, slot);
 }
 
 /** Makes a detached message leased until `time`. Its lease words must already be written. */
@@ -134,7 +143,7 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
     case STATE.fresh:
     case STATE.redelivered: {
       const redelivered = state === STATE.redelivered;
-      if (isOfTenant(page, slot)) tenantNotReady(page, slot);
+      if (isInReadyHeap(page, slot)) tenantNotReady(page, slot);
       else if (page.clearReady(slot, redelivered)) queue.pages.setReady(page, redelivered, false);
       queue.available -= 1;
       break;
@@ -148,6 +157,7 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
       queue.inFlight -= 1;
       if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
+      if (queue.jobs !== undefined) afterLeaseEnded(core, queue, page.group(slot));
       break;
     default:
       assert(false, "only a ready, delayed or leased message can be detached");
@@ -164,6 +174,7 @@ export function deleteMessage(core: Core, page: QueuePage, slot: number): void {
 /** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
 export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
+  if (page.jobs !== undefined) releaseJob(core, page, slot);
   if (queue.fifo !== undefined) leaveGroup(core, page, slot);
   else if (isOfTenant(page, slot)) queue.fair?.tenants.release(page.group(slot));
   page.setState(slot, STATE.dead);
@@ -181,6 +192,17 @@ export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   else page.oldestSecond = Number.POSITIVE_INFINITY;
   // An empty queue keeps a small page for its next message, but frees a large one.
   if (queue.stored === 0) freeTail(core, queue);
+}
+
+/** Takes the job record from a detached message. A message that waited for it in its slot then takes its turn. */
+export function releaseJob(core: Core, page: QueuePage, slot: number): void {
+  const next = detachJob(core, page, slot);
+  if (next === undefined) return;
+  const dueAt = Math.max(core.now, next.page.job(next.slot)?.dueAt ?? 0);
+  core.touch(next.page);
+  detach(core, next.page, next.slot);
+  startTimeToLive(core, next, dueAt);
+  putDue(core, next.page, next.slot, dueAt);
 }
 
 function freeTail(core: Core, queue: QueueState): void {

@@ -2,14 +2,17 @@
  * Turns a command for a partitioned queue into commands for its partitions. The routes and request ids that are
  * computed here find messages and retry records that earlier processes stored, so they must never change.
  */
-import { ByteReader, ByteWriter } from "@kqueuey/base";
+
+import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
 import {
+  COMMAND,
   COMMAND_HEADER_BYTES,
   REQUEST_HASH,
   type RequestId,
   requestIdBytes,
 } from "../commands/command.ts";
+import { readSendJobs } from "../commands/job-commands.ts";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import { withContent } from "../dedup/request-hash.ts";
 import type { QueueId } from "../ids.ts";
@@ -22,7 +25,10 @@ export interface FifoPart {
   readonly position: number;
   /** The route of its message group. */
   readonly route: number;
-  /** Its keys and its body record. They share memory with the command. */
+  /** These and the bytes share memory with the command. */
+  readonly groupKey: Uint8Array;
+  readonly deduplicationKey: Uint8Array;
+  /** The whole message, as the command encodes it. */
   readonly bytes: Uint8Array;
 }
 
@@ -66,15 +72,26 @@ export function commandForPartition(command: Uint8Array, partition: QueueId): Ui
   return writer.view();
 }
 
-/** Returns the messages of a valid `sendFifo`. */
+/** Returns the messages of a valid `sendFifo` or `sendFifoJobs`. */
 export function splitFifoSend(command: Uint8Array): readonly FifoPart[] {
   const fields = queueIdOffset(command) + QUEUE_ID_BYTES;
   let at = fields + 2;
+  if (command[0] === COMMAND.sendFifoJobs) {
+    return readSendJobs(new ByteReader(command, fields), true).map((message, position) => {
+      const groupKey = must(message.options.groupKey, "the group key of a FIFO message");
+      const deduplicationKey = must(message.options.deduplicationKey, "a deduplication key");
+      const bytes = command.subarray(at, message.offset + message.length);
+      at += bytes.length;
+      return { position, route: routeOfKey(groupKey), groupKey, deduplicationKey, bytes };
+    });
+  }
   return Array.from({ length: new ByteReader(command, fields).u16() }, (_, position) => {
     const record = at + 2 * KEY_BYTES;
     const bytes = command.subarray(at, record + (bodyRecordLength(command, record) ?? 0));
     at += bytes.length;
-    return { position, route: routeOfKey(bytes), bytes };
+    const groupKey = bytes.subarray(0, KEY_BYTES);
+    const deduplicationKey = bytes.subarray(KEY_BYTES, 2 * KEY_BYTES);
+    return { position, route: routeOfKey(groupKey), groupKey, deduplicationKey, bytes };
   });
 }
 

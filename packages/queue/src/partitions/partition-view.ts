@@ -1,6 +1,6 @@
 /** The read-only view of the partitions that one Raft group holds. */
 import type { Core } from "../core.ts";
-import { KEY_BYTES, KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
+import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import { lookUpDuplicate } from "../operations/send-fifo.ts";
 import { splitFifoSend } from "./addressing.ts";
@@ -31,9 +31,9 @@ export class PartitionView {
     if (!isFifoSend) return true;
     const group: Key = new Uint32Array(KEY_WORDS);
     const deduplication: Key = new Uint32Array(KEY_WORDS);
-    return splitFifoSend(command).every(({ bytes }) => {
-      readKey(bytes, 0, group);
-      readKey(bytes, KEY_BYTES, deduplication);
+    return splitFifoSend(command).every(({ groupKey, deduplicationKey }) => {
+      readKey(groupKey, 0, group);
+      readKey(deduplicationKey, 0, deduplication);
       const original = lookUpDuplicate(this.#core, queue, { group, deduplication });
       return original === undefined && turnsAway(queue, group);
     });

@@ -48,10 +48,12 @@ export function drainStageOf(
 ): "sealed" | "quiet" | "finished" {
   const { sealedAtMs, keyedAtMs = Number.NEGATIVE_INFINITY, partition } = queue;
   if (sealedAtMs === undefined) return "sealed";
-  if (queue.nextSequence === partition?.firstNumber) return "finished";
+  if (queue.nextSequence === partition?.firstNumber && !queue.jobs?.schedules.size)
+    return "finished";
   const isFifo = queue.fifo !== undefined;
   if (nowMs < sealedAtMs + retryMs) return "sealed";
-  const isBusy = queue.stored > 0 || core.moves.of(queue.id)?.running !== undefined;
+  const records = (queue.jobs?.results.size ?? 0) + (queue.jobs?.schedules.size ?? 0);
+  const isBusy = queue.stored + records > 0 || core.moves.of(queue.id)?.running !== undefined;
   if (!isBusy && nowMs >= keyedAtMs + (isFifo ? retryMs : keyMs)) return "finished";
   return isFifo ? "sealed" : "quiet";
 }

@@ -16,6 +16,11 @@ export class ChainHash {
     this.#b = (b << 15) | (b >>> 17);
   }
 
+  /** Mixes in `count` words that start at `first` and increase by `step`. */
+  mixSeries(first: number, step: number, count: number): void {
+    for (let i = 0; i < count; i++) this.mix(first + i * step);
+  }
+
   /** Mixes in an integer from 0 to 2^53 - 1. */
   number(value: number): void {
     this.mix(value | 0);

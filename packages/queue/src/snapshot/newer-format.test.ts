@@ -9,14 +9,14 @@ import { UNIT_KIND, unitKey } from "./units.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 5,
-    queue: 16,
+    header: 6,
+    queue: 32,
     catalogue: 4,
-    page: 3,
+    page: 4,
     requests: 1,
     session: 1,
     moves: 2,
-    fifo: 1,
+    fifo: 2,
   };
   for (const [name, supported] of Object.entries(newest)) {
     const kind = Object.entries(UNIT_KIND).find(([each]) => each === name)?.[1] ?? -1;
@@ -26,11 +26,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(5))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(6))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(6))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(7))).toEqual({
     what: "entry 8",
-    found: 6,
-    supported: 5,
+    found: 7,
+    supported: 6,
   });
 });
 

@@ -11,14 +11,14 @@ import { UNIT_KIND } from "./units.ts";
  * The newest version that this build reads, by unit kind. Raise it whenever older builds could not read a new encoding.
  */
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
-  [UNIT_KIND.header, 5],
-  [UNIT_KIND.queue, 16],
+  [UNIT_KIND.header, 6],
+  [UNIT_KIND.queue, 32],
   [UNIT_KIND.catalogue, 4],
-  [UNIT_KIND.page, 3],
+  [UNIT_KIND.page, 4],
   [UNIT_KIND.requests, 1],
   [UNIT_KIND.session, 1],
   [UNIT_KIND.moves, 2],
-  [UNIT_KIND.fifo, 1],
+  [UNIT_KIND.fifo, 2],
 ]);
 
 /** Describes the version mismatch if the entry at `index` is newer than this build supports. */

@@ -2,8 +2,10 @@
  * Reads the message count of each queue from a checkpoint without loading the whole state. It decodes only the units
  * (separately stored parts of the checkpoint) that hold a queue's attributes and counters.
  */
+
 import { ByteReader } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
+import { GroupJobs } from "../jobs/queue-jobs.ts";
 import { decodeQueue } from "../queue.ts";
 import { UNIT_KIND, UnitTracker } from "./units.ts";
 
@@ -21,7 +23,7 @@ export function hasQueueCounts(key: number): boolean {
 /** Reads the counts from a queue unit. Returns undefined if the unit is malformed. */
 export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | undefined {
   const id = Math.floor(key / 8) as QueueId;
-  const deps = { units: new UnitTracker(), takeUnit: () => 1 };
+  const deps = { units: new UnitTracker(), takeUnit: () => 1, jobs: new GroupJobs() };
   const queue = decodeQueue(id, new ByteReader(bytes), deps);
   return queue === undefined ? undefined : { name: queue.name, messages: queue.stored };
 }

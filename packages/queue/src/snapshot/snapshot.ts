@@ -6,31 +6,37 @@
 
 import { ByteReader, type ByteWriter, encodeUtf8, equalBytes } from "@kqueuey/base";
 import { decodeMatchVector, type MatchVector } from "../commands/entry.ts";
+import { decodeFlag } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "../dedup/window-log.ts";
 import { ID_END, type QueueId, type SessionId } from "../ids.ts";
 import { findViolation } from "../invariants.ts";
+import { decodeJob } from "../jobs/job.ts";
+import { attachJob } from "../jobs/job-index.ts";
+import { loadRecordUnit, restoreJobTimers } from "../jobs/load-jobs.ts";
+import { RECORD_UNIT_VERSION } from "../jobs/record-table.ts";
 import {
   CLUSTER_TIME_END,
   DELETED_QUEUES_MAX,
   ENTRY_INDEX_END,
   FAILURE_BYTES_MAX,
   GROUPS_LEVEL,
+  JOBS_LEVEL,
   LEVEL_MAX,
   PARTITIONS_LEVEL,
 } from "../limits.ts";
-import { retainTenant, tenantReady } from "../order/fair.ts";
+import { isInReadyHeap, retainTenant, tenantReady } from "../order/fair.ts";
 import { FairState } from "../order/fair-state.ts";
 import { linkLast } from "../order/fifo.ts";
 import { decodeLease } from "../pages/lease-plane.ts";
 import {
   BASE_WORDS,
-  FAILED_PAGE_UNIT_VERSION,
   FLAG_FAILED,
   FLAG_LEASE,
   FLAG_ORIGIN,
   FLAG_REISSUED,
   FLAGS_ALL,
+  JOB_PAGE_UNIT_VERSION,
   ORIGIN_WORDS,
   PAGE_SLOTS_MAX,
   PAGE_SLOTS_MIN,
@@ -59,6 +65,8 @@ const RESTORED_HEADER_VERSION = 3;
 const GROUPS_HEADER_VERSION = 4;
 /** The header version from feature level 4. It has the same fields, and tells older versions that they are too old. */
 const PARTITIONS_HEADER_VERSION = 5;
+/** The same for feature level 5. */
+const JOBS_HEADER_VERSION = 6;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends TrackedUnit {
@@ -96,6 +104,7 @@ export class HeaderUnit extends TrackedUnit {
 }
 
 function headerVersionOf(core: Core): number {
+  if (core.level >= JOBS_LEVEL) return JOBS_HEADER_VERSION;
   if (core.level >= PARTITIONS_LEVEL) return PARTITIONS_HEADER_VERSION;
   if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
     return GROUPS_HEADER_VERSION;
@@ -240,7 +249,8 @@ export class CheckpointLoader {
     }
     // Load the groups first, because the messages are linked to them.
     for (const [number, bytes] of sortedEntries(this.#fifo)) {
-      if (!loadFifoUnit(core, this.#queues, number, bytes))
+      const load = bytes[0] === RECORD_UNIT_VERSION ? loadRecordUnit : loadFifoUnit;
+      if (!load(core, this.#queues, number, bytes))
         return "a message group or FIFO unit is malformed";
     }
     for (const [id, queue] of this.#queues) {
@@ -279,6 +289,7 @@ export class CheckpointLoader {
       queue.fifo?.groups.link();
       outbox.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
       for (const message of outbox) linkToLane(core, message);
+      restoreJobTimers(core, queue);
     }
     return true;
   }
@@ -319,6 +330,8 @@ function linkPage(core: Core, page: QueuePage, outbox: Slot[]): boolean {
     if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(slot);
     page.oldestSecond = Math.min(page.oldestSecond, second);
+    const job = page.job(slot);
+    if (job !== undefined) attachJob(core, page, slot, job);
     if (fifo !== undefined) {
       const group = page.group(slot);
       if (!fifo.groups.has(group)) return false;
@@ -327,7 +340,7 @@ function linkPage(core: Core, page: QueuePage, outbox: Slot[]): boolean {
     } else if (!linkToTenant(page, slot)) return false;
     if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
     else if (state === STATE.outbox) outbox.push({ page, slot });
-    else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
+    else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
     else page.setReady(slot, state === STATE.redelivered);
   }
   if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
@@ -393,7 +406,7 @@ function decodePage(
 ): QueuePage | undefined {
   const reader = new ByteReader(unit.bytes);
   const version = reader.u8();
-  if (version !== PAGE_UNIT_VERSION && version !== FAILED_PAGE_UNIT_VERSION) return undefined;
+  if (version < PAGE_UNIT_VERSION || version > JOB_PAGE_UNIT_VERSION) return undefined;
   if (reader.u48() !== unit.queue.id) return undefined;
   const firstSequence = reader.u48();
   const baseSecond = reader.u48();
@@ -411,18 +424,17 @@ function decodePage(
   page.saved = true;
   core.stored += live;
   let least = 0;
+  let lastEntry = 0;
   for (let i = 0; i < live; i++) {
     const slot = reader.u16();
     if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return undefined;
+    if (version === JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
+      page.setJob(slot, decodeJob(reader));
+    if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
+    lastEntry = page.entry(slot);
     least = slot + 1;
   }
-  const isAsWritten = (version === FAILED_PAGE_UNIT_VERSION) === hasFailures(page);
-  return reader.ok && reader.remaining === 0 && isAsWritten ? page : undefined;
-}
-
-function hasFailures(page: QueuePage): boolean {
-  for (let slot = 0; slot < page.used; slot++) if (page.failure(slot) !== "") return true;
-  return false;
+  return reader.ok && reader.remaining === 0 && version === page.unitVersion ? page : undefined;
 }
 
 function decodeSlot(

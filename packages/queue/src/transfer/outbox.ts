@@ -6,12 +6,15 @@
  * time at which it entered, and its lease duration is a tag: the index of its purpose times 2, plus 1 once it is
  * shipped.
  */
+
 import { must } from "@kqueuey/base";
 import type { OutboxItem } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
+import { carriedJob } from "../jobs/job.ts";
+import { attachJob } from "../jobs/job-index.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
 import { FLAG_LEASE, STATE } from "../pages/page.ts";
-import { deleteMessage, putReady } from "../pages/state-transitions.ts";
+import { deleteMessage, putReady, releaseJob } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { OutboxLane } from "./outbox-lane.ts";
 import { PURPOSES, type Purpose } from "./transfer-state.ts";
@@ -35,6 +38,9 @@ export function putOutbox(
   purpose: Purpose,
 ): void {
   const { queue } = page;
+  const job = carriedJob(page.job(slot));
+  releaseJob(core, page, slot);
+  if (job !== undefined) attachJob(core, page, slot, job);
   if (queue.fifo !== undefined) unlink(core, page, slot);
   const count = page.receiveCount(slot);
   const firstReceived = count === 0 ? 0 : page.firstReceived(slot);

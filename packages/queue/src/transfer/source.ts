@@ -2,9 +2,11 @@
  * Applies the commands of a transfer's source group: `ship`, `settleShipment` and `recall`. A shipped message stays in
  * the outbox until the target's result for it is logged, because only that result says which group owns it.
  */
+
 import { must } from "@kqueuey/base";
 import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
+import { countEvent } from "../jobs/job-events.ts";
 import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
 import {
@@ -99,18 +101,30 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
     setShipped(core, message, false);
     return;
   }
+  // A follow-up message does not belong in the queue whose outbox holds it.
+  if (item.purpose === "follow-up") {
+    countEvent(message.page.queue, "undeliverable");
+    deleteFromOutbox(core, message);
+    return;
+  }
   returnToQueue(core, message, returned);
   // Without one of these two steps, the message would go straight back into the outbox.
   if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
-  else if (result !== DELIVERY.omitted) failRefusedMove(core, item);
+  else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item);
+}
+
+function isPostponed(result: number): boolean {
+  return result === DELIVERY.omitted || result === DELIVERY.queueFull;
 }
 
 /** Whether a message that was not stored returns to its queue. Otherwise it waits for another shipment. */
 function isReturned(core: Core, item: ShippedItem, result: number): boolean {
   switch (item.purpose) {
     case "dead-letter":
+    case "retry":
+    case "follow-up":
       return result === DELIVERY.noQueue;
     case "move":
-      return result !== DELIVERY.omitted || core.moves.of(item.queue)?.running === undefined;
+      return !isPostponed(result) || core.moves.of(item.queue)?.running === undefined;
   }
 }

@@ -3,13 +3,21 @@
  * each source. A source begins a shipment only after it has logged the results of the previous one, so the results
  * of an older shipment are no longer needed.
  */
-import { DELIVERY, type LocatedMessage, readDeliver } from "../commands/transfer-commands.ts";
+
+import {
+  DELIVERY,
+  type LocatedMessage,
+  readDeliver,
+  usesJobFields,
+} from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
-import { FIFO_GROUPS_MAX } from "../limits.ts";
+import { carriedJob } from "../jobs/job.ts";
+import { exceedsHardLimits, storeMessage } from "../jobs/store-message.ts";
+import { FIFO_GROUPS_MAX, JOBS_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
-import { turnsAway } from "../partitions/sealed.ts";
+import { raiseLevel, turnsAway } from "../partitions/sealed.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
 export function applyDeliver(core: Core, call: Call): void {
@@ -38,7 +46,18 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   if (turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
+  const followUp = envelope.job?.followUp;
+  if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
+  const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
+  if (isOfMoveTask && queue.room <= 0) return DELIVERY.queueFull;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (usesJobFields(envelope)) raiseLevel(core, JOBS_LEVEL);
   core.touch(queue);
+  if (followUp !== undefined) {
+    const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };
+    storeMessage(core, queue, { options: followUp.options, offset, length, origin });
+    return DELIVERY.stored;
+  }
   const origin = {
     queue: envelope.originQueue,
     sequence: envelope.originSequence,
@@ -49,7 +68,8 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     countOnArrival: envelope.receiveCount,
     groupKey: envelope.groupKey,
   };
-  const arrival = { origin, firstReceived: envelope.firstReceivedMs, failure: envelope.failure };
+  const { firstReceivedMs: firstReceived, failure } = envelope;
+  const arrival = { origin, firstReceived, failure, job: carriedJob(envelope.job) };
   appendMovedMessage(core, queue, { entry, offset, sizeClass: sizeClassOf(length) }, arrival);
   core.addedBodies.add(entry, 1);
   return DELIVERY.stored;

@@ -23,7 +23,7 @@ import type { OutboxLane } from "./outbox-lane.ts";
  * Why a message is in an outbox. The purpose decides what the message takes along and what happens if the target
  * refuses it. The order must not change, because the index is persisted.
  */
-export const PURPOSES = ["dead-letter", "move"] as const;
+export const PURPOSES = ["dead-letter", "move", "retry", "follow-up"] as const;
 /** One of `PURPOSES`. */
 export type Purpose = (typeof PURPOSES)[number];
 

@@ -1,8 +1,10 @@
 /** The read-only view of outboxes and streams, from which the courier builds its commands. */
+
 import { ByteReader, type GroupId, type LogIndex, logIndex } from "@kqueuey/base";
 import { COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import { type Envelope, type OutboxItem, readShipmentId } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
+import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { queueId } from "../ids.ts";
 import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
@@ -119,6 +121,7 @@ export class TransferView {
     const { page, slot } = message;
     const { queue } = page;
     const envelope = this.#envelope(message);
+    const group = envelope.job?.followUp ? envelope.groupKey?.join() : page.group(slot);
     return {
       queue: queue.id,
       sequence: page.firstSequence + slot,
@@ -127,22 +130,26 @@ export class TransferView {
       entry: logIndex(page.entry(slot)),
       offset: page.offset(slot),
       bytes: sizeOfClass(page.sizeClass(slot)),
-      orderKey: envelope.isFifo ? `${queue.id}/${envelope.target}/${page.group(slot)}` : undefined,
+      orderKey: envelope.isFifo ? `${queue.id}/${envelope.target}/${group}` : undefined,
       envelope,
     };
   }
 
-  /** A dead letter keeps its history. A message that a task moves arrives like a new one, but keeps its id. */
+  /** A dead letter keeps its history. Any other message arrives like a new one, but keeps its id. */
   #envelope(message: Slot): Envelope {
     const { page, slot } = message;
     const origin = originFor(page, slot);
     const keepsHistory = purposeOf(message) === "dead-letter";
+    const job = page.job(slot);
+    const followUp = job?.followUp;
     return {
+      ...(job !== undefined && { job }),
+      ...(purposeOf(message) === "retry" && { isRetry: true }),
       target: page.targetQueue(slot),
-      isFifo: page.queue.fifo !== undefined,
+      isFifo: followUp?.isFifo ?? page.queue.fifo !== undefined,
       originQueue: origin.queue,
       originSequence: origin.sequence,
-      groupKey: origin.groupKey,
+      groupKey: followUp === undefined ? origin.groupKey : wordsOf(followUp.options.groupKey),
       sourceQueue: keepsHistory ? origin.source : 0,
       receiveCount: keepsHistory ? origin.countOnArrival : 0,
       firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
@@ -150,4 +157,11 @@ export class TransferView {
       failure: keepsHistory ? page.failure(slot) : "",
     };
   }
+}
+
+function wordsOf(bytes: Uint8Array | undefined): Key | undefined {
+  if (bytes === undefined) return undefined;
+  const key = new Uint32Array(KEY_WORDS);
+  readKey(bytes, 0, key);
+  return key;
 }

@@ -7,11 +7,14 @@ import type { ErrorCode } from "@kqueuey/contract";
 import type {
   CatalogueEntry,
   GrantedOutcome,
+  JobCounts,
   MoveTaskView,
   Outcome,
   Partition,
   QueueId,
   QueueView,
+  ResultView,
+  ScheduleView,
   Sequence,
 } from "@kqueuey/queue";
 import type { InspectQuery, InspectResult } from "./inspect-query.ts";
@@ -48,12 +51,35 @@ export type EngineRequest =
   | { readonly kind: "knowsReceive"; readonly command: Uint8Array }
   /** Asks how far a sealed partition has drained. */
   | { readonly kind: "drainStage"; readonly queueId: QueueId }
+  | SchedulesRequest
+  | ResultRequest
   | {
       readonly kind: "list";
       readonly prefix: string;
       readonly after: string;
       readonly limit: number;
     };
+
+/** A linearizable read of the schedules of a queue that is not partitioned. It needs feature level 5. */
+export interface SchedulesRequest {
+  readonly kind: "schedules";
+  readonly queueId: QueueId;
+  /** Selects one schedule. If it is empty, the reply has up to `limit` schedules whose names follow `after`. */
+  readonly name: string;
+  readonly after: string;
+  /** 1 to 100. A page of large definitions is shorter. */
+  readonly limit: number;
+}
+
+/** A linearizable read of a message's status, which waits up to `waitMs` for its end. It needs feature level 5. */
+export interface ResultRequest {
+  readonly kind: "result";
+  /** The queue to which the message was sent. */
+  readonly queueId: QueueId;
+  /** The 16-byte message id. */
+  readonly id: Uint8Array;
+  readonly waitMs: number;
+}
 
 /** A request with an optional call id, which identifies it in log output. */
 export type TracedRequest = EngineRequest & {
@@ -156,6 +182,8 @@ export type EngineReply =
   | {
       readonly kind: "described";
       readonly view: QueueView | undefined;
+      /** Absent if all counts are 0, and below feature level 5. */
+      readonly jobCounts?: JobCounts;
       /** For a partitioned queue, what the counts were added up from. It has no wire format. */
       readonly depths?: readonly PartitionDepth[];
     }
@@ -164,6 +192,14 @@ export type EngineReply =
   | { readonly kind: "drained"; readonly stage: "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
+  | {
+      readonly kind: "schedules";
+      /** Ordered by name. Undefined if the queue is not in this group. */
+      readonly schedules: readonly ScheduleView[] | undefined;
+      readonly hasMore: boolean;
+    }
+  /** The result is undefined if the queue is not in this group. */
+  | { readonly kind: "result"; readonly result: ResultView | undefined }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
   | { readonly kind: "known"; readonly isKnown: boolean }
   | { readonly kind: "listed"; readonly names: readonly string[] }

@@ -36,6 +36,12 @@ export type InspectQuery =
       readonly descending: boolean;
       readonly offset: number;
       readonly limit: number;
+    }
+  | {
+      /** Needs feature level 5. */
+      readonly kind: "history";
+      /** A queue or partition, or 0 for the totals of the group. */
+      readonly queueId: QueueId | 0;
     };
 
 /** The sort keys of the queue statistics. A key is encoded on the wire as its position in this list. */
@@ -101,6 +107,63 @@ export interface GroupDetails {
   readonly partitionedQueues?: number;
 }
 
+/** The limits that can hold back messages. A limit is encoded on the wire by its position in this list. */
+export const ACTIVE_LIMITS = ["rate", "in_flight", "group"] as const;
+/** The queue's rate limit, the queue's concurrency limit, or the limit or hold of a message group. */
+export type ActiveLimit = (typeof ACTIVE_LIMITS)[number];
+
+/** The failures, workers and active limit of a queue or partition. */
+export interface QueueActivity {
+  readonly id: QueueId;
+  /** Failed deliveries and expired leases, in thousandths per second. */
+  readonly failed: number;
+  /** The highest number of concurrent receives in the last 30 to 60 seconds. */
+  readonly workers: number;
+  readonly limit: ActiveLimit | undefined;
+}
+
+/** The workers of one partition. They cannot simply be added up, because a worker visits many partitions. */
+export interface PartitionedWorkers {
+  readonly parent: QueueId;
+  readonly workers: number;
+  readonly waiting: number;
+}
+
+/** The statistics that a group reports from feature level 5. */
+export interface GroupActivity {
+  /** The listed queues and partitions that have failures, workers or an active limit. */
+  readonly queues: readonly QueueActivity[];
+  /** The failure rate of the whole group. */
+  readonly failed: number;
+  /** The workers of all queues that have no partitions. */
+  readonly workers: number;
+  /** All partitions that have workers, regardless of the filter. */
+  readonly partitions: readonly PartitionedWorkers[];
+}
+
+/** The time between two samples of a history. Nodes of one cluster must agree on it. */
+export const HISTORY_INTERVAL_MS = 30_000;
+
+/** The message counts at one time, and the rates since the previous sample in thousandths per second. */
+export interface HistorySample {
+  readonly available: number;
+  readonly inFlight: number;
+  readonly delayed: number;
+  readonly oldestMs: number;
+  readonly sent: number;
+  readonly received: number;
+  readonly deleted: number;
+  readonly failed: number;
+}
+
+/** The samples that one replica has of a queue or of its whole group. */
+export interface GroupHistory {
+  /** The age of the newest sample. */
+  readonly ageMs: number;
+  /** Oldest first, `HISTORY_INTERVAL_MS` apart. */
+  readonly samples: readonly HistorySample[];
+}
+
 /** The result of an inspection query. */
 export type InspectResult =
   | { readonly kind: "no-queue" }
@@ -129,4 +192,7 @@ export type InspectResult =
       readonly queueCount: number;
       /** Present from feature level 3. */
       readonly details?: GroupDetails;
-    };
+      /** Present from feature level 5. */
+      readonly activity?: GroupActivity;
+    }
+  | ({ readonly kind: "history" } & GroupHistory);

@@ -24,6 +24,11 @@ export interface NodeConfig {
    * remaining nodes do not respond.
    */
   readonly bootstrap: boolean;
+  /**
+   * Lets a new cluster elect its first leader as soon as all its members are running. The simulator leaves this off, so
+   * that its recorded plans keep their timing.
+   */
+  readonly electsEarly?: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
   /** The waits of placement. */

@@ -25,10 +25,20 @@ export interface Net {
   send(to: NodeId, channel: Channel, frame: readonly Uint8Array[], urgency?: Urgency): boolean;
 }
 
+/** Evaluates cron expressions. It is a port because time zone data differs between hosts. */
+export interface Calendar {
+  /**
+   * Returns the Unix time in ms of the first tick after `afterMs`, which must be a whole second. Any other result,
+   * including undefined, counts as a failure, and the leader asks again a minute later.
+   */
+  next(cron: string, timeZone: string, afterMs: number): number | undefined;
+}
+
 /** All the I/O that a node engine needs. */
 export interface EnginePorts extends StoragePorts {
   readonly net: Net;
   readonly random: Random;
+  readonly calendar: Calendar;
   /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
   /** Asks the host to call `run` soon, because input is queued. It may be called many times. */

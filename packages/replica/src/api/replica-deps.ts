@@ -8,6 +8,7 @@ import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ClockAnchor } from "../clock/clock-anchor.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
+import type { TickSource } from "../jobs/tick-source.ts";
 import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
@@ -34,6 +35,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
   readonly budgets: SharedBudgets;
+  readonly ticks: TickSource;
   /** The highest incarnation of any replica of this group that this process has dropped, or 0. */
   readonly droppedIncarnation: number;
   /** Releases the memory that these body records occupied in the response budget. */

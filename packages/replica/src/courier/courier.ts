@@ -28,6 +28,7 @@ import type { PendingCommand } from "../leader/proposals.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Destinations } from "./destinations.ts";
+import { FullLanes } from "./full-lanes.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
@@ -69,6 +70,7 @@ export class Courier {
   readonly #groupPauses = new Map<number, number>();
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new Map<number, number>();
+  readonly #fullLanes = new FullLanes();
   readonly #destinations = new Destinations();
   /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
   readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
@@ -117,7 +119,8 @@ export class Courier {
     const catalogue = this.#deps.node.metadata()?.transfers;
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of this.#deps.machine().transfers.lanes) {
-      if (this.#queuePauses.has(lane.target)) continue;
+      if (this.#queuePauses.has(lane.target) || this.#fullLanes.isPaused(lane, this.#nowMs))
+        continue;
       const located = catalogue?.locate(lane.target) ?? "unknown";
       for (const where of located === PARTITIONED ? this.#groupsFor(lane) : [located]) {
         const lanes = sorted.get(where);
@@ -276,8 +279,11 @@ export class Courier {
     const own = this.#offers.get(group);
     // The results of an inherited shipment may belong to a copy that named other partitions.
     const offers = own?.number === number ? own.partitions : undefined;
-    for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
+    const shipment = this.#deps.machine().transfers.shipment(group);
+    this.#fullLanes.record(shipment, results, this.#nowMs);
+    for (const [position, message] of shipment.entries()) {
       if (message === undefined || results[position] === DELIVERY.stored) continue;
+      if (results[position] === DELIVERY.queueFull) continue;
       if (results[position] === DELIVERY.noQueue) {
         if (this.#isUndeliverable(message)) continue;
         results[position] = DELIVERY.omitted;

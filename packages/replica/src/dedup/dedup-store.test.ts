@@ -88,7 +88,7 @@ describe("DedupStore", () => {
     expect(synced).toHaveLength(3);
   });
 
-  test("the records of a busy minute are written within the following idle minute", () => {
+  test("the records of a busy minute are written without further entries", () => {
     const log = new ManualLog();
     const queue = queueId(1);
     log.write(creationOf(queue, "orders"));
@@ -104,12 +104,9 @@ describe("DedupStore", () => {
     log.write();
     const disk = new MemoryDisk();
     const { store } = restart(disk);
-    // A full minute has a thousand chunks, and three hundred maintenance runs happen before it is dropped.
-    const chunks = 50_000 / 2_500;
-    for (let run = 0; run < chunks * 0.3; run++) {
-      store.persist(log.machine);
-      disk.run();
-    }
+    while (log.machine.archiveStep()) {}
+    store.persist(log.machine);
+    disk.run();
     const records = restart(disk).known.flatMap((generation) => generation.chunks);
     expect(records.reduce((bytes, { length }) => bytes + length, 0)).toBeGreaterThan(50_000 * 13);
   });

@@ -26,13 +26,6 @@ const MAGIC = 0x5152_514b;
 const VERSION = 1;
 /** The number of 64 KiB chunks per write and fsync. Small batches rarely delay the WAL's own fsyncs. */
 const CHUNKS_PER_WRITE = 16;
-/**
- * How many chunks of a completed generation are archived per maintenance run, of which there are five a second. A
- * generation covers a minute and has up to a thousand chunks, all of which must be archived before the checkpointed
- * state drops the generation a minute later. Applying entries also archives chunks, but there may be few entries after
- * a busy minute.
- */
-const ARCHIVE_CHUNKS_PER_RUN = 5;
 /** The suffix of a file that is still being written. */
 const TEMP_SUFFIX = ".tmp";
 const PREFIXES = { calls: "requests", keys: "keys" } as const;
@@ -99,7 +92,6 @@ export class DedupStore {
 
   /** Writes the next generation that is not yet on disk, or else removes one expired file. */
   persist(machine: QueueMachine): void {
-    for (let chunk = 0; chunk < ARCHIVE_CHUNKS_PER_RUN; chunk++) machine.archiveNextChunk();
     if (this.#isBusy) return;
     const expired = new Set(this.#files);
     for (const generation of machine.archivedGenerations()) {

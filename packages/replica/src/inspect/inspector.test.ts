@@ -41,9 +41,11 @@ class Leader {
   constructor() {
     this.inspector = new Inspector({
       machine: () => this.log.machine,
+      history: { read: () => ({ ageMs: 0, samples: [] }) },
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
+        peakReceives: () => 0,
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

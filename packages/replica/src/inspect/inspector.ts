@@ -2,13 +2,21 @@
  * Serves the read-only peek, explain and queue statistics queries on the leader, from its in-memory message index.
  * Message bodies are read within the same memory budget as those of receives.
  */
-import type { MonotonicMs } from "@kqueuey/base";
-import { GROUPS_LEVEL, type MessageView, type QueueMachine, readBodyRecord } from "@kqueuey/queue";
+import { type MonotonicMs, monotonic } from "@kqueuey/base";
+import {
+  GROUPS_LEVEL,
+  JOBS_LEVEL,
+  type MessageView,
+  type QueueMachine,
+  readBodyRecord,
+} from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
-import { QueueRates, ZERO_RATES } from "./queue-rates.ts";
+import { groupActivity } from "./queue-activity.ts";
+import type { QueueHistory } from "./queue-history.ts";
+import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
 import {
   groupDetails,
   listPartitionStats,
@@ -21,7 +29,11 @@ type Reply = (reply: EngineReply) => void;
 /** The collaborators of {@link Inspector}. */
 export interface InspectorDeps {
   machine(): QueueMachine;
-  readonly receives: Pick<ReceiveHandler, "readBodies" | "waitingFor" | "lastReceiveMs">;
+  readonly receives: Pick<
+    ReceiveHandler,
+    "readBodies" | "waitingFor" | "lastReceiveMs" | "peakReceives"
+  >;
+  readonly history: Pick<QueueHistory, "read">;
 }
 
 /** Executes peek, explain and queue statistics queries. */
@@ -37,7 +49,7 @@ export class Inspector {
   /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, this.#deps.machine().stats());
+    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, readCounters(this.#deps.machine()));
   }
 
   /** Executes a query and replies once, after reading any bodies that it needs. */
@@ -52,6 +64,12 @@ export class Inspector {
         return;
       case "stats":
         respond(this.#queueStats(query));
+        return;
+      case "history":
+        respond({
+          kind: "history",
+          ...this.#deps.history.read(query.queueId, this.#nowMs ?? monotonic(0)),
+        });
         return;
     }
   }
@@ -104,7 +122,7 @@ export class Inspector {
     const machine = this.#deps.machine();
     const { receives } = this.#deps;
     const sources: QueueStatsSources = {
-      all: machine.stats(),
+      all: readCounters(machine),
       ratesOf: (queues) =>
         this.#nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, this.#nowMs),
       oldestSecond: (queue) => machine.oldestSecond(queue),
@@ -112,8 +130,20 @@ export class Inspector {
     };
     const result = listQueueStats(sources, query);
     if (machine.level < GROUPS_LEVEL) return result;
-    const details = groupDetails(machine, result.queues, listPartitionStats(sources, query));
-    return { details, ...result };
+    const partitions = listPartitionStats(sources, query);
+    const details = groupDetails(machine, result.queues, partitions);
+    if (machine.level < JOBS_LEVEL) return { details, ...result };
+    const activity = groupActivity(
+      {
+        machine,
+        rateOf: (counter, queues) =>
+          this.#nowMs === undefined ? 0 : this.#rates.rateOf(counter, queues, this.#nowMs),
+        peakReceives: (queue) => receives.peakReceives(queue),
+        ...sources,
+      },
+      [...result.queues, ...partitions],
+    );
+    return { details, activity, ...result };
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

@@ -1,18 +1,25 @@
 /**
- * Computes the send, receive and delete rates of queues. The state machine already has cumulative counters, so only the
- * last two samples of them are kept, five seconds apart. There is no timer: the leader samples when it gets a request,
- * and without requests there is no activity to measure.
+ * Computes the send, receive, delete and failure rates of queues. The state machine already has cumulative counters, so
+ * only the last two samples of them are kept, five seconds apart. There is no timer: the leader samples when it gets a
+ * request, and without requests there is no activity to measure.
  */
 import type { MonotonicMs } from "@kqueuey/base";
-import type { QueueId, QueueStats } from "@kqueuey/queue";
+import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
 
 const SAMPLE_INTERVAL_MS = 5_000;
 
-type Counters = Pick<QueueStats, "taken" | "granted" | "removed">;
+/** A queue's statistics, with the counts of two job events if it has had any. */
+export interface QueueCounters extends QueueStats {
+  /** The number of deliveries that a worker reported as failed or whose lease expired. */
+  readonly failures?: number;
+  /** The number of times that a receive reached a limit. */
+  readonly limitHits?: number;
+}
 
-interface Sample {
+/** The counters of all queues at one time. */
+interface CounterSample {
   readonly atMs: MonotonicMs;
-  readonly counters: ReadonlyMap<QueueId, Counters>;
+  readonly counters: ReadonlyMap<QueueId, QueueCounters>;
 }
 
 /** Rates in thousandths of a message per second. */
@@ -24,12 +31,13 @@ export interface Rates {
 
 /** The rates of an idle queue. */
 export const ZERO_RATES: Rates = { sent: 0, received: 0, deleted: 0 };
-const ZERO_COUNTERS: Counters = { taken: 0, granted: 0, removed: 0 };
+
+type Counter = "taken" | "granted" | "removed" | "failures" | "limitHits";
 
 /** The last two samples of all queues' counters. */
 export class QueueRates {
-  #before: Sample | undefined;
-  #last: Sample | undefined;
+  #before: CounterSample | undefined;
+  #last: CounterSample | undefined;
 
   /** Returns true if there is no sample yet or the last one is five seconds old. */
   isDue(nowMs: MonotonicMs): boolean {
@@ -37,25 +45,51 @@ export class QueueRates {
   }
 
   /** Stores the current counters and drops the older of the two previous samples. */
-  sample(nowMs: MonotonicMs, queues: readonly QueueStats[]): void {
+  sample(nowMs: MonotonicMs, queues: readonly QueueCounters[]): void {
     this.#before = this.#last;
     const counters = new Map(queues.map((queue) => [queue.id, queue]));
     this.#last = { atMs: nowMs, counters };
   }
 
   /** Returns the combined rates of `queues`, which are zero until there is an earlier sample. */
-  of(queues: readonly QueueStats[], nowMs: MonotonicMs): Rates {
-    const sample = this.#before ?? this.#last;
-    const elapsedMs = nowMs - (sample?.atMs ?? nowMs);
-    if (sample === undefined || elapsedMs <= 0) return ZERO_RATES;
-    let [taken, granted, removed] = [0, 0, 0];
-    for (const queue of queues) {
-      const before = sample.counters.get(queue.id) ?? ZERO_COUNTERS;
-      taken += Math.max(0, queue.taken - before.taken);
-      granted += Math.max(0, queue.granted - before.granted);
-      removed += Math.max(0, queue.removed - before.removed);
-    }
-    const rate = (count: number): number => Math.round((count * 1_000_000) / elapsedMs);
-    return { sent: rate(taken), received: rate(granted), deleted: rate(removed) };
+  of(queues: readonly QueueCounters[], nowMs: MonotonicMs): Rates {
+    return {
+      sent: this.rateOf("taken", queues, nowMs),
+      received: this.rateOf("granted", queues, nowMs),
+      deleted: this.rateOf("removed", queues, nowMs),
+    };
   }
+
+  /** Returns the combined rate of one counter of `queues`, in thousandths per second. */
+  rateOf(counter: Counter, queues: readonly QueueCounters[], nowMs: MonotonicMs): number {
+    const sample = this.#before ?? this.#last;
+    if (sample === undefined) return 0;
+    let count = 0;
+    for (const queue of queues)
+      count += increase(sample.counters.get(queue.id)?.[counter], queue[counter]);
+    return toRate(count, nowMs - sample.atMs);
+  }
+}
+
+/** Returns the current counters of all queues of a state machine. */
+export function readCounters(machine: QueueMachine): readonly QueueCounters[] {
+  return machine.stats().map((queue) => withEvents(machine, queue));
+}
+
+/** Adds the counts of a queue's job events to its statistics. */
+export function withEvents(machine: QueueMachine, queue: QueueStats): QueueCounters {
+  const events = machine.jobs.events(queue.id);
+  if (events === undefined) return queue;
+  const failures = (events.failed ?? 0) + (events.leaseExpired ?? 0);
+  return { failures, limitHits: events.limited ?? 0, ...queue };
+}
+
+/** Returns by how much a counter has grown. An absent counter is 0, and one that has decreased has not grown. */
+export function increase(before: number | undefined, now: number | undefined): number {
+  return Math.max(0, (now ?? 0) - (before ?? 0));
+}
+
+/** Converts a count within a period to thousandths per second. */
+export function toRate(count: number, elapsedMs: number): number {
+  return elapsedMs <= 0 ? 0 : Math.round((count * 1_000_000) / elapsedMs);
 }

@@ -18,6 +18,8 @@ import {
 } from "@kqueuey/queue";
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
+import { encodeCommand } from "../../../queue/test/commands.ts";
+import { jobOf, RAISE_TO_JOBS, sendJobsOf } from "../../test/job-commands.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { ReceiveRequest } from "../receives/receive-handler.ts";
@@ -75,11 +77,13 @@ class Bench {
   read: ReadIndexResult = { ok: true };
   readonly requests: RequestAdmission;
 
-  constructor() {
+  constructor(group = groupId(0)) {
     this.log.write(creationOf(QUEUE, "orders"));
     this.requests = new RequestAdmission(
       { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
+        group,
+        results: { submit: () => undefined },
         raft: { readIndex: () => this.read },
         reads: {
           add: (read) => {
@@ -88,6 +92,7 @@ class Bench {
           },
           remove: (context) => this.reads.delete(context),
         },
+        history: { read: () => ({ ageMs: 0, samples: [] }) },
         receives: {
           submit: (_ticket, request) => this.receives.push(request),
           expectSend: (_queue, _send, pending) => {
@@ -99,6 +104,7 @@ class Bench {
           knows: () => false,
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
+          peakReceives: () => 0,
           lastReceiveMs: () => undefined,
         },
         reconciler: { reply: (ticket, _queue, reply) => ticket.reply(reply) },
@@ -272,6 +278,41 @@ describe("a command", () => {
       "STORAGE_FULL",
     ]);
     expect(bench.proposed).toEqual([]);
+  });
+});
+
+describe("job control", () => {
+  test("a data group accepts a job command before it has followed the level of group 0", () => {
+    const command = sendJobsOf(QUEUE, jobOf("a", { priority: "high" }));
+    const proposals = [0, 1].map((group) => {
+      const leader = new Bench(groupId(group));
+      leader.log.write(
+        commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 4 })),
+      );
+      leader.submit({ kind: "command", command });
+      return leader.proposed.length;
+    });
+    expect(proposals).toEqual([0, 1]);
+  });
+
+  test("a description has job counts only from feature level 5 on, because earlier versions cannot read them", () => {
+    const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
+    const queue = queueId(2);
+    const leader = new Bench();
+    const { machine } = leader.log;
+    leader.log.write(creationOf(queue, "a.fifo", { attributes: { ...DEFAULT_ATTRIBUTES, fifo } }));
+    const messages = [{ size: 1, group: "a", deduplicationId: "a" }];
+    leader.log.write(encodeCommand({ op: "sendFifo", queue, messages }));
+    leader.log.receive(queue, 1);
+    expect(machine.jobs.counts(queue)?.blockedGroups).toBe(1);
+    const read = (): EngineReply | undefined => {
+      const { replies } = leader.submit({ kind: "describe", queueId: queue });
+      [...leader.reads.values()].at(-1)?.serve();
+      return replies[0];
+    };
+    expect(read()).toEqual({ kind: "described", view: machine.describe(queue) });
+    leader.log.write(RAISE_TO_JOBS);
+    expect(read()).toMatchObject({ jobCounts: { blockedGroups: 1 } });
   });
 });
 

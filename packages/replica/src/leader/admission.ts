@@ -2,14 +2,16 @@
  * Admission control on the leader. Each request is validated, rejected if too much is in flight or the disks are full,
  * and then proposed to the log or queued as a linearizable read.
  */
-import type { MonotonicMs, NodeId } from "@kqueuey/base";
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { CommandKind, DrainWindows, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   COMMAND,
+  carriesBodies,
   commandVersion,
   GROUPS_LEVEL,
   isKeyHash,
+  JOBS_LEVEL,
   KEY_WINDOW_MS,
   leasesOf,
   PARTITIONS_LEVEL,
@@ -24,8 +26,11 @@ import { failure } from "../api/engine-request.ts";
 import type { ReplicaLimits } from "../api/replica-deps.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
+import type { ResultWaits } from "../jobs/result-waits.ts";
+import { readSchedules } from "../jobs/schedule-page.ts";
 import { ADMINISTRATIVE } from "../metadata/queue-routing.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
+import { METADATA_GROUP } from "../placement/layout.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { PendingReads } from "./pending-reads.ts";
@@ -33,9 +38,12 @@ import type { PendingCommand } from "./proposals.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps {
+  readonly group: GroupId;
   readonly raft: Pick<Raft, "readIndex">;
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo" | "watch" | "knows"> &
     InspectorDeps["receives"];
+  readonly results: Pick<ResultWaits, "submit">;
+  readonly history: InspectorDeps["history"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
   role(): SoftState;
@@ -74,7 +82,7 @@ const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDO
 /** A linearizable read. */
 type Read = Extract<
   EngineRequest,
-  { kind: "describe" | "moveTasks" | "find" | "locate" | "isKnown" | "list" }
+  { kind: "describe" | "moveTasks" | "find" | "locate" | "isKnown" | "list" | "schedules" }
 >;
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
@@ -119,7 +127,13 @@ export class RequestAdmission {
       case "locate":
       case "isKnown":
       case "list":
+      case "schedules":
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
+        return;
+      case "result":
+        this.#submitRead(ticket, () =>
+          this.#deps.results.submit(ticket, request, nowMs + request.waitMs),
+        );
         return;
       case "watch":
         this.#deps.receives.watch(request.queueId, {
@@ -214,7 +228,8 @@ export class RequestAdmission {
     if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
-    const stores = SENDS.has(valid.kind) && !this.#deps.machine().isKnownRequest(command);
+    const stores =
+      storesBodies(valid.kind, command) && !this.#deps.machine().isKnownRequest(command);
     if (stores && this.#deps.isStorageFull()) {
       // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
       // that error only when no sends are in flight.
@@ -258,7 +273,8 @@ export class RequestAdmission {
       const results = machine.transfers.resultsOf(command);
       return results && { kind: "delivered", results };
     }
-    const isMoved = machine.partitions.turnsAway(of.queueId, command, of.kind === "sendFifo");
+    const isFifo = of.kind === "sendFifo" || of.kind === "sendFifoJobs";
+    const isMoved = machine.partitions.turnsAway(of.queueId, command, isFifo);
     return isMoved && !machine.isKnownRequest(command)
       ? { kind: "rejected", reason: "moved" }
       : undefined;
@@ -279,6 +295,10 @@ export class RequestAdmission {
   /** Returns true if every member supports this kind of command. */
   #isSupportedByAll(kind: CommandKind, command: Uint8Array): boolean {
     if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();
+    // A data group raises its own level for job control, because the caller has checked the level of group 0.
+    const lacksJobs =
+      this.#deps.group === METADATA_GROUP && this.#deps.machine().level < JOBS_LEVEL;
+    if (lacksJobs && commandVersion(command) > JOBS_LEVEL) return false;
     if (MAY_NEED_PARTITIONS.has(kind) && commandVersion(command) > PARTITIONS_LEVEL)
       return this.#deps.machine().level >= PARTITIONS_LEVEL;
     const needsGroups = ADMINISTRATIVE.has(kind) && commandVersion(command) > GROUPS_LEVEL;
@@ -373,7 +393,9 @@ export class RequestAdmission {
     const machine = this.#deps.machine();
     switch (request.kind) {
       case "describe":
-        return { kind: "described", view: machine.describe(request.queueId) };
+        return describe(machine, request.queueId);
+      case "schedules":
+        return readSchedules(machine, request);
       case "moveTasks":
         return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
       case "find":
@@ -394,4 +416,18 @@ export class RequestAdmission {
     ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
     return true;
   }
+}
+
+/** Returns true if a valid command stores a message body. An acknowledgement without one frees space. */
+function storesBodies(kind: CommandKind, command: Uint8Array): boolean {
+  if (SENDS.has(kind)) return true;
+  return (kind === "complete" || kind === "fireSchedule") && carriesBodies(command, kind);
+}
+
+/** Below feature level 5 the counts are left out, because an earlier version could not decode them. */
+function describe(machine: QueueMachine, queueId: QueueId): EngineReply {
+  const view = machine.describe(queueId);
+  const jobCounts = machine.level < JOBS_LEVEL ? undefined : machine.jobs.counts(queueId);
+  const hasCounts = jobCounts !== undefined && Object.values(jobCounts).some((count) => count > 0);
+  return { kind: "described", view, ...(hasCounts && { jobCounts }) };
 }

@@ -14,6 +14,9 @@ import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
+import type { QueueHistory } from "../inspect/queue-history.ts";
+import { ResultWaits } from "../jobs/result-waits.ts";
+import { ScheduleRunner } from "../jobs/schedule-runner.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
@@ -33,6 +36,7 @@ export interface LeadershipDeps {
   readonly node: Pick<
     ReplicaDeps,
     | "budgets"
+    | "ticks"
     | "readResponseBodies"
     | "paused"
     | "released"
@@ -48,6 +52,7 @@ export interface LeadershipDeps {
   readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
   readonly writes: Pick<WriteMonitor, "isIdle">;
   readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
+  readonly history: QueueHistory;
   readonly receiveRegistry: ReceiveRegistry;
   readonly unfinishedCheck: UnfinishedCheckTimer;
   readonly newCluster: NewClusterPeriod;
@@ -68,6 +73,10 @@ export class Leadership {
    */
   readonly heldLeases: HeldLeases = new Map();
   readonly receives: ReceiveHandler;
+  readonly results: ResultWaits = new ResultWaits({
+    machine: () => this.#deps.applier.machine,
+    isFull: () => this.#deps.node.budgets.pollsOfOthers() >= this.#deps.limits.waitingPollsMax,
+  });
   readonly admission: RequestAdmission;
   readonly #deps: LeadershipDeps;
   readonly #tasks: LeaderTasks;
@@ -81,9 +90,10 @@ export class Leadership {
     nowMs: () => this.#deps.nowMs(),
   });
   readonly #courier: Courier;
+  readonly #schedules: ScheduleRunner;
   readonly #usage: LeaderUsage = {
     proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
-    waitingPolls: () => this.receives.waiting,
+    waitingPolls: () => this.waitingPolls,
   };
   readonly #loggedBoots = new LoggedBoots();
   /**
@@ -103,7 +113,7 @@ export class Leadership {
       machine,
       propose,
       registry: deps.receiveRegistry,
-      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
+      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage) + this.results.size,
       readResponseBodies: node.readResponseBodies,
       paused: node.paused,
       released: (records) => node.released(records),
@@ -123,12 +133,17 @@ export class Leadership {
       bodyStatuses: () => deps.lost.statuses(),
       failed: (failure) => deps.storeFailed(failure),
     });
+    const isSuspended = (): boolean => this.#hold.isActive || !deps.fullDisks.acceptsSends;
+    this.#schedules = new ScheduleRunner({ machine, propose, isSuspended, ticks: node.ticks });
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
       supportedLevel,
+      group: deps.group,
       raft: deps.raft,
       receives: this.receives,
+      results: this.results,
+      history: deps.history,
       reads: this.reads,
       reconciler: this.#reconciler,
       role: () => deps.role(),
@@ -148,10 +163,16 @@ export class Leadership {
     });
   }
 
+  /** The number of long polls that wait for messages or for results. */
+  get waitingPolls(): number {
+    return this.receives.waiting + this.results.size;
+  }
+
   /** Expires long polls, undoes held leases that are due, and checks for restarted members. */
   tick(nowMs: MonotonicMs): void {
     const { lost, raft } = this.#deps;
     this.receives.tick(nowMs);
+    this.results.tick(nowMs);
     lost.tick(nowMs);
     this.#hold.tick(nowMs);
     this.#hasUnloggedBoot = this.#loggedBoots.hasUnloggedBoot(
@@ -172,6 +193,7 @@ export class Leadership {
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
     this.#courier.run(nowMs);
+    this.#schedules.run(nowMs, this.#deps.wallMs());
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#hold.isActive) return;
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
@@ -204,6 +226,7 @@ export class Leadership {
     this.admission.loseAll(leader);
     this.#reconciler.loseAll(leader);
     this.receives.loseAll(leader);
+    this.results.loseAll(leader);
   }
 
   /**

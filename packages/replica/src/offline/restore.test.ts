@@ -1,6 +1,6 @@
 /** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
-import { monotonic, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
-import { queueId } from "@kqueuey/queue";
+import { type GroupId, monotonic, must, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
+import { JOBS_LEVEL, queueId } from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
 import { beforeEach, expect, test } from "vitest";
@@ -14,6 +14,16 @@ import {
   sendOf,
   storagePortsOf,
 } from "../../test/engine-cluster.ts";
+import {
+  completeOf,
+  grantOf,
+  jobOf,
+  putScheduleOf,
+  resultOf,
+  sendJobsOf,
+  textsOf,
+} from "../../test/job-commands.ts";
+import { FEATURES } from "../wire/features.ts";
 import { DirectoryRestorer } from "./restore.ts";
 import { DirectoryVerifier, type VerifyResult } from "./verify.ts";
 
@@ -23,6 +33,7 @@ const HOUR_MS = 3_600_000;
 interface Backup {
   readonly manifest: Uint8Array;
   readonly chunks: readonly Uint8Array[];
+  readonly dataGroups?: ReadonlyMap<GroupId, Backup>;
 }
 
 /** Calls `tick` and runs the disk until `found` returns a value. */
@@ -56,11 +67,18 @@ class RestoreRun {
   readonly #disk: MemoryDisk;
   #failure: StoreFailure | "none" | undefined;
 
-  constructor(disk: MemoryDisk, node: number, manifest: Uint8Array, madeAtMs: WallTimeMs) {
+  constructor(
+    disk: MemoryDisk,
+    node: number,
+    { manifest, dataGroups: groups }: Omit<Backup, "chunks">,
+    madeAtMs: WallTimeMs,
+  ) {
     this.#disk = disk;
     const members = [1, 2, 3].map(nodeId);
     const options = { clusterId: CLUSTER, nodeId: nodeId(node), members, manifest, madeAtMs };
-    this.restorer = new DirectoryRestorer(options, storagePortsOf(disk));
+    const manifests = new Map([...(groups ?? [])].map(([id, each]) => [id, each.manifest]));
+    const dataGroups = groups && { dataGroups: { manifests, replicas: 3 } };
+    this.restorer = new DirectoryRestorer({ ...options, ...dataGroups }, storagePortsOf(disk));
   }
 
   do(step: "begin" | "finish"): StoreFailure | undefined {
@@ -73,11 +91,16 @@ class RestoreRun {
     return ended === "none" ? undefined : ended;
   }
 
-  accept(number: number, chunk: Uint8Array): boolean {
+  accept(number: number, chunk: Uint8Array, group = GROUP): boolean {
     let accepted: boolean | undefined;
-    this.restorer.accept(number, chunk, (result) => {
-      accepted = result.ok && result.value.accepted;
-    });
+    this.restorer.accept(
+      number,
+      chunk,
+      (result) => {
+        accepted = result.ok && result.value.accepted;
+      },
+      group,
+    );
     return this.#wait(() => accepted);
   }
 
@@ -87,15 +110,18 @@ class RestoreRun {
 }
 
 /** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
-function clusterFrom(backup: Backup, agoMs: number): EngineCluster {
-  const cluster = new EngineCluster(3);
+function clusterFrom(backup: Backup, agoMs: number, cluster = new EngineCluster(3)): EngineCluster {
   const madeAtMs = wallTime(cluster.wall - agoMs);
   for (const node of cluster.nodes) {
-    const restore = new RestoreRun(node.disk, node.id, backup.manifest, madeAtMs);
+    const restore = new RestoreRun(node.disk, node.id, backup, madeAtMs);
     expect(restore.do("begin")).toBeUndefined();
     for (const [number, chunk] of backup.chunks.entries()) {
       expect(restore.accept(number, chunk.with(0, (chunk[0] ?? 0) ^ 1))).toBe(false);
       expect(restore.accept(number, chunk)).toBe(true);
+    }
+    for (const [group, { chunks }] of backup.dataGroups ?? []) {
+      for (const [number, chunk] of chunks.entries())
+        expect(restore.accept(number, chunk, group)).toBe(true);
     }
     expect(restore.do("finish")).toBeUndefined();
     cluster.start(node);
@@ -136,10 +162,10 @@ function expectAllOf(cluster: EngineCluster): void {
 }
 
 /** Takes a snapshot of a running node. */
-function senderOf({ engine }: EngineNode): SnapshotSender {
+function senderOf({ engine }: EngineNode, group = GROUP): SnapshotSender {
   let sender: SnapshotSender | undefined;
   engine.schedule(() =>
-    engine.replica(GROUP)?.snapshot((made) => {
+    engine.replica(group)?.snapshot((made) => {
       if (made.ok) sender = made.value;
     }),
   );
@@ -157,6 +183,32 @@ test("a restored cluster has the backup's messages, and its time includes the ag
   const passed = (after.leader?.engine.clusterNow(GROUP, after.now) ?? 0) - then;
   expect(passed).toBeGreaterThan(HOUR_MS - 1_000);
   expect(passed).toBeLessThan(HOUR_MS + 60_000);
+});
+
+test("a cluster restored at feature level 5 has the results and replaced bodies, and continues its schedules", () => {
+  before = new EngineCluster(1, { features: FEATURES });
+  node = must(before.nodes[0], "a node");
+  before.start(node);
+  before.pass(3_000);
+  const execute = (command: Uint8Array): unknown => before.call(node, { kind: "command", command });
+  before.call(node, createOf(QUEUE, "orders"));
+  execute(sendJobsOf(QUEUE, jobOf("finished", { keepResultMs: 2 * HOUR_MS })));
+  execute(completeOf(grantOf(before.call(node, receiveOf(QUEUE)))));
+  for (const message of [jobOf("old", { slot: "a" }), jobOf("plain"), jobOf("new", { slot: "a" })])
+    execute(sendJobsOf(QUEUE, message));
+  execute(putScheduleOf(QUEUE, "tick", { everyMs: 30_000 }));
+  const read = (group: GroupId): Backup =>
+    readBackup(node.disk, senderOf(node, group), () => before.pass(10));
+  const dataGroups = new Map(node.engine.layout?.groups.map(({ id }) => [id, read(id)]));
+  const backup = { dataGroups, ...read(GROUP) };
+  const after = clusterFrom(backup, HOUR_MS, new EngineCluster(3, { features: FEATURES }));
+  const leader = must(after.leader, "a leader");
+  const { machine } = must(leader.engine.replica(GROUP), "a replica");
+  expect(machine.level).toBe(JOBS_LEVEL);
+  expect(after.pass(40_000, () => machine.available(QUEUE) === 3)).toBe(true);
+  expect(textsOf(after.call(leader, receiveOf(QUEUE)))).toEqual(["new", "plain", "tick"]);
+  const result = after.call(leader, resultOf(machine, { queueId: QUEUE, sequence: 1 }));
+  expect(result).toMatchObject({ result: { status: "done" } });
 });
 
 test("a cluster restored from a salvaged directory has the entries after its last checkpoint", () => {
@@ -203,7 +255,7 @@ test.each(["write", "sync", "rename"] as const)(
   (failing) => {
     const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
     const disk = new MemoryDisk();
-    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    const restore = new RestoreRun(disk, 1, backup, before.wall);
     expect(restore.do("begin")).toBeUndefined();
     for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
     disk.fault = (request) => (request === failing ? { code: "io", message: "broken" } : undefined);
@@ -216,7 +268,7 @@ test("a restore reports exactly one failure, whichever disk request of `finish` 
   /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
     const disk = new MemoryDisk();
-    const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+    const restore = new RestoreRun(disk, 1, backup, before.wall);
     restore.do("begin");
     for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
     let requests = 0;
@@ -236,7 +288,7 @@ test("a restore reports exactly one failure, whichever disk request of `finish` 
 test("a restore fails if the disk has no space for the checkpoint", () => {
   const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
-  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  const restore = new RestoreRun(disk, 1, backup, before.wall);
   restore.do("begin");
   for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
   disk.fault = (request, path) =>
@@ -249,7 +301,7 @@ test("a restore fails if the disk has no space for the checkpoint", () => {
 test("a restore fails if the clock anchor cannot be written", () => {
   const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
-  const restore = new RestoreRun(disk, 1, backup.manifest, before.wall);
+  const restore = new RestoreRun(disk, 1, backup, before.wall);
   expect(restore.do("begin")).toBeUndefined();
   for (const [number, chunk] of backup.chunks.entries()) restore.accept(number, chunk);
   disk.fault = (_request, path) =>
@@ -259,7 +311,7 @@ test("a restore fails if the clock anchor cannot be written", () => {
 
 test("a restore onto a full disk reports the lack of space rather than a non-empty directory", () => {
   const disk = new MemoryDisk();
-  const restore = new RestoreRun(disk, 1, new Uint8Array(0), before.wall);
+  const restore = new RestoreRun(disk, 1, { manifest: new Uint8Array(0) }, before.wall);
   const fault = { code: "no-space", message: "the disk is full" } as const;
   disk.fault = (request) => (request === "write" ? fault : undefined);
   const failure = { code: "no-space", message: expect.stringContaining(fault.message) };
@@ -273,7 +325,7 @@ test.each([
   before.kill(node);
   node.disk.crash();
   const openFiles = openFilesOf(node.disk);
-  const restore = new RestoreRun(node.disk, id, new Uint8Array(0), before.wall);
+  const restore = new RestoreRun(node.disk, id, { manifest: new Uint8Array(0) }, before.wall);
   expect(restore.do("begin")?.message).toContain("not empty");
   node.disk.run();
   expect(openFiles()).toEqual([]);
@@ -283,6 +335,6 @@ test.each([
 });
 
 test("a restore with an invalid manifest fails", () => {
-  const restore = new RestoreRun(new MemoryDisk(), 1, new Uint8Array(9), before.wall);
+  const restore = new RestoreRun(new MemoryDisk(), 1, { manifest: new Uint8Array(9) }, before.wall);
   expect(restore.do("begin")).toBeDefined();
 });

@@ -4,7 +4,7 @@
  * partition of the newest known one is sealed, so the reads themselves show whether the list was complete.
  */
 import { must } from "@kqueuey/base";
-import type { Partition, QueueId, QueueView } from "@kqueuey/queue";
+import type { JobCounts, Partition, QueueId, QueueView } from "@kqueuey/queue";
 import type { EngineReply, PartitionDepth } from "../api/engine-request.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
 import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
@@ -67,7 +67,21 @@ function sum(
   const depths = views.map(({ available, inFlight, delayed }, at): PartitionDepth => {
     return { partition: must(partitions[at], "a partition"), available, inFlight, delayed };
   });
-  return { kind: "described", view, depths };
+  const counts = replies.flatMap((reply) => (reply.kind === "described" && reply.jobCounts) || []);
+  const jobCounts = counts.length === 0 ? undefined : counts.reduce(addJobCounts);
+  return { kind: "described", view, depths, ...(jobCounts && { jobCounts }) };
+}
+
+function addJobCounts(one: JobCounts, other: JobCounts): JobCounts {
+  return {
+    availableHigh: one.availableHigh + other.availableHigh,
+    availableLow: one.availableLow + other.availableLow,
+    limitedGroups: one.limitedGroups + other.limitedGroups,
+    blockedGroups: one.blockedGroups + other.blockedGroups,
+    schedules: one.schedules + other.schedules,
+    slots: one.slots + other.slots,
+    results: one.results + other.results,
+  };
 }
 
 function isLastOfGeneration(partition: Partition | undefined): boolean {

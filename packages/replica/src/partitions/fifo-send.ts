@@ -37,7 +37,7 @@ export class FifoSend {
   /** The newest generation that has turned away all remaining messages. */
   #passed = -1;
 
-  /** `request` must hold a valid `sendFifo`. */
+  /** `request` must hold a valid `sendFifo` or `sendFifoJobs`. */
   constructor(deps: PartitionDeps, call: PartitionedCall, request: CommandRequest) {
     this.#deps = deps;
     this.#call = call;
@@ -150,7 +150,8 @@ function reasonOfRejection(reply: EngineReply): string | undefined {
   if (reply.kind === "failed") return isUncertain(reply) ? undefined : reply.message;
   // The caller would validate the batch against the new attributes, which may reject it.
   if (reply.kind === "described") return "the attributes of the queue are being changed";
-  return isRejected(reply, "limit-reached") ? "a partition has reached a limit" : undefined;
+  const isAtLimit = isRejected(reply, "limit-reached") || isRejected(reply, "queue-full");
+  return isAtLimit ? "a partition has reached a limit" : undefined;
 }
 
 function isUncertain(reply: EngineReply): boolean {

@@ -1,6 +1,6 @@
 /**
- * Serves the sends, receives and descriptions that name a partitioned queue, by calls to the groups of its partitions.
- * Calls that name a partition themselves, such as those with receipts, go to its group directly. See
+ * Serves the sends, receives, descriptions and result lookups that name a partitioned queue, by calls to the groups of
+ * its partitions. Calls that name a partition themselves, such as those with receipts, go to its group directly. See
  * docs/internals/groups/partitions.md.
  */
 import type { GroupId } from "@kqueuey/base";
@@ -18,6 +18,7 @@ import { METADATA_GROUP } from "../placement/layout.ts";
 import type { RequestHandle } from "../routing/router.ts";
 import { describePartitions } from "./describe.ts";
 import { FifoSend } from "./fifo-send.ts";
+import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
 import { Poll, PollLine } from "./poll-line.ts";
 import { StandardSend } from "./standard-send.ts";
@@ -28,7 +29,7 @@ const LINE_KEPT_MS = 60_000;
 
 const MALFORMED = failure(
   "MALFORMED_REQUEST",
-  "only a valid send, receive or description can name a partitioned queue",
+  "only a valid send, receive, description or result lookup can name a partitioned queue",
 );
 const TOO_MANY = failure("THROTTLED", "this node has too many calls in flight: retry shortly");
 
@@ -116,6 +117,7 @@ export class PartitionRouter {
     if (request.kind === "receive") this.#receive(request, open);
     else if (request.kind === "command") this.#send(request, open());
     else if (request.kind === "describe") describePartitions(this.#deps, open(), request.queueId);
+    else if (request.kind === "result") findResult(this.#deps, open(), request);
     else done(MALFORMED);
     return handle;
   }
@@ -162,8 +164,9 @@ export class PartitionRouter {
   #send(request: CommandRequest, call: PartitionedCall): void {
     const valid = validateCommand(request.command);
     const kind = valid.ok && valid.length === request.command.length ? valid.kind : undefined;
-    if (kind === "sendFifo") new FifoSend(this.#deps, call, request).start();
-    else if (kind === "send" || kind === "sendGrouped") {
+    if (kind === "sendFifo" || kind === "sendFifoJobs")
+      new FifoSend(this.#deps, call, request).start();
+    else if (kind === "send" || kind === "sendGrouped" || kind === "sendJobs") {
       this.#sends += 1;
       new StandardSend(this.#deps, call, request).start(this.#sends);
     } else call.end(MALFORMED);

@@ -4,7 +4,7 @@ import type { GrantedOutcome, QueueId } from "@kqueuey/queue";
 import type { Granted } from "../api/engine-request.ts";
 
 /** Builds an empty response. */
-export function emptyGrant(queue: QueueId): Granted {
+export function emptyGrant(queue: QueueId, pacing?: GrantedOutcome["pacing"]): Granted {
   const grant: GrantedOutcome = {
     kind: "granted",
     queueId: queue,
@@ -24,6 +24,7 @@ export function emptyGrant(queue: QueueId): Granted {
     originQueues: undefined,
     originSequences: undefined,
     sourceQueues: undefined,
+    ...(pacing !== undefined && { pacing }),
   };
   return { kind: "granted", grant, records: [], checked: true };
 }

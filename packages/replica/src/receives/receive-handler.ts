@@ -17,6 +17,7 @@ import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
+import { ReceivePeaks } from "../inspect/receive-peaks.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
 import { emptyGrant } from "./empty-grant.ts";
@@ -94,6 +95,7 @@ export class ReceiveHandler {
   readonly #undoRetries: GrantedOutcome[] = [];
   readonly #ownership = new GrantOwnership();
   readonly #lastReceives = new LastReceiveTimes();
+  readonly #peaks = new ReceivePeaks();
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
@@ -115,6 +117,11 @@ export class ReceiveHandler {
   /** Returns when the queue's last receive arrived, or undefined if none did since this node became leader. */
   lastReceiveMs(queue: QueueId): MonotonicMs | undefined {
     return this.#lastReceives.of(queue);
+  }
+
+  /** Returns the highest number of the queue's concurrent receives in the last 30 to 60 seconds. */
+  peakReceives(queue: QueueId): number {
+    return this.#peaks.of(queue, this.#nowMs);
   }
 
   /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
@@ -148,6 +155,7 @@ export class ReceiveHandler {
     const requestKey = requestKeyOf(request.command, { queue, attempt });
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
     if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
+    this.#peaks.record(queue, this.#waiters.openFor(queue) + 1, request.nowMs);
     const waiter: Waiter = {
       queue,
       // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
@@ -181,7 +189,7 @@ export class ReceiveHandler {
     } else if (machine.partitions.isSealed(queue)) {
       ticket.reply(rejected("moved"));
     } else if (request.waitMs === 0) {
-      ticket.reply(emptyGrant(queue));
+      ticket.reply(this.#emptyGrant(queue));
     } else if (this.#waiters.full) {
       ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
     } else {
@@ -194,6 +202,7 @@ export class ReceiveHandler {
   watch(queue: QueueId, watch: Watch): void {
     this.#lastReceives.record(queue, this.#nowMs, this.#deps.machine());
     this.#watches.add(queue, watch);
+    this.#peaks.record(queue, this.waitingFor(queue), this.#nowMs);
     this.#answerWatches(queue);
   }
 
@@ -232,7 +241,7 @@ export class ReceiveHandler {
     if (receive === undefined) return false;
     const { ticket: earlier, waiter } = receive;
     if (this.#waiters.cancel(waiter)) {
-      this.#reply(waiter, emptyGrant(waiter.queue));
+      this.#reply(waiter, this.#emptyGrant(waiter.queue));
       return false;
     }
     receive.untilMs = untilMs;
@@ -240,7 +249,7 @@ export class ReceiveHandler {
     receive.ticket = ticket;
     ticket.receive = waiter.serial;
     if (!earlier.cancelled) {
-      earlier.reply(emptyGrant(waiter.queue));
+      earlier.reply(this.#emptyGrant(waiter.queue));
     }
     return true;
   }
@@ -255,6 +264,8 @@ export class ReceiveHandler {
     // If unreserved messages are already available, no receive will wait for these.
     const isEmpty = machine.receivable(queue) <= this.#waiters.reserved(queue);
     if (!isEmpty && !this.#waiters.isAwaited(queue)) return pending;
+    // A limit may withhold the new messages, and the receives would then go through the log for nothing.
+    if (machine.jobs.isLimited(queue)) return pending;
     const attributes = machine.attributes(queue);
     const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
     if (count === 0) return pending;
@@ -304,6 +315,11 @@ export class ReceiveHandler {
     }
   }
 
+  /** An empty response also reports a limit, so that a worker does not prefetch when the limit lets messages out. */
+  #emptyGrant(queue: QueueId): EngineReply {
+    return emptyGrant(queue, this.#deps.machine().jobs.isNearLimit(queue) ? "limited" : undefined);
+  }
+
   #takeResumed(): void {
     for (const queue of this.#deps.paused.takeResumed()) this.#woken.add(queue);
   }
@@ -329,7 +345,7 @@ export class ReceiveHandler {
     for (;;) {
       const waiter = this.#waiters.takeExpired(nowMs);
       if (waiter === undefined) return;
-      this.#reply(waiter, emptyGrant(waiter.queue));
+      this.#reply(waiter, this.#emptyGrant(waiter.queue));
     }
   }
 
@@ -341,7 +357,8 @@ export class ReceiveHandler {
 
   /** Ends every waiting receive with an empty response. */
   endAll(): void {
-    for (const waiter of this.#waiters.takeAll()) this.#reply(waiter, emptyGrant(waiter.queue));
+    for (const waiter of this.#waiters.takeAll())
+      this.#reply(waiter, this.#emptyGrant(waiter.queue));
   }
 
   /** Redirects all waiting receives to the next leader after a step-down. */

@@ -234,5 +234,6 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     originSequences: grant.originSequences?.filter(stays),
     sourceQueues: grant.sourceQueues?.filter(stays),
     failures: grant.failures?.filter(stays),
+    keepsResult: grant.keepsResult?.filter(stays),
   };
 }

@@ -139,6 +139,11 @@ export class Router {
     return this.#calls.size;
   }
 
+  /** True if calls are waiting for a leader or for their retry delay. */
+  get hasWaitingCalls(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /** True if calls to data groups are waiting for the next `run`. */
   get hasUnstartedCalls(): boolean {
     return this.#unchecked.length > 0;
@@ -351,7 +356,8 @@ export class Router {
    */
   endPolls(): void {
     for (const call of this.#calls.values()) {
-      if (call.request.kind !== "receive" || call.waitUntilMs <= this.#nowMs) continue;
+      const isPoll = call.request.kind === "receive" || call.request.kind === "result";
+      if (!isPoll || call.waitUntilMs <= this.#nowMs) continue;
       call.waitUntilMs = this.#nowMs;
       if (call.state.kind !== "forwarded") continue;
       this.#withdraw(call);

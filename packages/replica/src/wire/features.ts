@@ -39,6 +39,9 @@ export const LEVEL_3 = "level-3";
 /** The node reads the formats of feature level 4, and hosts and reaches the partitions of queues. */
 export const LEVEL_4 = "level-4";
 
+/** The node reads the formats of feature level 5, and serves job control. */
+const LEVEL_5 = "level-5";
+
 /** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
@@ -66,18 +69,20 @@ export const FEATURES: readonly string[] = [
   LINEAGE,
   LEVEL_3,
   LEVEL_4,
+  LEVEL_5,
 ];
 
 /** The features below level 3. Tests use them to found a cluster that keeps all its queues in group 0. */
 export const FEATURES_WITHOUT_GROUPS: readonly string[] = FEATURES.filter(
-  (name) => name !== LEVEL_3 && name !== LEVEL_4,
+  (name) => name !== LEVEL_3 && name !== LEVEL_4 && name !== LEVEL_5,
 );
 
 /** Returns the highest feature level for which `supports` accepts the feature name. */
 export function highestLevel(supports: (feature: string) => boolean): number {
   if (!supports(LEVEL_2)) return 1;
   if (!supports(LEVEL_3)) return 2;
-  return supports(LEVEL_4) ? 4 : 3;
+  if (!supports(LEVEL_4)) return 3;
+  return supports(LEVEL_5) ? 5 : 4;
 }
 
 /** The maximum number of names in a frame. A frame with more is malformed. */

@@ -22,10 +22,16 @@ import {
   QUEUE_STATS_SORTS,
   type QueueStatsRow,
 } from "../api/inspect-query.ts";
+import { readActivity, readHistory, writeActivity, writeHistory } from "./inspect-activity.ts";
+import { decodeJobView, decodeRestriction, encodeJobView, encodeRestriction } from "./jobs.ts";
 
+/** Added to the state of a message if its job record follows. It occurs only from feature level 5 on. */
+const HAS_JOB = 0x80;
 const PEEK = 1;
 const EXPLAIN = 2;
 const STATS = 3;
+/** Needs feature level 5. */
+const HISTORY = 16;
 
 /** Encodes an inspection query. */
 export function encodeInspectQuery(writer: ByteWriter, query: InspectQuery): void {
@@ -52,6 +58,10 @@ export function encodeInspectQuery(writer: ByteWriter, query: InspectQuery): voi
       writer.u8(query.descending ? 1 : 0);
       writer.u32(query.offset);
       writer.u16(query.limit);
+      return;
+    case "history":
+      writer.u8(HISTORY);
+      writer.u48(query.queueId);
       return;
   }
 }
@@ -88,6 +98,8 @@ function readQuery(reader: ByteReader): InspectQuery | undefined {
       if (sort === undefined || names === undefined) return undefined;
       return { kind: "stats", search, names, sort, descending, offset, limit };
     }
+    case HISTORY:
+      return { kind: "history", queueId: readId(reader) ?? 0 };
     default:
       return undefined;
   }
@@ -96,6 +108,8 @@ function readQuery(reader: ByteReader): InspectQuery | undefined {
 const NO_QUEUE = 0;
 /** A result of statistics that is followed by the details of its group. */
 const STATS_WITH_DETAILS = 4;
+/** From feature level 5, the activity of a group precedes a result of statistics. */
+const STATS_WITH_ACTIVITY = 17;
 
 /** Encodes the result of an inspection query. */
 export function encodeInspectResult(writer: ByteWriter, result: InspectResult): void {
@@ -114,7 +128,7 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       writer.u8(EXPLAIN);
       writer.u48(why.deadLetterQueue ?? 0);
       writer.u48(why.ahead);
-      // Earlier versions ignore the last two flags, and never set them.
+      // Earlier versions ignore the flags of the fate, and never set them. A restriction needs feature level 5.
       writer.u8(
         flagsOf([
           why.isAheadInGroups,
@@ -122,8 +136,11 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
           why.isFull,
           why.fate === "expired",
           why.fate === "removed",
+          why.restriction !== undefined,
+          why.fate === "ttl-expired",
         ]),
       );
+      if (why.restriction !== undefined) encodeRestriction(writer, why.restriction);
       writer.u32(result.waiting);
       writer.u48(
         result.lastReceiveAgoMs === undefined ? 0 : Math.floor(result.lastReceiveAgoMs) + 1,
@@ -135,13 +152,11 @@ export function encodeInspectResult(writer: ByteWriter, result: InspectResult): 
       return;
     }
     case "stats":
-      writer.u8(result.details === undefined ? STATS : STATS_WITH_DETAILS);
-      writer.u32(result.found);
-      writer.u32(result.queueCount);
-      writeStats(writer, result.total);
-      writer.u16(result.queues.length);
-      for (const queue of result.queues) writeRow(writer, queue);
-      if (result.details !== undefined) writeDetails(writer, result.details);
+      writeStatsResult(writer, result);
+      return;
+    case "history":
+      writer.u8(HISTORY);
+      writeHistory(writer, result);
       return;
   }
 }
@@ -161,20 +176,49 @@ export function decodeInspectResult(reader: ByteReader): InspectResult | undefin
     case EXPLAIN:
       return readExplained(reader);
     case STATS:
-    case STATS_WITH_DETAILS: {
-      const found = reader.u32();
-      const queueCount = reader.u32();
-      const total = readStats(reader);
-      const queues = readList(reader, readRow);
-      if (queues === undefined) return undefined;
-      const result = { kind: "stats", queues, found, total, queueCount } as const;
-      if (kind === STATS) return result;
-      const details = readDetails(reader);
-      return details && { details, ...result };
+    case STATS_WITH_DETAILS:
+      return readStatsResult(reader, kind);
+    case STATS_WITH_ACTIVITY: {
+      const activity = readActivity(reader);
+      const result = readStatsResult(reader, reader.u8());
+      return activity && result && { activity, ...result };
+    }
+    case HISTORY: {
+      const history = readHistory(reader);
+      return history && { kind: "history", ...history };
     }
     default:
       return undefined;
   }
+}
+
+type StatsResult = Extract<InspectResult, { kind: "stats" }>;
+
+function writeStatsResult(writer: ByteWriter, result: StatsResult): void {
+  if (result.activity !== undefined) {
+    writer.u8(STATS_WITH_ACTIVITY);
+    writeActivity(writer, result.activity);
+  }
+  writer.u8(result.details === undefined ? STATS : STATS_WITH_DETAILS);
+  writer.u32(result.found);
+  writer.u32(result.queueCount);
+  writeStats(writer, result.total);
+  writer.u16(result.queues.length);
+  for (const queue of result.queues) writeRow(writer, queue);
+  if (result.details !== undefined) writeDetails(writer, result.details);
+}
+
+function readStatsResult(reader: ByteReader, kind: number): StatsResult | undefined {
+  if (kind !== STATS && kind !== STATS_WITH_DETAILS) return undefined;
+  const found = reader.u32();
+  const queueCount = reader.u32();
+  const total = readStats(reader);
+  const queues = readList(reader, readRow);
+  if (queues === undefined) return undefined;
+  const result = { kind: "stats", queues, found, total, queueCount } as const;
+  if (kind === STATS) return result;
+  const details = readDetails(reader);
+  return details && { details, ...result };
 }
 
 function writeRow(writer: ByteWriter, queue: QueueStatsRow): void {
@@ -251,6 +295,7 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
   const deadLetterId = reader.u48();
   const ahead = reader.u48();
   const flags = reader.u8();
+  const restriction = (flags & 32) === 0 ? undefined : decodeRestriction(reader);
   const waiting = reader.u32();
   const lastReceive = reader.u48();
   const message = reader.u8() === 0 ? undefined : readMessage(reader);
@@ -264,6 +309,8 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
     isFull: (flags & 4) !== 0,
     ...((flags & 8) === 0 ? {} : { fate: "expired" as const }),
     ...((flags & 16) === 0 ? {} : { fate: "removed" as const }),
+    ...((flags & 64) === 0 ? {} : { fate: "ttl-expired" as const }),
+    ...(restriction && { restriction }),
   };
   const lastReceiveAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
   return { kind: "explained", why, message, blocker, waiting, lastReceiveAgoMs };
@@ -308,7 +355,7 @@ function readMessage(reader: ByteReader): InspectedMessage | undefined {
 
 function writeView(writer: ByteWriter, view: InspectedMessage["view"]): void {
   writer.u48(view.sequence);
-  writer.u8(MESSAGE_STATES.indexOf(view.state));
+  writer.u8(MESSAGE_STATES.indexOf(view.state) | (view.job === undefined ? 0 : HAS_JOB));
   writer.u32(view.receiveCount);
   writer.u48(view.firstReceivedMs);
   writer.u48(view.untilMs === undefined ? 0 : view.untilMs + 1);
@@ -316,11 +363,13 @@ function writeView(writer: ByteWriter, view: InspectedMessage["view"]): void {
   writer.u48(view.originSequence);
   writer.u48(view.sourceQueue ?? 0);
   writer.text(view.failure);
+  if (view.job !== undefined) encodeJobView(writer, view.job);
 }
 
 function readView(reader: ByteReader): InspectedMessage["view"] | undefined {
   const at = reader.u48();
-  const state = MESSAGE_STATES[reader.u8()];
+  const stateByte = reader.u8();
+  const state = MESSAGE_STATES[stateByte & ~HAS_JOB];
   const receiveCount = reader.u32();
   const firstReceivedMs = reader.u48();
   const until = reader.u48();
@@ -328,6 +377,7 @@ function readView(reader: ByteReader): InspectedMessage["view"] | undefined {
   const originSequence = reader.u48();
   const sourceQueue = readId(reader);
   const failure = reader.text();
+  const job = (stateByte & HAS_JOB) === 0 ? undefined : decodeJobView(reader);
   if (at === 0 || state === undefined || originQueue === undefined || originSequence === 0) {
     return undefined;
   }
@@ -341,10 +391,11 @@ function readView(reader: ByteReader): InspectedMessage["view"] | undefined {
     originSequence: sequence(originSequence),
     sourceQueue,
     failure,
+    ...(job && { job }),
   };
 }
 
-type Stats = Extract<InspectResult, { kind: "stats" }>["total"];
+type Stats = StatsResult["total"];
 
 function writeStats(writer: ByteWriter, stats: Stats): void {
   writer.u48(stats.available);

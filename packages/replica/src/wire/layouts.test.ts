@@ -67,6 +67,14 @@ const FRAMES: Pinned<Frame> = [
 ];
 
 const REQUESTS: Pinned<EngineRequest> = [
+  [
+    "18010000000000016101620300",
+    { kind: "schedules", queueId: queueId(1), name: "a", after: "b", limit: 3 },
+  ],
+  [
+    "190100000000000707",
+    { kind: "result", queueId: queueId(1), id: new Uint8Array(16).fill(7), waitMs: 9 },
+  ],
   ["010506", { kind: "command", command: data }],
   ["02204e00000506", { kind: "receive", command: data, waitMs: 20_000 }],
   ["03010000000000", { kind: "describe", queueId: queueId(1) }],

@@ -7,11 +7,13 @@ import { groupId, logIndex } from "@kqueuey/base";
 import type {
   CatalogueState,
   GrantedOutcome,
+  JobOutcome,
   Outcome,
   RejectionReason,
   SentOutcome,
+  StoredMessage,
 } from "@kqueuey/queue";
-import { queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
+import { JOB_RESULTS, queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
 
 type Plain = Exclude<Outcome, GrantedOutcome>;
 
@@ -24,6 +26,8 @@ const SESSION = 6;
 const DELIVERED = 7;
 const MOVE = 8;
 const HELD = 16;
+/** Only the commands of feature level 5 have this outcome. */
+const JOB = 17;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -47,6 +51,7 @@ const REASONS: readonly RejectionReason[] = [
   "not-as-expected",
   "purged-recently",
   "moved",
+  "queue-full",
 ];
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
@@ -94,6 +99,10 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(DELIVERED);
       writer.blob(outcome.results);
       return;
+    case "job":
+      writer.u8(JOB);
+      encodeJob(writer, outcome);
+      return;
     case "move":
       writer.u8(MOVE);
       writer.raw(outcome.taskId);
@@ -116,6 +125,16 @@ function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
   );
   if (!hasSequences) return;
   for (let at = 0; at < count; at++) writer.u48(sequences?.[at] ?? firstSequence + at);
+}
+
+function encodeJob(writer: ByteWriter, { result, replayed, messages }: JobOutcome): void {
+  writer.u8(JOB_RESULTS.indexOf(result));
+  writer.u8(replayed ? 1 : 0);
+  writer.u8(messages.length);
+  for (const message of messages) {
+    writer.u48(message.queueId);
+    writer.u48(message.sequence);
+  }
 }
 
 /** Decodes an outcome. Returns undefined if the bytes are malformed. */
@@ -146,6 +165,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     }
     case DELIVERED:
       return { kind: "delivered", results: reader.blob() };
+    case JOB:
+      return decodeJob(reader);
     case MOVE: {
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       const moved = reader.u48();
@@ -154,6 +175,18 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     default:
       return undefined;
   }
+}
+
+function decodeJob(reader: ByteReader): JobOutcome | undefined {
+  const result = JOB_RESULTS[reader.u8()];
+  const replayed = reader.u8() === 1;
+  const messages: StoredMessage[] = [];
+  for (let left = reader.u8(); left > 0; left--) {
+    const [id, number] = [reader.u48(), reader.u48()];
+    if (id === 0 || number === 0) return undefined;
+    messages.push({ queueId: queueId(id), sequence: sequence(number) });
+  }
+  return result && { kind: "job", result, messages, replayed };
 }
 
 function decodeSent(reader: ByteReader): SentOutcome | undefined {

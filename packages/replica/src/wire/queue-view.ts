@@ -1,12 +1,17 @@
 /**
- * The wire format of a queue's description: its attributes, tags and message counts. A sealed partition's
- * ends with one more byte, so a description must be the last part of its frame.
+ * The wire format of a queue's description: its attributes, tags and message counts. It may end with a byte of flags
+ * and the fields that they announce, so a description must be the last part of its frame.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
-import type { FifoAttributes, QueueAttributes, QueueView, Texts } from "@kqueuey/queue";
-import { queueId } from "@kqueuey/queue";
+import type { FifoAttributes, JobCounts, QueueAttributes, QueueView, Texts } from "@kqueuey/queue";
+import { decodeJobAttributes, encodeJobAttributes, queueId } from "@kqueuey/queue";
+import { decodeJobCounts, encodeJobCounts } from "./jobs.ts";
 
+const SEALED = 1;
+/** This flag and the next one are set only from feature level 5 on. */
+const JOB_ATTRIBUTES = 2;
+const JOB_COUNTS = 4;
 const TEXTS_MAX = 64;
 /** The largest 32-bit duration, 49.7 days. Longer ones are clamped, as they are in the native API. */
 const LONGEST_MS = 0xffff_ffff;
@@ -18,7 +23,7 @@ const FIFO_KINDS: readonly (FifoAttributes["deduplicationScope"] | undefined)[] 
 ];
 
 /** Encodes a queue's description. */
-export function encodeView(writer: ByteWriter, view: QueueView): void {
+export function encodeView(writer: ByteWriter, view: QueueView, counts?: JobCounts): void {
   const { attributes } = view;
   writer.u48(view.id);
   writer.text(view.name);
@@ -45,11 +50,19 @@ export function encodeView(writer: ByteWriter, view: QueueView): void {
   writer.u48(view.outbox);
   writer.u32(view.noisyGroups);
   writer.u48(view.availableQuiet);
-  if (view.isSealed === true) writer.u8(1);
+  const flags =
+    (view.isSealed === true ? SEALED : 0) |
+    (attributes.jobs === undefined ? 0 : JOB_ATTRIBUTES) |
+    (counts === undefined ? 0 : JOB_COUNTS);
+  if (flags !== 0) writer.u8(flags);
+  if (attributes.jobs !== undefined) encodeJobAttributes(writer, attributes.jobs);
+  if (counts !== undefined) encodeJobCounts(writer, counts);
 }
 
 /** Decodes a queue's description. Returns undefined if the bytes are malformed. */
-export function decodeView(reader: ByteReader): QueueView | undefined {
+export function decodeView(
+  reader: ByteReader,
+): { readonly view: QueueView; readonly jobCounts?: JobCounts } | undefined {
   const id = reader.u48();
   const name = reader.text();
   const placement = reader.u32();
@@ -64,14 +77,16 @@ export function decodeView(reader: ByteReader): QueueView | undefined {
   const outbox = reader.u48();
   const noisyGroups = reader.u32();
   const availableQuiet = reader.u48();
-  const isSealed = reader.remaining > 0;
-  if ((isSealed && reader.u8() !== 1) || !reader.ok || id === 0) return undefined;
-  return {
-    ...(isSealed && { isSealed }),
+  const flags = reader.remaining > 0 ? readFlags(reader) : 0;
+  const jobs = (flags & JOB_ATTRIBUTES) === 0 ? undefined : decodeJobAttributes(reader);
+  const jobCounts = (flags & JOB_COUNTS) === 0 ? undefined : decodeJobCounts(reader);
+  if (!reader.ok || id === 0) return undefined;
+  const view: QueueView = {
+    ...((flags & SEALED) !== 0 && { isSealed: true }),
     id: queueId(id),
     name,
     placement,
-    attributes,
+    attributes: jobs === undefined ? attributes : { jobs, ...attributes },
     extra,
     tags,
     createdAtMs,
@@ -83,6 +98,13 @@ export function decodeView(reader: ByteReader): QueueView | undefined {
     noisyGroups,
     availableQuiet,
   };
+  return jobCounts === undefined ? { view } : { view, jobCounts };
+}
+
+function readFlags(reader: ByteReader): number {
+  const flags = reader.u8();
+  if (flags === 0 || flags > (SEALED | JOB_ATTRIBUTES | JOB_COUNTS)) reader.fail();
+  return flags;
 }
 
 function decodeAttributes(reader: ByteReader): QueueAttributes {

@@ -9,13 +9,16 @@ import {
   type Outcome,
   type QueueView,
   queueId,
+  type ScheduleView,
   sequence,
   sessionId,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { putScheduleOf } from "../../test/job-commands.ts";
 import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
+import { creationOf, ManualLog } from "../testing/manual-log.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);
@@ -290,6 +293,97 @@ const REPLIES: Pinned<EngineReply> = [
 ];
 
 pin("a reply", REPLY, REPLIES);
+
+const JOB_COUNTS = {
+  availableHigh: 1,
+  availableLow: 2,
+  limitedGroups: 3,
+  blockedGroups: 4,
+  schedules: 5,
+  slots: 6,
+  results: 7,
+};
+const JOB_VIEW = { ...VIEW, attributes: { ...VIEW.attributes, jobs: { maxMessages: 9 } } };
+const ATTEMPTS = [{ number: 1, failedAtMs: 2, failure: "no" }];
+const JOB = {
+  priority: "low",
+  slot: "a",
+  expiresAt: 8,
+  progress: "1/2",
+  keepsResult: true,
+  waitsForSlot: false,
+} as const;
+const SEEN_JOB = { ...SEEN, view: { ...SEEN.view, job: { ...JOB, attempts: ATTEMPTS } } };
+const RESULT = {
+  status: "done",
+  sequence: 2,
+  keepsResult: true,
+  value: data,
+  progress: "p",
+  failure: "f",
+} as const;
+
+function schedulesOf(): readonly ScheduleView[] | undefined {
+  const log = new ManualLog();
+  log.write(creationOf(queueId(1), "orders"), putScheduleOf(queueId(1), "a"));
+  const progress = { isPaused: true, nextTickMs: 3, lastTickMs: 4, lastSequence: 5 };
+  return log.machine.jobs
+    .schedules(queueId(1), { after: "", limit: 1 })
+    ?.map((each) => ({ ...each, ...progress }));
+}
+
+pin("a reply at feature level 5", REPLY, [
+  ["01010f", { kind: "outcome", outcome: { kind: "rejected", reason: "queue-full" } }],
+  [
+    "0111090101010000000000020000000000",
+    {
+      kind: "outcome",
+      outcome: {
+        kind: "job",
+        result: "completed",
+        replayed: true,
+        messages: [{ queueId: queueId(1), sequence: sequence(2) }],
+      },
+    },
+  ],
+  ["0201000000000009", grantOf(1, { replayed: true, pacing: "limited" })],
+  [
+    "0201000000000031",
+    grantOf(2, { replayed: true, pacing: "prioritized", keepsResult: Uint8Array.of(0, 1) }),
+  ],
+  ["0301", { kind: "described", view: JOB_VIEW }],
+  ["0301", { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS }],
+  [
+    "0901",
+    {
+      kind: "inspected",
+      result: { kind: "peeked", messages: [SEEN_JOB, SEEN], nextAfter: undefined },
+    },
+  ],
+  [
+    "09020000000000000000000000002002060000000000",
+    {
+      kind: "inspected",
+      result: {
+        kind: "explained",
+        why: {
+          ...UNKNOWN,
+          isNoisy: false,
+          isFull: false,
+          restriction: { reason: "group-rate", untilMs: 5 },
+        },
+        message: SEEN_JOB,
+        blocker: SEEN_JOB.view,
+        waiting: 0,
+        lastReceiveAgoMs: undefined,
+      },
+    },
+  ],
+  ["150000", { kind: "schedules", schedules: undefined, hasMore: false }],
+  ["15010101000100000000000161", { kind: "schedules", schedules: schedulesOf(), hasMore: true }],
+  ["1600", { kind: "result", result: undefined }],
+  ["1601030200000000000102050601700166", { kind: "result", result: RESULT }],
+]);
 
 test("a reply with an invalid enum value is rejected", () => {
   const reserved = { kind: "reserved", group: groupId(0), placement: 0, state: "active" } as const;

@@ -7,6 +7,7 @@ import { decodePartitions, encodePartitions, PARTITIONED, queueId, sequence } fr
 import type { EngineReply, SentMessage } from "../api/engine-request.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { decodeInspectResult, encodeInspectResult } from "./inspect.ts";
+import { decodeResult, decodeSchedules, encodeResult, encodeSchedules } from "./jobs.ts";
 import { decodeTasks, encodeTasks } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
 import { decodeView, encodeView } from "./queue-view.ts";
@@ -27,6 +28,9 @@ const DRAINED = 18;
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
+/** The kinds from here on answer requests that need the feature `level-5`. */
+const SCHEDULES = 21;
+const RESULT = 22;
 const DRAIN_STAGES = ["sealed", "quiet", "finished"] as const;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
@@ -52,7 +56,7 @@ export function writeReply(writer: ByteWriter, reply: EngineReply): void {
     case "described":
       writer.u8(DESCRIBED);
       writer.u8(reply.view === undefined ? 0 : 1);
-      if (reply.view !== undefined) encodeView(writer, reply.view);
+      if (reply.view !== undefined) encodeView(writer, reply.view, reply.jobCounts);
       break;
     case "tasks":
       writer.u8(TASKS);
@@ -81,6 +85,10 @@ export function writeReply(writer: ByteWriter, reply: EngineReply): void {
     case "drained":
     case "sentEach":
       encodePartitionReply(writer, reply);
+      break;
+    case "schedules":
+    case "result":
+      encodeJobReply(writer, reply);
       break;
     case "failed":
       writer.u8(FAILED);
@@ -119,6 +127,22 @@ function encodePartitionReply(
   }
 }
 
+function encodeJobReply(
+  writer: ByteWriter,
+  reply: Extract<EngineReply, { kind: "schedules" | "result" }>,
+): void {
+  if (reply.kind === "result") {
+    writer.u8(RESULT);
+    writer.u8(reply.result === undefined ? 0 : 1);
+    if (reply.result !== undefined) encodeResult(writer, reply.result);
+    return;
+  }
+  writer.u8(SCHEDULES);
+  writer.u8(reply.hasMore ? 1 : 0);
+  writer.u8(reply.schedules === undefined ? 0 : 1);
+  if (reply.schedules !== undefined) encodeSchedules(writer, reply.schedules);
+}
+
 /** Decodes a reply, which shares memory with `reader`. Returns undefined if the bytes are malformed. */
 export function decodeReply(reader: ByteReader): EngineReply | undefined {
   const kind = reader.u8();
@@ -128,7 +152,8 @@ export function decodeReply(reader: ByteReader): EngineReply | undefined {
     const granted = decodeGranted(reader);
     return granted && { group, ...granted };
   }
-  const reply = kind >= WATCHED ? decodePartitionReply(kind, reader) : decodeSmall(kind, reader);
+  const decodeLater = kind >= SCHEDULES ? decodeJobReply : decodePartitionReply;
+  const reply = kind >= WATCHED ? decodeLater(kind, reader) : decodeSmall(kind, reader);
   return reader.ok && reader.remaining === 0 ? reply : undefined;
 }
 
@@ -140,8 +165,8 @@ function decodeSmall(kind: number, reader: ByteReader): EngineReply | undefined 
     }
     case DESCRIBED: {
       if (reader.u8() === 0) return { kind: "described", view: undefined };
-      const view = decodeView(reader);
-      return view === undefined ? undefined : { kind: "described", view };
+      const description = decodeView(reader);
+      return description && { kind: "described", ...description };
     }
     case TASKS: {
       if (reader.u8() === 0) return { kind: "tasks", tasks: undefined };
@@ -193,6 +218,19 @@ function decodePartitionReply(kind: number, reader: ByteReader): EngineReply | u
     messages.push({ queueId: queueId(id), sequence: sequence(number), isDuplicate });
   }
   return { kind: "sentEach", messages };
+}
+
+function decodeJobReply(kind: number, reader: ByteReader): EngineReply | undefined {
+  if (kind === RESULT) {
+    if (reader.u8() === 0) return { kind: "result", result: undefined };
+    const result = decodeResult(reader);
+    return result && { kind: "result", result };
+  }
+  if (kind !== SCHEDULES) return undefined;
+  const hasMore = reader.u8() === 1;
+  if (reader.u8() === 0) return { kind: "schedules", schedules: undefined, hasMore };
+  const schedules = decodeSchedules(reader);
+  return schedules && { kind: "schedules", schedules, hasMore };
 }
 
 /** Omits the creation parameters, because only the leader resumes an unfinished creation. */

@@ -1,6 +1,6 @@
 /** The wire format of the requests that a node forwards to the leader. See frame.ts for the enclosing frame. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import { queueId } from "@kqueuey/queue";
+import { MESSAGE_ID_BYTES, queueId } from "@kqueuey/queue";
 import type { CommandRequest, EngineRequest, ReceiveRequest } from "../api/engine-request.ts";
 import { decodeInspectQuery, encodeInspectQuery } from "./inspect.ts";
 
@@ -22,6 +22,9 @@ const KNOWS_RECEIVE = 21;
 const DRAIN_STAGE = 22;
 /** Precedes a command or a receive for a partitioned queue: u8 flags · u32 route · the request. */
 const ROUTED = 23;
+/** The kinds from here on need the feature `level-5`. */
+const SCHEDULES = 24;
+const RESULT = 25;
 const HAS_ROUTE = 1;
 const MAY_BE_RETRY = 2;
 const ABOUT_QUEUE = {
@@ -82,6 +85,19 @@ export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
       writer.text(request.prefix);
       writer.text(request.after);
       writer.u16(request.limit);
+      break;
+    case "schedules":
+      writer.u8(SCHEDULES);
+      writer.u48(request.queueId);
+      writer.text(request.name);
+      writer.text(request.after);
+      writer.u16(request.limit);
+      break;
+    case "result":
+      writer.u8(RESULT);
+      writer.u48(request.queueId);
+      writer.raw(request.id);
+      writer.u32(request.waitMs);
       break;
     case "inspect":
       writer.u8(INSPECT);
@@ -171,8 +187,31 @@ function readRequest(
       return query === undefined ? undefined : { kind: "inspect", query };
     }
     default:
-      return undefined;
+      return readJobRequest(reader, kind);
   }
+}
+
+function readJobRequest(reader: ByteReader, kind: number): EngineRequest | undefined {
+  const id = reader.u48();
+  if (id === 0 || (kind !== SCHEDULES && kind !== RESULT)) return undefined;
+  const about = { queueId: queueId(id) };
+  const request: EngineRequest =
+    kind === SCHEDULES
+      ? {
+          kind: "schedules",
+          name: reader.text(),
+          after: reader.text(),
+          limit: reader.u16(),
+          ...about,
+        }
+      : // The id is copied, so that a long poll does not retain the frame's buffer.
+        {
+          kind: "result",
+          id: new Uint8Array(reader.raw(MESSAGE_ID_BYTES)),
+          waitMs: reader.u32(),
+          ...about,
+        };
+  return reader.ok && reader.remaining === 0 ? request : undefined;
 }
 
 function readAboutQueue(

@@ -4,76 +4,19 @@
  */
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Authorizer } from "./authorizer.ts";
+import {
+  authorizeAgain,
+  type ChargedRequests,
+  createCallGuard,
+  type QueueCall,
+} from "./call-guard.ts";
+import { guardJobCalls } from "./guarded-jobs.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
-import { failureBytes, messageBytes, queueTextBytes } from "./limits/sent-bytes.ts";
-import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
+import { failureBytes, messageBytes, progressBytes, queueTextBytes } from "./limits/sent-bytes.ts";
+import { authorizeRedrive, authorizeSource } from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
-import { CALL_PERMISSIONS } from "./required-permissions.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
-
-type TargetQueues = readonly (string | undefined)[];
-
-type QueueCall = Exclude<keyof Broker, "listQueues" | "listQueueStats" | "clusterStatus">;
-
-type Call<Rest extends unknown[], T> = (
-  context: CallContext,
-  queue: string,
-  ...rest: Rest
-) => Promise<T>;
-
-/**
- * Wraps one broker method with the checks. `targetsOf` returns the other queues that the call causes messages to be
- * sent to.
- */
-type GuardCall = <Rest extends unknown[], T>(
-  name: QueueCall,
-  call: Call<Rest, T>,
-  targetsOf?: ((...rest: Rest) => TargetQueues) | undefined,
-  /** The bytes that the call counts against the rate limit. */
-  sizeOf?: (...rest: Rest) => number,
-) => Call<Rest, T>;
-
-/**
- * The requests that a list call has already charged to the rate limit. One SQS request may list queues many times and
- * then start a move task, all with the same context, and it counts as one call.
- */
-type ChargedRequests = WeakSet<CallContext>;
-
-function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
-  return (name, call, targetsOf, sizeOf) => {
-    const required = CALL_PERMISSIONS[name];
-    const checked: typeof call = (context, queue, ...rest) => {
-      let rejection = authorizer.authorize(context, name, queue);
-      if (targetsOf !== undefined) {
-        for (const other of targetsOf(...rest)) {
-          if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);
-        }
-      }
-      if (rejection !== undefined) {
-        authorizer.recordAudit(context, name, queue, rejection);
-        return Promise.reject(rejection);
-      }
-      if (required !== "see" && !(name === "startMoveTask" && charged.has(context))) {
-        const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0);
-        if (throttled !== undefined) return Promise.reject(throttled);
-      }
-      const done = call(context, queue, ...rest);
-      if (required === "manage") {
-        done.then(
-          () => authorizer.recordAudit(context, name, queue),
-          (error: unknown) => authorizer.recordAudit(context, name, queue, error),
-        );
-      }
-      return done;
-    };
-    return (context, queue, ...rest) => {
-      const { pending } = authorizer;
-      if (pending === undefined) return checked(context, queue, ...rest);
-      return pending.then(() => checked(context, queue, ...rest));
-    };
-  };
-}
 
 /** Returns a broker that checks every call with `authorizer`. */
 export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
@@ -82,25 +25,19 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
   return {
     ...guardClusterCalls(broker, authorizer, charged),
-    createQueue: guarded(
-      "createQueue",
-      createQueue,
-      ({ attributes }) => [attributes.deadLetter?.queue],
-      queueTextBytes,
-    ),
+    ...guardJobCalls(broker, authorizer, guarded),
+    createQueue: guarded("createQueue", createQueue, {
+      movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
+      sizeOf: queueTextBytes,
+    }),
     describeQueue: guarded("describeQueue", (...args) => broker.describeQueue(...args)),
-    setQueueAttributes: guarded(
-      "setQueueAttributes",
-      setQueueAttributes,
-      ({ attributes }) => [attributes.deadLetter?.queue],
-      queueTextBytes,
-    ),
-    replaceText: guarded(
-      "replaceText",
-      (...args) => broker.replaceText(...args),
-      undefined,
-      ({ to }) => Buffer.byteLength(to),
-    ),
+    setQueueAttributes: guarded("setQueueAttributes", setQueueAttributes, {
+      movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
+      sizeOf: queueTextBytes,
+    }),
+    replaceText: guarded("replaceText", (...args) => broker.replaceText(...args), {
+      sizeOf: ({ to }) => Buffer.byteLength(to),
+    }),
     deleteQueue: guarded("deleteQueue", (...args) => broker.deleteQueue(...args)),
     purgeQueue: guarded("purgeQueue", (...args) => broker.purgeQueue(...args)),
     pauseQueue: guarded("pauseQueue", (...args) => broker.pauseQueue(...args)),
@@ -121,30 +58,24 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
         (holder) => authorizer.authorize(context, "peekMessages", holder) === undefined,
       ),
     ),
-    startMoveTask: guarded(
-      "startMoveTask",
-      startAuthorizedMove(broker, authorizer),
-      ({ destination }) => [destination],
-    ),
+    startMoveTask: guarded("startMoveTask", startAuthorizedMove(broker, authorizer), {
+      movesTo: ({ destination }) => [destination],
+    }),
     listMoveTasks: guarded("listMoveTasks", (...args) => broker.listMoveTasks(...args)),
     cancelMoveTask: guarded("cancelMoveTask", (...args) => broker.cancelMoveTask(...args)),
-    send: guarded("send", (...args) => broker.send(...args), undefined, messageBytes),
-    sendPacked: guarded(
-      "sendPacked",
-      (...args) => broker.sendPacked(...args),
-      undefined,
-      ({ bytes }) => bytes.length,
-    ),
+    send: guarded("send", (...args) => broker.send(...args), { sizeOf: messageBytes }),
+    sendPacked: guarded("sendPacked", (...args) => broker.sendPacked(...args), {
+      sizeOf: ({ bytes }) => bytes.length,
+    }),
     receive: guarded("receive", receiveWhileAuthorized(broker, authorizer)),
     tombstone: guarded("tombstone", (...args) => broker.tombstone(...args)),
     tombstoneRuns: guarded("tombstoneRuns", (...args) => broker.tombstoneRuns(...args)),
-    extend: guarded("extend", (...args) => broker.extend(...args)),
-    release: guarded(
-      "release",
-      (...args) => broker.release(...args),
-      undefined,
-      (...[entries]) => failureBytes(entries),
-    ),
+    extend: guarded("extend", (...args) => broker.extend(...args), {
+      sizeOf: (...[entries]) => progressBytes(entries),
+    }),
+    release: guarded("release", (...args) => broker.release(...args), {
+      sizeOf: (...[entries]) => failureBytes(entries),
+    }),
   };
 }
 
@@ -181,6 +112,22 @@ function guardClusterCalls(
       if (sees === undefined) return broker.listQueueStats(context, query);
       return listVisibleQueueStats(broker, context, { sees, ...query });
     },
+    getQueueHistory: async (context, queue) => {
+      if (queue !== "") {
+        await authorizer.pending;
+        authorizeOrThrow(authorizer, context, "getQueueHistory", queue);
+        return broker.getQueueHistory(context, queue);
+      }
+      // The recorded totals cover every queue, so a caller from which any queue is hidden gets no samples.
+      const sees = await admit(context, "listQueueStats");
+      if (sees !== undefined) {
+        if (!authorizer.hasClusterWideRight(context)) return [];
+        for await (const names of scanQueueNames(broker, context)) {
+          if (!names.every(sees)) return [];
+        }
+      }
+      return broker.getQueueHistory(context, queue);
+    },
     clusterStatus: async (context) => {
       authorizeOrThrow(authorizer, context, "clusterStatus");
       const status = await broker.clusterStatus(context);
@@ -200,12 +147,9 @@ function guardClusterCalls(
 function receiveWhileAuthorized(broker: Broker, authorizer: Authorizer): Broker["receive"] {
   return (context, queue, options) =>
     broker.receive(context, queue, options).then((delivery) => {
-      const principal = context.currentPrincipal?.() ?? context.principal;
-      const current = principal === context.principal ? context : { ...context, principal };
-      const rejection = authorizer.authorize(current, "receive", queue);
+      const rejection = authorizeAgain(authorizer, context, "receive", queue);
       if (rejection === undefined) return delivery;
       delivery.undelivered();
-      authorizer.recordAudit(current, "receive", queue, rejection);
       throw rejection;
     });
 }
@@ -267,14 +211,15 @@ function withinQuota(
   };
 }
 
-/** Authorizes a call that is not about one queue. Audits and throws the rejection. */
+/** Authorizes a call that need not be about one queue. Audits and throws the rejection. */
 function authorizeOrThrow(
   authorizer: Authorizer,
   context: CallContext,
   name: Exclude<keyof Broker, QueueCall>,
+  queue?: string,
 ): void {
-  const rejection = authorizer.authorize(context, name);
+  const rejection = authorizer.authorize(context, name, queue);
   if (rejection === undefined) return;
-  authorizer.recordAudit(context, name, undefined, rejection);
+  authorizer.recordAudit(context, name, queue, rejection);
   throw rejection;
 }

@@ -35,7 +35,23 @@ export const CALL_PERMISSIONS: Readonly<Record<keyof Broker, Permission>> = {
   explainMessage: "see",
   /** The result, including its totals, omits the queues that the key may not see. */
   listQueueStats: "key",
+  /** The history of the totals needs only a key, and is empty if any queue is hidden from that key. */
+  getQueueHistory: "see",
   clusterStatus: "key",
+  /** For a dead letter, these two also need their permission on the queue that holds it. */
+  cancelMessage: "receive",
+  retryMessage: "manage",
+  rescheduleMessage: "receive",
+  /** Each follow-up message also needs `send` on its queue. */
+  complete: "receive",
+  getResult: "receive",
+  /** Putting, resuming and running a schedule also need `send`. */
+  putSchedule: "manage",
+  /** The result omits the schedules' messages unless the key may peek. */
+  listSchedules: "see",
+  deleteSchedule: "manage",
+  pauseSchedule: "manage",
+  runSchedule: "manage",
 };
 
 /**
@@ -73,7 +89,18 @@ export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   peekMessages: ["ReceiveMessage"],
   explainMessage: METADATA_ACTIONS,
   listQueueStats: [],
+  getQueueHistory: METADATA_ACTIONS,
   clusterStatus: [],
+  cancelMessage: ["DeleteMessage"],
+  retryMessage: ["StartMessageMoveTask"],
+  rescheduleMessage: ["ChangeMessageVisibility"],
+  complete: ["DeleteMessage"],
+  getResult: ["ReceiveMessage"],
+  putSchedule: ["SetQueueAttributes"],
+  listSchedules: METADATA_ACTIONS,
+  deleteSchedule: ["SetQueueAttributes"],
+  pauseSchedule: ["SetQueueAttributes"],
+  runSchedule: ["SetQueueAttributes"],
 };
 
 /** The actions that a queue policy can allow, as in AWS. All others require the right `manage`. */

@@ -34,6 +34,11 @@ export async function listVisibleQueueStats(
     all.push(...(await broker.listQueueStats(context, { search: "", queues, ...order })).queues);
   }
   const search = query.search.toLowerCase();
+  // The number of dead letters is the size of another queue.
+  const withoutHidden = (stats: QueueStats): QueueStats =>
+    stats.deadLetterQueue === undefined || sees(stats.deadLetterQueue)
+      ? stats
+      : { ...stats, deadLetters: 0 };
   const wanted = new Set(query.queues);
   const found = all.filter(
     ({ queue }) => queue.toLowerCase().includes(search) && (wanted.size === 0 || wanted.has(queue)),
@@ -43,7 +48,7 @@ export async function listVisibleQueueStats(
   if (sort === "name" && query.descending) found.reverse();
   found.sort((a, b) => (sortValue(a) - sortValue(b)) * (query.descending ? -1 : 1));
   return {
-    queues: found.slice(query.offset, query.offset + query.limit),
+    queues: found.slice(query.offset, query.offset + query.limit).map(withoutHidden),
     found: found.length,
     total: totalOf(all),
     queueCount: all.length,

@@ -6,10 +6,14 @@
 import type { GroupSummary, KQueueyError } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
-import type { InspectApi } from "./inspect-api.ts";
+import type { HistoryApi, InspectApi } from "./inspect-api.ts";
+import type { JobApi } from "./job-api.ts";
+import type { JobAttributeChanges, JobAttributes, JobCounts, Pacing } from "./job-types.ts";
+import type { MessageAttribute, NewMessage } from "./new-message.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
 
 export type { CallContext } from "./call-context.ts";
+export type { MessageAttribute, NewMessage } from "./new-message.ts";
 
 /** Attributes of a queue. Times in ms, sizes in bytes. */
 export interface QueueAttributes {
@@ -50,6 +54,8 @@ export interface QueueAttributes {
    * can be partitioned only with the deduplication scope `messageGroup`.
    */
   readonly partitions?: number | undefined;
+  /** The job control attributes. A description omits them if none is on. */
+  readonly jobs?: JobAttributes | undefined;
 }
 
 /**
@@ -57,8 +63,8 @@ export interface QueueAttributes {
  * dead-letter queue.
  */
 export type QueueAttributeChanges = {
-  readonly [K in keyof QueueAttributes]?: QueueAttributes[K] | undefined;
-};
+  readonly [K in Exclude<keyof QueueAttributes, "jobs">]?: QueueAttributes[K] | undefined;
+} & { readonly jobs?: JobAttributeChanges | undefined };
 
 /** A queue's attributes, tags and message counts. */
 export interface QueueDescription {
@@ -86,6 +92,8 @@ export interface QueueDescription {
   readonly raftGroup?: number;
   /** The partitions that may have messages, oldest first. It is absent if the queue has never been partitioned. */
   readonly partitions?: readonly PartitionDescription[];
+  /** It is absent if all counts are 0. */
+  readonly jobs?: JobCounts;
 }
 
 /** The options of `describeQueue`. */
@@ -113,29 +121,6 @@ export interface PartitionDescription {
   readonly available: number;
   readonly inFlight: number;
   readonly delayed: number;
-}
-
-/** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
-export interface MessageAttribute {
-  readonly name: string;
-  readonly type: string;
-  /** UTF-8 for String and Number, raw bytes for Binary. */
-  readonly value: Uint8Array;
-}
-
-/** A message to be sent. */
-export interface NewMessage {
-  readonly body: Uint8Array;
-  /** MD5 of the body, 16 bytes, when the API has computed it already. */
-  readonly bodyMd5?: Uint8Array;
-  /** Defaults to the queue's delay. */
-  readonly delayMs?: number;
-  readonly attributes: readonly MessageAttribute[];
-  readonly traceHeader?: string;
-  /** 1 to 128 characters. Required for FIFO queues. */
-  readonly groupId?: string;
-  /** 1 to 128 characters. Messages with the same id are stored only once, in both FIFO and standard queues. */
-  readonly deduplicationId?: string;
 }
 
 /**
@@ -260,6 +245,8 @@ export interface ReceivedMessage {
   readonly deadLetterSource: string | undefined;
   /** The failure reason reported by the last worker that processed the message, if it gave one. */
   readonly lastFailure?: string | undefined;
+  /** Set if the sender asked for the result, which the worker reports with `complete`. */
+  readonly keepsResult?: true | undefined;
 }
 
 /** A lease that a worker releases before its deadline. */
@@ -270,12 +257,18 @@ export interface LeaseRelease {
   readonly failure?: string | undefined;
   /** A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue. */
   readonly isFinal?: boolean | undefined;
+  /** Takes the delay from the queue's retry policy, if it has one. */
+  readonly useRetryPolicy?: boolean | undefined;
+  /** Suspends deliveries of the message's group for this long. */
+  readonly holdGroupMs?: number | undefined;
 }
 
 /** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */
 export interface Delivery {
   /** Number of messages. */
   readonly count: number;
+  /** Set if the queue's limits or priorities restrict how much a worker should prefetch. */
+  readonly pacing?: Pacing | undefined;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
   /**
@@ -328,6 +321,8 @@ export interface MoveTask {
 export interface LeaseExtension {
   readonly receiptHandle: string;
   readonly visibilityTimeoutMs: number;
+  /** Shown by `getResult` and `peekMessages`. It is truncated to 256 bytes. */
+  readonly progress?: string | undefined;
 }
 
 /** One node's entry in the cluster status. */
@@ -370,7 +365,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends InspectApi {
+export interface Broker extends InspectApi, JobApi, HistoryApi {
   createQueue(
     context: CallContext,
     name: string,

@@ -11,6 +11,7 @@ import type {
   ClusterStatus,
   Delivery,
   LeaseExtension,
+  LeaseRelease,
   MoveTask,
   NewMessage,
   PackedBodies,
@@ -24,6 +25,11 @@ import type {
 import { callEngine, unexpectedReply } from "./engine-call.ts";
 import { clusterHealth, knowledgeOf } from "./group-health.ts";
 import { Inspector } from "./inspector.ts";
+import type { ChangeOutcome, MessageTarget, QueueAccessCheck } from "./job-api.ts";
+import { Completions } from "./jobs/completions.ts";
+import { MessageChanges } from "./jobs/message-changes.ts";
+import { readResult } from "./jobs/results.ts";
+import { Schedules } from "./jobs/schedules.ts";
 import { ReceiptActions } from "./messages/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./messages/receiver.ts";
 import { Sender, type SenderDeps } from "./messages/sender.ts";
@@ -33,6 +39,7 @@ import { POLICY_ATTRIBUTE, withLocalPolicy } from "./queues/local-policy.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
 import { groupsForNewQueue } from "./queues/new-queue-groups.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
+import { getQueueHistory } from "./queues/queue-history.ts";
 import { namingUnavailablePartition } from "./queues/queue-partitions.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import { clusterIdentity } from "./settings/cluster-identity.ts";
@@ -58,6 +65,10 @@ export class EngineBroker implements Broker {
   readonly #receiptActions: ReceiptActions;
   readonly #pauses: QueuePauses;
   readonly #inspector: Inspector;
+  readonly #changes: MessageChanges;
+  readonly #completions: Completions;
+  readonly #schedules: Schedules;
+  readonly #calls: QueueCalls;
 
   constructor(engine: NodeEngine, options: EngineBrokerDeps) {
     this.#engine = engine;
@@ -73,6 +84,10 @@ export class EngineBroker implements Broker {
     this.#sender = new Sender(calls, options);
     this.#receiver = new Receiver(calls, options);
     this.#receiptActions = new ReceiptActions(calls);
+    this.#changes = new MessageChanges(calls);
+    this.#completions = new Completions(calls, options);
+    this.#schedules = new Schedules(calls, options);
+    this.#calls = calls;
   }
 
   createQueue(
@@ -152,6 +167,10 @@ export class EngineBroker implements Broker {
     return this.#inspector.listQueueStats(...args);
   }
 
+  getQueueHistory(context: CallContext, queue: string): ReturnType<Broker["getQueueHistory"]> {
+    return getQueueHistory(this.#engine, this.#deps, context, queue);
+  }
+
   startMoveTask(
     context: CallContext,
     queue: string,
@@ -220,12 +239,74 @@ export class EngineBroker implements Broker {
   release(
     context: CallContext,
     queue: string,
-    entries: readonly { readonly receiptHandle: string; readonly delayMs: number }[],
+    entries: readonly LeaseRelease[],
     options?: { readonly notBegun: boolean },
   ): Promise<readonly ReceiptResult[]> {
     if (options?.notBegun === true)
       return this.#receiptActions.releaseUnprocessed(context, queue, entries);
     return this.#receiptActions.release(context, queue, entries);
+  }
+
+  cancelMessage(
+    context: CallContext,
+    queue: string,
+    target: MessageTarget,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome> {
+    return this.#changes.change(context, queue, { action: "cancel", target, checkAccess });
+  }
+
+  rescheduleMessage(
+    context: CallContext,
+    queue: string,
+    { target, delayMs }: Parameters<Broker["rescheduleMessage"]>[2],
+  ): Promise<ChangeOutcome> {
+    return this.#changes.change(context, queue, { action: "reschedule", target, delayMs });
+  }
+
+  retryMessage(
+    context: CallContext,
+    queue: string,
+    messageId: string,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome> {
+    return this.#changes.change(context, queue, {
+      action: "retry",
+      target: { messageId },
+      checkAccess,
+    });
+  }
+
+  complete(...args: Parameters<Broker["complete"]>): ReturnType<Broker["complete"]> {
+    return this.#completions.complete(...args);
+  }
+
+  getResult(...args: Parameters<Broker["getResult"]>): ReturnType<Broker["getResult"]> {
+    return readResult(this.#calls, ...args);
+  }
+
+  putSchedule(...args: Parameters<Broker["putSchedule"]>): ReturnType<Broker["putSchedule"]> {
+    return this.#schedules.put(...args);
+  }
+
+  listSchedules(...args: Parameters<Broker["listSchedules"]>): ReturnType<Broker["listSchedules"]> {
+    return this.#schedules.list(...args);
+  }
+
+  async deleteSchedule(context: CallContext, queue: string, name: string): Promise<void> {
+    await this.#schedules.change(context, queue, { name, action: "delete" });
+  }
+
+  pauseSchedule(
+    context: CallContext,
+    queue: string,
+    { name, isPaused }: Parameters<Broker["pauseSchedule"]>[2],
+  ): Promise<boolean> {
+    return this.#schedules.change(context, queue, { name, action: isPaused ? "pause" : "resume" });
+  }
+
+  runSchedule(...args: Parameters<Broker["runSchedule"]>): ReturnType<Broker["runSchedule"]> {
+    return this.#schedules.run(...args);
   }
 
   async clusterStatus(_context: CallContext): Promise<ClusterStatus> {

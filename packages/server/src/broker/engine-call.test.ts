@@ -94,6 +94,7 @@ test("every rejection reason maps to the expected error code", () => {
     "request-id-reused": "INVALID_ARGUMENT",
     "in-flight-limit": "LIMIT_REACHED",
     "limit-reached": "LIMIT_REACHED",
+    "queue-full": "QUEUE_FULL",
     "task-running": "TASK_RUNNING",
     "task-not-found": "TASK_NOT_FOUND",
     "wrong-kind": "INVALID_ARGUMENT",

@@ -110,7 +110,12 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
     case "limit-reached":
       return new KQueueyError(
         "LIMIT_REACHED",
-        `queue ${queue} has reached a limit: too many tags or stored attributes, message groups or deduplication ids`,
+        `queue ${queue} has reached a limit: too many tags or stored attributes, message groups, slots or deduplication ids`,
+      );
+    case "queue-full":
+      return new KQueueyError(
+        "QUEUE_FULL",
+        `queue ${queue} has reached its maximum number of messages: send again once workers have caught up, or raise the maximum`,
       );
     case "task-running":
       return new KQueueyError(

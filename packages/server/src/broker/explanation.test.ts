@@ -1,4 +1,5 @@
 /** Tests the wording and the fields of message explanations. */
+import { RESTRICTIONS } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { buildExplanation, type ExplanationFacts, formatDuration } from "./explanation.ts";
 
@@ -35,6 +36,40 @@ function textOf(reasons: Partial<ExplanationFacts>, message: Partial<MessageFact
 }
 
 describe("buildExplanation", () => {
+  test("explains each limit, a hold, a slot, a retry delay and an expired dead letter", () => {
+    const job = {
+      priority: "normal",
+      slot: "sync",
+      expiresInMs: undefined,
+      attempts: [],
+      progress: undefined,
+      keepsResult: false,
+    } as const;
+    const failed = (failure: string) => ({
+      lastFailure: failure,
+      job: { ...job, attempts: [{ number: 1, failedAtMs: 0, failure }] },
+    });
+    expect([
+      ...RESTRICTIONS.map((reason) =>
+        textOf({ restriction: { reason, remainingMs: 5_000 } }, { groupId: "acme" }),
+      ),
+      textOf({ waitsForSlot: true }, { state: "delayed", job }),
+      textOf({}, { state: "delayed", remainingMs: 60_000, ...failed("HTTP 500") }),
+      textOf({ deadLetterQueue: "dead" }, { lastFailure: "expired" }),
+      textOf({ deadLetterQueue: "dead" }, failed("expired")),
+    ]).toEqual([
+      "limited: the queue has reached its rate limit, which allows no delivery for 5 s more",
+      "limited: the queue has reached its limit of messages in flight: deliveries continue when a worker finishes one",
+      "limited: group acme has reached its rate limit, which allows no delivery for 5 s more",
+      "limited: group acme has reached its limit of messages in flight: deliveries continue when a worker finishes one",
+      "limited: a worker has put group acme on hold for 5 s more",
+      "slot: slot sync has another message in flight: this one is delivered after that one has ended",
+      "delayed: delayed for 1 min more before its next attempt; last error: HTTP 500",
+      "dead_letter: dead-lettered to dead because its time to live ended",
+      "dead_letter: dead-lettered to dead after being received 2 times; last error: expired",
+    ]);
+  });
+
   test("explains a message that is gone, moving, in flight, delayed or dead-lettered", () => {
     expect([
       textOf({ message: undefined }),

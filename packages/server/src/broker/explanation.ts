@@ -2,7 +2,9 @@
  * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
  * wait.
  */
+import type { Restriction } from "@kqueuey/queue";
 import type { Explanation } from "./inspect-api.ts";
+import type { JobDetails } from "./job-types.ts";
 
 /** The facts about a message and its queue from which an explanation is derived. */
 export interface ExplanationFacts {
@@ -15,6 +17,7 @@ export interface ExplanationFacts {
         readonly remainingMs: number | undefined;
         readonly groupId: string | undefined;
         readonly lastFailure: string | undefined;
+        readonly job?: JobDetails | undefined;
       }
     | undefined;
   readonly deadLetterQueue: string | undefined;
@@ -31,7 +34,13 @@ export interface ExplanationFacts {
   readonly isNoisy: boolean;
   readonly isFull: boolean;
   /** Why the message no longer exists, if the leader knows. */
-  readonly fate?: "expired" | "removed" | undefined;
+  readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
+  /** True if the message is delayed until the in-flight message of its slot ends. */
+  readonly waitsForSlot?: boolean | undefined;
+  /** The limit or hold that keeps a ready message from being delivered. */
+  readonly restriction?:
+    | { readonly reason: Restriction["reason"]; readonly remainingMs: number | undefined }
+    | undefined;
   readonly waiting: number;
   readonly lastReceiveAgoMs: number | undefined;
 }
@@ -40,8 +49,12 @@ type Diagnosis = Pick<Explanation, "reason" | "text"> & {
   readonly remainingMs?: number | undefined;
 };
 
+/** The failure reason of a message that was dead-lettered at the end of its time to live. */
+const EXPIRED = "expired";
+
 const GONE = {
   expired: "gone: it expired at the end of its retention period, without being acknowledged",
+  "ttl-expired": "gone: its time to live ended before a worker had processed it",
   removed: "gone: it was acknowledged, purged or moved to another queue; it did not expire here",
   unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
 } as const;
@@ -58,6 +71,7 @@ export function buildExplanation(facts: ExplanationFacts): Explanation {
     receiveCount: message?.receiveCount ?? 0,
     blockedBy: reason === "blocked" ? blocker?.messageId : undefined,
     deadLetterQueue,
+    ...(message?.job !== undefined && { job: message.job }),
   };
 }
 
@@ -65,9 +79,14 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
   const { message, deadLetterQueue } = facts;
   if (message === undefined) return { reason: "gone", text: GONE[facts.fate ?? "unknown"] };
   const { state, receiveCount, remainingMs } = message;
+  const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
+  const lastAttempt = message.job?.attempts.at(-1);
   if (deadLetterQueue !== undefined) {
-    const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
-    const text = `dead-lettered to ${deadLetterQueue} after being received ${times(receiveCount)}${why}`;
+    // A worker can report the same text as its failure reason, which then also appears as an attempt.
+    const hasExpired = message.lastFailure === EXPIRED && lastAttempt?.failure !== EXPIRED;
+    const text = hasExpired
+      ? `dead-lettered to ${deadLetterQueue} because its time to live ended`
+      : `dead-lettered to ${deadLetterQueue} after being received ${times(receiveCount)}${why}`;
     return { reason: "dead_letter", text };
   }
   if (state === "moving") return { reason: state, text: "being moved to another queue" };
@@ -75,8 +94,19 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
     const text = `leased to a worker for ${formatRemaining(remainingMs)}, received ${times(receiveCount)} so far`;
     return { reason: state, text, remainingMs };
   }
+  if (facts.waitsForSlot === true) {
+    const slot = message.job?.slot === undefined ? "its slot" : `slot ${message.job.slot}`;
+    const text = `${slot} has another message in flight: this one is delivered after that one has ended`;
+    return { reason: "slot", text };
+  }
   if (state === "delayed") {
-    return { reason: state, text: `delayed for ${formatRemaining(remainingMs)}`, remainingMs };
+    const error = lastAttempt?.failure ? `; last error: ${lastAttempt.failure}` : "";
+    const retry = lastAttempt === undefined ? "" : ` before its next attempt${error}`;
+    return {
+      reason: state,
+      text: `delayed for ${formatRemaining(remainingMs)}${retry}`,
+      remainingMs,
+    };
   }
   return diagnoseReady(facts, message.groupId);
 }
@@ -94,6 +124,14 @@ function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Di
     const text = `${group} waits for message ${messageId}, which is ${how} for ${formatRemaining(remainingMs)}`;
     return { reason: "blocked", text, remainingMs };
   }
+  if (facts.restriction !== undefined) {
+    const { reason, remainingMs } = facts.restriction;
+    return {
+      reason: "limited",
+      text: describeRestriction(reason, group, remainingMs),
+      remainingMs,
+    };
+  }
   if (isFull) {
     const text = "the queue has reached the in-flight limit of FIFO queues";
     return { reason: "full", text };
@@ -106,6 +144,24 @@ function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Di
   if (ahead === 0)
     return { reason: "ready", text: `ready: the next receive gets it${lastReceive}` };
   return { reason: "behind", text: `ready: ${formatAhead(facts)} first${lastReceive}` };
+}
+
+function describeRestriction(
+  reason: Restriction["reason"],
+  group: string,
+  remainingMs: number | undefined,
+): string {
+  const subject = reason.startsWith("queue") ? "the queue" : group;
+  switch (reason) {
+    case "queue-rate":
+    case "group-rate":
+      return `${subject} has reached its rate limit, which allows no delivery for ${formatRemaining(remainingMs)}`;
+    case "queue-in-flight":
+    case "group-in-flight":
+      return `${subject} has reached its limit of messages in flight: deliveries continue when a worker finishes one`;
+    case "group-held":
+      return `a worker has put ${subject} on hold for ${formatRemaining(remainingMs)}`;
+  }
 }
 
 function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {

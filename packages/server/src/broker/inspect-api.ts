@@ -3,7 +3,9 @@
  * message.
  */
 import type { BodyAttribute } from "@kqueuey/queue";
+import type { ActiveLimit } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
+import type { JobDetails } from "./job-types.ts";
 
 /** Selects the messages that a peek returns. */
 export type PeekedState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
@@ -41,6 +43,8 @@ export interface PeekedMessage {
   /** The body was lost on all replicas. */
   readonly isLost: boolean;
   readonly lastFailure: string | undefined;
+  /** Absent if the message has no job options and no recorded attempts. */
+  readonly job?: JobDetails | undefined;
 }
 
 /** One page of peeked messages. */
@@ -61,6 +65,8 @@ export type ExplanationReason =
   | "blocked"
   | "paused"
   | "full"
+  | "limited"
+  | "slot"
   | "moving"
   | "dead_letter"
   | "gone";
@@ -77,6 +83,8 @@ export interface Explanation {
   /** The id of the earlier message in the same FIFO group that blocks this message. */
   readonly blockedBy: string | undefined;
   readonly deadLetterQueue: string | undefined;
+  /** Absent if the message has no job options and no recorded attempts, or if the caller may not read it. */
+  readonly job?: JobDetails | undefined;
 }
 
 /** Filters, sorts and pages a listing of queue statistics. */
@@ -100,7 +108,15 @@ export interface QueueStats {
   readonly sentPerSecond: number;
   readonly receivedPerSecond: number;
   readonly deletedPerSecond: number;
+  /** Deliveries per second that a worker reported as failed or whose lease expired. It is 0 below feature level 5. */
+  readonly failedPerSecond: number;
   readonly receivesWaiting: number;
+  /** The highest number of concurrent receives in the last 30 to 60 seconds. It is 0 below feature level 5. */
+  readonly workers: number;
+  /** The messages in the queue's dead-letter queue. It is 0 in totals, because they already count those messages. */
+  readonly deadLetters: number;
+  /** The limit that holds back the available messages, if one does. */
+  readonly limitedBy?: ActiveLimit;
   /** The messages that expired since this node loaded its state. Unlike the other fields, it is not the leader's. */
   readonly expired: number;
   /** The Unix time of the most recent of those expiries. */
@@ -128,4 +144,24 @@ export interface InspectApi {
     mayRead?: (queue: string) => boolean,
   ): Promise<Explanation>;
   listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
+}
+
+/** The statistics of a queue at one time. */
+export interface QueueSample {
+  /** Wall clock, ms. */
+  readonly atMs: number;
+  readonly available: number;
+  readonly inFlight: number;
+  readonly delayed: number;
+  readonly oldestMs: number;
+  readonly sentPerSecond: number;
+  readonly receivedPerSecond: number;
+  readonly deletedPerSecond: number;
+  readonly failedPerSecond: number;
+}
+
+/** The broker's call for the history of queue statistics. */
+export interface HistoryApi {
+  /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
+  getQueueHistory(context: CallContext, queue: string): Promise<readonly QueueSample[]>;
 }

@@ -203,6 +203,9 @@ test("queue statistics convert rates to per-second values and flag only the paus
     deletedPerSecond: 0.5,
     receivesWaiting: 4,
     expired: 0,
+    failedPerSecond: 0,
+    deadLetters: 0,
+    workers: 0,
   };
   expect(await broker.listQueueStats(call, query)).toEqual({
     queues: [{ queue: "q", ...stats, isPaused: true, deadLetterQueue: undefined }],

@@ -3,18 +3,11 @@
  * Raft group, and converts internal ids and cluster times into names and durations.
  */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
-import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { PeekOrder } from "@kqueuey/queue";
-import { messageId, messageIdBytes, readBodyRecord } from "@kqueuey/queue";
-import {
-  type InspectedMessage,
-  type InspectQuery,
-  type InspectResult,
-  QUEUE_STATS_SORTS,
-} from "@kqueuey/replica";
+import type { JobView, PeekOrder } from "@kqueuey/queue";
+import { messageId, readBodyRecord } from "@kqueuey/queue";
+import { type InspectedMessage, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { buildExplanation } from "./explanation.ts";
 import type {
   Explanation,
@@ -26,7 +19,9 @@ import type {
   QueueStatsPage,
   QueueStatsQuery,
 } from "./inspect-api.ts";
-import { type Holder, holdersOf } from "./partitions.ts";
+import type { JobDetails } from "./job-types.ts";
+import { findMessage, inspect, parseMessageId, unexpectedResponse } from "./message-finder.ts";
+import { holdersOf } from "./partitions.ts";
 import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
@@ -46,14 +41,6 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 const STATS_NAMES_MAX = 65_535;
 /** No queue name is this long. Longer texts are cut to fit the peer protocol, and still match nothing. */
 const UNMATCHABLE_LENGTH = 128;
-
-type ResponseOf<Kind extends InspectResult["kind"]> = Extract<InspectResult, { kind: Kind }>;
-
-/** What a queue or partition knows about a message. */
-interface FoundMessage {
-  readonly response: ResponseOf<"explained">;
-  readonly where: Holder;
-}
 
 /** The clocks that `Inspector` reads. */
 export interface InspectorDeps {
@@ -86,7 +73,7 @@ export class Inspector implements InspectApi {
           order: ORDERS[state],
           ...rest,
         } as const;
-        const response = await this.#query(context, holder, query);
+        const response = await inspect(this.#calls, context, holder, query);
         if (response.kind !== "peeked") throw unexpectedResponse(response, from);
         return { holder, ...response };
       });
@@ -107,16 +94,16 @@ export class Inspector implements InspectApi {
     id: string,
     mayRead: (queue: string) => boolean = () => true,
   ): Promise<Explanation> {
-    const bytes = messageIdBytes(id);
-    if (bytes === undefined) {
-      const text = `"${id.slice(0, 100)}" is not a message id: expected a UUID as returned by send or peek`;
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
+    const bytes = parseMessageId(id);
     return this.#calls.onQueue(context, queue, async (location) => {
       const { queueId, group } = location;
-      const { response, where } = await this.#findMessage(context, { queue, location }, bytes);
+      const { response, where } = await findMessage(
+        this.#calls,
+        { context, queue, location },
+        bytes,
+      );
       const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
-      const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
+      const { deadLetterQueue: deadLetterQueueId, restriction, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
       const message = seen && (await this.#toPeekedMessage(context, where, seen));
       const deadLetterQueue =
@@ -130,7 +117,12 @@ export class Inspector implements InspectApi {
         ...why,
         message: isReadable
           ? message
-          : message && { ...message, lastFailure: undefined, groupId: undefined },
+          : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
+        waitsForSlot: seen?.view.job?.waitsForSlot,
+        restriction: restriction && {
+          reason: restriction.reason,
+          remainingMs: this.#remainingMs(where.group, restriction.untilMs),
+        },
         blocker: blocker && this.#summarize(where.group, blocker),
         deadLetterQueue,
         pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
@@ -151,77 +143,6 @@ export class Inspector implements InspectApi {
       clusterNow: (group) => this.#clusterNow(group),
     };
     return await listQueueStats(deps, statsQuery, context.signal);
-  }
-
-  /**
-   * Asks the queue's group about a message. A leader also searches the dead-letter queue, but only in its own group.
-   * The other group is asked second, so a message that is moving there cannot be missed.
-   */
-  async #findMessage(
-    context: CallContext,
-    { queue, location }: { readonly queue: string; readonly location: QueueLocation },
-    id: Uint8Array,
-  ): Promise<FoundMessage> {
-    if (location.partitions !== undefined)
-      await this.#calls.confirmLocation(context, queue, location);
-    const here = await this.#search(context, { queue, location }, id);
-    const { response } = here;
-    const isSettled = response.message !== undefined || response.why.fate !== undefined;
-    if (isSettled || this.#calls.engine.layout === undefined) return here;
-    const { directory } = this.#calls;
-    const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
-    const target = deadLetter && (await directory.locate(deadLetter.queueId, context.signal));
-    if (target === undefined || target.queueId === location.queueId) return here;
-    if (target.group === location.group && target.partitions === undefined) return here;
-    const there = await this.#search(context, { queue: target.name, location: target }, id).catch(
-      ignoreNotFound,
-    );
-    const { message, why: whyThere } = there?.response ?? {};
-    // The message may have moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
-    if (there === undefined || message === undefined || whyThere?.deadLetterQueue !== undefined)
-      return here;
-    const why = { ...response.why, deadLetterQueue: target.queueId };
-    return { response: { ...response, why, message }, where: there.where };
-  }
-
-  /**
-   * Asks every partition of a queue about a message, and returns the response that says the most. If one partition has
-   * the message, the others need not respond.
-   */
-  async #search(
-    context: CallContext,
-    { queue, location }: { readonly queue: string; readonly location: QueueLocation },
-    id: Uint8Array,
-  ): Promise<FoundMessage> {
-    const responses = holdersOf(location).map(async (where): Promise<FoundMessage> => {
-      const response = await this.#query(context, where, {
-        kind: "explain",
-        queueId: where.queueId,
-        id,
-      });
-      if (response.kind !== "explained") throw unexpectedResponse(response, queue);
-      return { response, where };
-    });
-    const withMessage = await firstMatch(
-      responses,
-      ({ response }) => response.message !== undefined,
-    );
-    if (withMessage !== undefined) return withMessage;
-    const all = await Promise.all(responses);
-    return (
-      all.find(({ response }) => response.why.fate !== undefined) ?? must(all.at(-1), "a partition")
-    );
-  }
-
-  async #query(
-    context: CallContext,
-    { group }: Pick<QueueLocation, "group">,
-    query: InspectQuery,
-  ): Promise<InspectResult> {
-    const request = { kind: "inspect", query, caller: context.signal } as const;
-    const reply = await callEngine(this.#calls.engine, group, request);
-    if (reply.kind !== "inspected") throw unexpectedReply(reply);
-    return reply.result;
   }
 
   /** Returns the name of the queue's dead-letter queue. */
@@ -261,6 +182,19 @@ export class Inspector implements InspectApi {
         source && (await directory.nameAtLeader({ group, queueId: source }, context.signal)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
+      ...(view.job !== undefined && { job: this.#jobDetails(group, view.job) }),
+    };
+  }
+
+  #jobDetails(group: GroupId, job: JobView): JobDetails {
+    const { priority, slot, expiresAt, attempts, progress, keepsResult } = job;
+    return {
+      priority,
+      slot: slot === "" ? undefined : slot,
+      expiresInMs: this.#remainingMs(group, expiresAt === 0 ? undefined : expiresAt),
+      attempts,
+      progress: progress === "" ? undefined : progress,
+      keepsResult,
     };
   }
 
@@ -270,14 +204,17 @@ export class Inspector implements InspectApi {
     view: InspectedMessage["view"],
   ): Pick<PeekedMessage, "messageId" | "state" | "remainingMs"> {
     const { bytes: secret } = this.#calls.secret.get();
-    const nowMs = this.#clusterNow(group);
     const { untilMs, state } = view;
     return {
       messageId: messageId(secret, view.originQueue, view.originSequence),
       state: state === "in-flight" ? "in_flight" : state,
-      remainingMs:
-        untilMs === undefined || nowMs === undefined ? undefined : Math.max(0, untilMs - nowMs),
+      remainingMs: this.#remainingMs(group, untilMs),
     };
+  }
+
+  #remainingMs(group: GroupId, untilMs: number | undefined): number | undefined {
+    const nowMs = this.#clusterNow(group);
+    return untilMs === undefined || nowMs === undefined ? undefined : Math.max(0, untilMs - nowMs);
   }
 
   #clusterNow(group: GroupId): number | undefined {
@@ -295,29 +232,4 @@ export function checkStatsQuery(query: QueueStatsQuery): (typeof QUEUE_STATS_SOR
   if (sort !== undefined) return sort;
   const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
-/** Resolves with the first value that matches, or with undefined once all promises have settled without one. */
-function firstMatch<T>(
-  promises: readonly Promise<T>[],
-  matches: (value: T) => boolean,
-): Promise<T | undefined> {
-  return new Promise((resolve) => {
-    const checks = promises.map(async (promise) => {
-      const value = await promise;
-      if (matches(value)) resolve(value);
-    });
-    void Promise.allSettled(checks).then(() => resolve(undefined));
-  });
-}
-
-function unexpectedResponse(
-  response: ResponseOf<InspectResult["kind"]>,
-  queue: string,
-): KQueueyError {
-  if (response.kind === "no-queue") return queueNotFound(queue);
-  return new KQueueyError(
-    "INTERNAL",
-    `unexpected inspect response of kind "${response.kind}": please report this bug`,
-  );
 }

@@ -57,6 +57,14 @@ export interface PreconditionFailed {
   readonly attributes: QueueAttributes;
 }
 
+/** A send command, and the precondition of the attributes against which it was validated. */
+interface ConditionalSend {
+  readonly command: Uint8Array;
+  readonly precondition: number;
+  /** Partitions do not support slots, so such a command must be validated again if its queue was partitioned. */
+  readonly hasSlots?: boolean;
+}
+
 /** A queue's Raft group, and its name for error messages. */
 interface Target {
   readonly group: QueueLocation["group"];
@@ -222,7 +230,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
 
   /** Proposes a command, and throws if the state machine rejects it. */
   async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
-    const outcome = await this.#propose(context, to, command);
+    const outcome = await this.propose(context, to, command);
     if (outcome.kind === "rejected") throw rejectionError(outcome.reason, to.queue);
     return outcome;
   }
@@ -233,7 +241,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     context: CallContext,
     { command, ...to }: Target & { readonly command: Uint8Array },
   ): Promise<Done | undefined> {
-    const outcome = await this.#propose(context, to, command);
+    const outcome = await this.propose(context, to, command);
     if (outcome.kind !== "rejected") return outcome;
     if (outcome.reason === reason) return undefined;
     throw rejectionError(outcome.reason, to.queue);
@@ -245,13 +253,17 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   async conditionalCommand(
     context: CallContext,
     { group, queue }: Target,
-    conditional: { readonly command: Uint8Array; readonly precondition: number },
+    conditional: ConditionalSend,
   ): Promise<(Done & { readonly wasResent?: true }) | SentEach | PreconditionFailed> {
     const { command, precondition } = conditional;
     const isFirstTry = isFirstTryAt(group, context);
     const { signal: caller } = context;
     const request = { kind: "command", command, precondition, isFirstTry, caller } as const;
-    const reply = await this.callMessages(context, group, request);
+    const staysHere = conditional.hasSlots === true && group !== PARTITIONED;
+    const reply = await (staysHere
+      ? callEngine(this.engine, group, request)
+      : this.callMessages(context, group, request));
+    if (staysHere && wasTurnedAway(reply)) throw new OutdatedLocationError(queue);
     if (reply.kind === "sentEach") return reply;
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);
@@ -262,7 +274,8 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     return reply.wasResent === true ? { wasResent: true, ...reply.outcome } : reply.outcome;
   }
 
-  async #propose(
+  /** Proposes a command and returns its outcome, which may be a rejection. */
+  async propose(
     context: CallContext,
     { group }: Target,
     command: Uint8Array,

@@ -16,6 +16,7 @@ import {
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "./broker.ts";
 import { digestOf } from "./digests.ts";
+import { hasJobOptions, storedOptionsOf } from "./jobs/job-options.ts";
 
 const ID_BYTES = 16;
 const POOL_BYTES = 4_096;
@@ -104,9 +105,11 @@ export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): 
     content = crc(body, content);
   });
   content = crc(new Uint8Array(lengths.buffer), content);
-  const others = messages.map(({ delayMs, groupId, deduplicationId, attributes }) => {
+  const others = messages.map((message) => {
+    const { delayMs, groupId, deduplicationId, attributes } = message;
     const named = attributes.map(({ name, type, value }) => [name, type, crc(value)]);
-    return [delayMs, groupId, deduplicationId, ...named];
+    const fields = [delayMs, groupId, deduplicationId, ...named];
+    return hasJobOptions(message) ? [storedOptionsOf(message), ...fields] : fields;
   });
   const isPlain = others.every((each) => each.every((part) => part === undefined));
   return isPlain ? content : contentOfValues(others, crc, content);

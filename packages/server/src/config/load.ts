@@ -9,6 +9,7 @@ import { readAccessKeys } from "./access-keys.ts";
 import { expandHome } from "./home-path.ts";
 import type { Address, PeerConfig } from "./parse.ts";
 import { formatAddress, isLoopback, isWildcard, parseClientUrl } from "./parse.ts";
+import { similarName } from "./similar-name.ts";
 import type { ConfigField, ConfigKey, RawConfig, ServerConfig } from "./spec.ts";
 import { CONFIG_FIELDS, readFields } from "./spec.ts";
 
@@ -184,32 +185,12 @@ function messageOf(error: unknown): string {
 }
 
 function unknownKey(key: string, kind: string, nameOf: (field: ConfigField) => string): string {
-  let best = "";
-  let bestDistance = 4;
-  for (const field of CONFIG_FIELDS) {
-    const distance = editDistance(key.toLowerCase(), nameOf(field).toLowerCase());
-    if (distance < bestDistance) {
-      best = nameOf(field);
-      bestDistance = distance;
-    }
-  }
+  const similar = similarName(key, CONFIG_FIELDS.map(nameOf));
   const hint =
-    best === "" ? "see kqueuey serve --help for the valid keys" : `did you mean ${best}?`;
+    similar === undefined
+      ? "see kqueuey serve --help for the valid keys"
+      : `did you mean ${similar}?`;
   return `${key} is an unknown ${kind}; ${hint}`;
-}
-
-/** Levenshtein distance. The inputs are short names, so quadratic time is fine. */
-function editDistance(a: string, b: string): number {
-  let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
-  for (let i = 1; i <= a.length; i++) {
-    const current = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      current.push(Math.min(replaced, (previous[j] ?? 0) + 1, (current[j - 1] ?? 0) + 1));
-    }
-    previous = current;
-  }
-  return previous[b.length] ?? 0;
 }
 
 function describeKey(key: string, from: ReadonlyMap<string, string>): string {

@@ -84,6 +84,8 @@ export interface ServerConfig {
   readonly allowedOrigins: readonly string[] | undefined;
   /** Whether an SQS request that uses a queue creates it. */
   readonly createQueuesOnUse: boolean;
+  /** The file of declared queues and schedules. The node creates the missing ones before it becomes ready. */
+  readonly declare?: string | undefined;
   /** The number of child processes that serve client connections. Undefined means `auto`. */
   readonly edges?: number | "auto";
   /** Maximum number of concurrent client connections. */
@@ -428,6 +430,12 @@ const shape = {
     form: "true or false",
     doc: "Create a queue with default attributes when an SQS client first requests its URL, sends to it or receives from it. A name ending in .fifo creates a FIFO queue.",
   }),
+  declare: key(optional(parseFile), {
+    argument: "<path>",
+    fallback: undefined,
+    form: "the path of a YAML file with queues and schedules, as for kqueuey apply",
+    doc: "Create the queues and schedules of this file that do not exist yet. Existing ones are never changed. The file is read at startup, and the node is ready only after all of them exist.",
+  }),
   edges: key(parseEdges, {
     argument: "<auto|number>",
     fallback: "auto",
@@ -481,7 +489,7 @@ const shape = {
   heartbeatMs: numberKey(
     { kind: "ms", min: 5, max: 10_000 },
     "60",
-    "The interval between the heartbeats of an idle leader.",
+    "The interval between a leader's heartbeats. An idle node may double it, up to a fifth of the election timeout.",
   ),
   deadAfterMs: numberKey(
     { kind: "ms", min: 5_000, max: 30 * 86_400_000 },

@@ -144,6 +144,11 @@ export class ClientPort {
     this.#edges = edges;
   }
 
+  /** The broker without authorization checks, for the node's own calls. */
+  get internalBroker(): Broker {
+    return this.#internalBroker;
+  }
+
   /** Uses this certificate for new connections. */
   renew(certificate: Certificate): void {
     this.#listener.renew(certificate);

@@ -6,14 +6,13 @@
 import type { Clock } from "@kqueuey/base";
 import { threadTime } from "../host/thread-time.ts";
 
-/** Interval in ms at which the engine runs when it is otherwise idle. */
-const TICK_MS = 10;
-
 /**
  * How often the thread's CPU time is sampled as a baseline for measuring long iterations. Sampling on every tick would
  * add about 8 % to idle CPU use.
  */
 const CPU_SAMPLE_INTERVAL_MS = 50;
+/** Node's timers can fire this much too early, when the engine would find nothing due. */
+const TIMER_PRECISION_MS = 1;
 /** Iterations shorter than this are not recorded. */
 const ITERATION_MIN_MS = 2;
 /** Minimum window over which the longest iteration is tracked. */
@@ -32,6 +31,8 @@ const NO_ITERATION: LongestIteration = { wallMs: 0, cpuMs: 0 };
 export interface Driven {
   /** Processes all pending events at the given monotonic and wall-clock times. */
   run(now: ReturnType<Clock["monotonicMs"]>, wall: ReturnType<Clock["nowMs"]>): void;
+  /** Returns how long after the last run the next one is due, unless the engine is woken earlier. */
+  sleepMs(): number;
 }
 
 /** Schedules engine runs and measures how long they take and how late the event loop is. */
@@ -42,8 +43,9 @@ export class Driver {
   #timer: NodeJS.Timeout | undefined;
   #scheduled = false;
   #stopped = false;
-  #lastTickMs = 0;
-  #longestGapMs = 0;
+  /** When the timer is due, or infinity while it is not set. */
+  #dueMs = Number.POSITIVE_INFINITY;
+  #longestDelayMs = 0;
   /** The longest iterations of the current and the previous window. */
   #longest: LongestIteration = NO_ITERATION;
   #previousLongest: LongestIteration = NO_ITERATION;
@@ -60,8 +62,7 @@ export class Driver {
 
   start(driven: Driven): void {
     this.#driven = driven;
-    this.#lastTickMs = this.#clock.monotonicMs();
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    this.wake();
   }
 
   /** Schedules an engine run for the end of the current event-loop iteration. */
@@ -73,25 +74,39 @@ export class Driver {
 
   stop(): void {
     this.#stopped = true;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
   }
 
   /** Returns the longest event-loop delay in ms since the previous call, measured as the lateness of a tick. */
   takeLoopDelayMs(): number {
-    const longest = this.#longestGapMs;
-    this.#longestGapMs = 0;
-    return Math.max(0, longest - TICK_MS);
+    const longest = this.#longestDelayMs;
+    this.#longestDelayMs = 0;
+    return longest;
   }
 
-  #tick(): void {
-    const now = this.#clock.monotonicMs();
-    this.#longestGapMs = Math.max(this.#longestGapMs, now - this.#lastTickMs);
-    this.#lastTickMs = now;
-    if (now >= this.#nextCpuSampleMs) {
-      this.#threadMsBefore = this.#threadTime();
-      this.#nextCpuSampleMs = now + CPU_SAMPLE_INTERVAL_MS;
-    }
+  /** Makes sure that the timer fires when `sleepMs` have passed since the run that began at `beganMs`. */
+  #setTimer(beganMs: number, sleepMs: number): void {
+    const dueMs = beganMs + sleepMs;
+    if (this.#stopped || dueMs > this.#dueMs - TIMER_PRECISION_MS) return;
+    clearTimeout(this.#timer);
+    this.#dueMs = dueMs;
+    const leftMs = Math.max(0, dueMs - this.#clock.monotonicMs());
+    this.#timer = setTimeout(this.#onTimer, Math.ceil(leftMs) + TIMER_PRECISION_MS);
+  }
+
+  readonly #onTimer = (): void => {
+    // The run must count as a tick even if the timer was early, or no new timer would be set.
+    this.#dueMs = Math.min(this.#dueMs, this.#clock.monotonicMs());
     this.wake();
+  };
+
+  /** Records how late a tick is. A tick is the first run at or after the timer's deadline. */
+  #onTick(nowMs: number): void {
+    this.#longestDelayMs = Math.max(this.#longestDelayMs, nowMs - this.#dueMs);
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    if (nowMs < this.#nextCpuSampleMs) return;
+    this.#threadMsBefore = this.#threadTime();
+    this.#nextCpuSampleMs = nowMs + CPU_SAMPLE_INTERVAL_MS;
   }
 
   /** The longest engine iteration of the last one to two minutes. */
@@ -106,9 +121,11 @@ export class Driver {
     this.#scheduled = false;
     if (this.#stopped || this.#driven === undefined) return;
     const beganMs = this.#clock.monotonicMs();
+    if (beganMs >= this.#dueMs) this.#onTick(beganMs);
     try {
       this.#driven.run(beganMs, this.#clock.nowMs());
       this.#measure(beganMs);
+      this.#setTimer(beganMs, this.#driven.sleepMs());
     } catch (error) {
       this.stop();
       this.#onCrash(error);

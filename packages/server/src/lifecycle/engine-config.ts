@@ -24,6 +24,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       address: formatAddress(peer.peerAddress),
     })),
     bootstrap: config.bootstrap,
+    electsEarly: true,
     raft: {
       electionTimeoutMinMs: config.electionTimeoutMs,
       electionTimeoutMaxMs: config.electionTimeoutMs * 2,

@@ -123,7 +123,7 @@ export class CallLog {
 
 /** Returns whether a successful call took long enough to be logged. */
 export function isSlowCall(operation: string, tookMs: number): boolean {
-  return tookMs >= SLOW_MS && operation !== "receive";
+  return tookMs >= SLOW_MS && operation !== "receive" && operation !== "get_result";
 }
 
 function hasFailed(code: string | undefined): boolean {

@@ -1,4 +1,5 @@
 /** One node of an in-memory cluster: the real engine and broker on an in-memory disk that survives crashes. */
+
 import { createHash } from "node:crypto";
 import { must, nodeId, type Prng } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
@@ -9,6 +10,7 @@ import { EngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts"
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
+import { nodeCalendar } from "../host/calendar.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 
 const MIB = 1_048_576;
@@ -138,6 +140,7 @@ export class MemoryNode {
         crc32: nodeCrc32,
         digest: sha256,
         random,
+        calendar: nodeCalendar,
         randomBytes: (bytes) => Uint8Array.from({ length: bytes }, () => random.nextU32() & 0xff),
         net: {
           // A crashed process must not send, even if something still refers to its engine.

@@ -19,12 +19,14 @@ import {
   connect,
   openStream,
   path,
+  pathOf,
   sqsJson,
   sqsQuery,
   stream,
   type TestKey,
 } from "./api-calls.ts";
 import { type GuardedNode, startGuardedNode, type Topology } from "./guarded-node.ts";
+import { JOB_CHECKS } from "./job-checks.ts";
 import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./permission-table.ts";
 
 /** A node with a key for every combination of rights, and the queues that the calls use. */
@@ -69,7 +71,7 @@ export class AccessFixture implements AsyncDisposable {
   async call(method: string, id: string, body: JsonObject): Promise<Readonly<JsonObject>> {
     const authorization = authorizationOf(this.key(id));
     const headers = { "content-type": "application/json", authorization };
-    const url = `${this.node.url}/kqueuey.v1.QueueService/${method}`;
+    const url = `${this.node.url}${pathOf(method)}`;
     const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
     return Object(await response.json());
   }
@@ -86,14 +88,17 @@ export class AccessFixture implements AsyncDisposable {
   /** Asserts that the call has the right outcome for each kind of credential. */
   async check(call: ApiCall, required: ExpectedPermission): Promise<void> {
     const { url } = this.node;
-    const action = ACTIONS.find((each) => each === required);
+    const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
+    const lackingKeys =
+      actions.length === 0 ? ["another"] : actions.map((each) => `all_but_${each}`);
+    const rightKey = actions.length === 0 ? "may_send" : `may_${required.replaceAll(" ", "_")}`;
     const outcomes = {
       none: await call(url, undefined),
       wrong: await call(url, { id: "owner", secret: "guessed" }),
       revoked: await this.callAs(call, "revoked"),
       another: await this.callAs(call, "another"),
-      lacking: await this.callAs(call, action === undefined ? "another" : `all_but_${action}`),
-      right: await this.callAs(call, action === undefined ? "may_send" : `may_${action}`),
+      lacking: await Promise.all(lackingKeys.map((id) => this.callAs(call, id))),
+      right: await this.callAs(call, rightKey),
     };
     const withoutValidKey = required === "nothing" ? "allowed" : "unauthenticated";
     const other = required === "nothing" || required === "any key" ? "allowed" : "denied";
@@ -101,7 +106,7 @@ export class AccessFixture implements AsyncDisposable {
     assert.deepEqual(outcomes, {
       ...invalidKeys,
       another: other,
-      lacking: other,
+      lacking: lackingKeys.map(() => other),
       right: "allowed",
     });
   }
@@ -299,6 +304,8 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     });
     for (const agent of agents) agent.destroy();
   },
+
+  ...JOB_CHECKS,
 
   "joining the cluster requires a valid token": async ({ node }) => {
     // Redeem the token directly instead of over HTTP. A node that a mutated server admitted would stay a cluster member

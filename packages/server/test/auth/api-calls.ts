@@ -11,6 +11,7 @@ import {
   decodeFrame,
   FRAME_KIND,
   InspectService,
+  JobService,
   LookService,
   METHOD,
   type MethodName,
@@ -129,9 +130,13 @@ export function connect(name: MethodName, body: JsonObject): ApiCall {
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
-const SCHEMA_METHODS = [QueueService, InspectService, ClusterService, LookService].flatMap(
-  (service): readonly DescMethod[] => service.methods,
-);
+const SCHEMA_METHODS = [
+  QueueService,
+  JobService,
+  InspectService,
+  ClusterService,
+  LookService,
+].flatMap((service): readonly DescMethod[] => service.methods);
 
 /** The stream methods whose name in the schema differs. */
 const SCHEMA_NAMES: Partial<Record<MethodName, string>> = {
@@ -144,6 +149,13 @@ function methodOf(name: MethodName): DescMethod {
   const method = SCHEMA_METHODS.find((each) => each.localName === localName);
   if (method === undefined) throw new Error(`the schema has no method ${name}`);
   return method;
+}
+
+/** The URL path of the native method with this name in the schema, such as "Send". */
+export function pathOf(name: string): string {
+  const method = SCHEMA_METHODS.find((each) => each.name === name);
+  if (method === undefined) throw new Error(`the schema has no method ${name}`);
+  return `/${method.parent.typeName}/${name}`;
 }
 
 export function path(pathname: string): ApiCall {

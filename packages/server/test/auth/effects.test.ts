@@ -8,12 +8,11 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { KeyLimits } from "../../src/auth/limits/rate-limiter.ts";
 import { CallAborter } from "../../src/broker/call-signal.ts";
 import { EngineBroker } from "../../src/broker/engine-broker.ts";
-import { connect, sqsJson, stream, type TestKey } from "./api-calls.ts";
+import { connect, pathOf, sqsJson, stream, type TestKey } from "./api-calls.ts";
 import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
 
 const OWNER = { principal: "test", signal: new CallAborter() };
 const ARN = "arn:aws:sqs:us-east-1:000000000000";
-const INSPECTION = ["ListQueueStats", "ExplainMessage"];
 
 let node: GuardedNode;
 beforeEach(async () => {
@@ -29,8 +28,7 @@ async function makeKey(id: string, allow: readonly string[], limits?: KeyLimits)
 }
 
 async function call(key: TestKey, method: string, body: JsonObject): Promise<JsonObject> {
-  const service = INSPECTION.includes(method) ? "InspectService" : "QueueService";
-  const response = await fetch(`${node.url}/kqueuey.v1.${service}/${method}`, {
+  const response = await fetch(node.url + pathOf(method), {
     method: "POST",
     headers: { "content-type": "application/json", authorization: authorizationOf(key) },
     body: JSON.stringify(body),
@@ -96,6 +94,56 @@ test.each(
   });
   expect(delivery.messages).toMatchObject([{ receiveCount: 1 }]);
   delivery.written();
+});
+
+test.each(Object.entries(ENDINGS))("a long poll gets no result after %s", async (_ending, end) => {
+  const { broker } = node.cluster;
+  await createQueue("q");
+  const message = { body: Buffer.from("x"), attributes: [], job: { keepResultMs: 60_000 } };
+  const [sent] = await broker.send(OWNER, "q", [message]);
+  const messageId = sent?.ok === true ? sent.messageId : "";
+  const getResult = vi.spyOn(EngineBroker.prototype, "getResult");
+  const poll = connect("getResult", { queue: "q", messageId, waitMs: 20_000 });
+  const outcome = poll(node.url, await makeKey("worker", ["receive:q"]));
+  await expect.poll(() => getResult.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await end();
+  await broker.cancelMessage(OWNER, "q", { messageId });
+  expect(await outcome).toMatch(/denied|unauthenticated/);
+});
+
+test("a policy can let a producer cancel messages without reading them, and can deny a schedule's sends", async () => {
+  const key = await makeKey("producer", ["send:q", "manage:q"]);
+  await createQueue("q");
+  const cancel = sqsJson("DeleteMessage", { QueueUrl: "q", ReceiptHandle: "slot:s" });
+  const definition = { everyMs: 60_000, message: { text: "x" } };
+  const put = connect("putSchedule", { queue: "q", name: "s", definition });
+  const result = connect("getResult", { queue: "q", messageId: await send("q") });
+  const outcomes = () => Promise.all([cancel, put, result].map((each) => each(node.url, key)));
+  expect(await outcomes()).toEqual(["denied", "allowed", "denied"]);
+  await setPolicy("q", statement("Allow", "DeleteMessage"), statement("Deny", "SendMessage"));
+  expect(await outcomes()).toEqual(["allowed", "denied", "denied"]);
+});
+
+test("the history of the totals is empty for a key from which a queue is hidden", async () => {
+  const [tenant, watcher] = [
+    await makeKey("tenant", ["watch:q"]),
+    await makeKey("watcher", ["watch"]),
+  ];
+  await createQueue("q");
+  const rates = {
+    sentPerSecond: 0,
+    receivedPerSecond: 0,
+    deletedPerSecond: 0,
+    failedPerSecond: 0.5,
+  };
+  const sample = { atMs: 5, available: 2, inFlight: 0, delayed: 0, oldestMs: 7.4, ...rates };
+  vi.spyOn(EngineBroker.prototype, "getQueueHistory").mockResolvedValue([sample]);
+  const history = { samples: [{ atMs: "5", available: 2, oldestMs: "7", failedPerSecond: 0.5 }] };
+  expect(await call(tenant, "GetQueueHistory", { queue: "q" })).toMatchObject(history);
+  expect(await call(tenant, "GetQueueHistory", {})).toEqual({ samples: [] });
+  expect(await call(watcher, "GetQueueHistory", {})).toMatchObject(history);
+  await setPolicy("q", statement("Deny", "GetQueueAttributes"));
+  expect(await call(watcher, "GetQueueHistory", {})).toEqual({ samples: [] });
 });
 
 test("a move to a chosen queue needs the permissions to receive and delete, and no Deny of them", async () => {
@@ -218,6 +266,10 @@ test("an explanation has the failure text only for a key that may receive from t
     "dead-lettered to dead after being received once",
   );
   expect(await explain("oncall", ["watch:q", "receive:dead"])).toContain("last error: private");
+  const job = async (id: string, allow: readonly string[]): Promise<JsonValue | undefined> =>
+    (await call(await makeKey(id, allow), "ExplainMessage", { queue: "q", messageId }))["job"];
+  expect(await job("watcher", ["watch"])).toBeUndefined();
+  expect(await job("reader", ["receive"])).toMatchObject({ attempts: [{ failure: "private" }] });
 });
 
 test("a RedriveAllowPolicy applies to the native API, except for queues that are already sources", async () => {
@@ -264,6 +316,12 @@ test.each<[string, string, JsonObject]>([
     { messages: [{ text: "x", groupId: LARGE.slice(80), deduplicationId: LARGE.slice(80) }] },
   ],
   ["failure texts", "Release", { entries: [{ receiptHandle: "x", failure: LARGE }] }],
+  ["slots", "Send", { messages: [{ text: "x", job: { slot: LARGE.slice(80) } }] }],
+  [
+    "group overrides",
+    "SetQueueAttributes",
+    { attributes: { jobs: { groupOverrides: { groups: { [LARGE.slice(80)]: {} } } } } },
+  ],
   ["tags", "CreateQueue", { tags: { a: LARGE } }],
 ])("%s count against a key's byte rate", async (_what, method, body) => {
   await createQueue("q");

@@ -11,6 +11,7 @@ export type ExpectedPermission =
   | "send"
   | "receive"
   | "manage"
+  | "manage and send"
   | "watch"
   | "admin"
   | "any right"
@@ -77,6 +78,21 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   peekMessages: ["receive", { queue }],
   explainMessage: ["any right", { queue, messageId: "x" }],
   listQueueFigures: ["any key", {}],
+  getQueueHistory: ["any right", { queue }],
+  cancelMessage: ["receive", { queue, messageId: "x" }],
+  rescheduleMessage: ["receive", { queue, messageId: "x", delayMs: 1_000 }],
+  retryMessage: ["manage", { queue, messageId: "x" }],
+  complete: ["receive", { queue, receiptHandle: "x" }],
+  getResult: ["receive", { queue, messageId: "x" }],
+  putSchedule: [
+    "manage and send",
+    { queue, name: "s", definition: { everyMs: 86_400_000, message: { text: "x" } } },
+  ],
+  listSchedules: ["any right", { queue }],
+  pauseSchedule: ["manage", { queue, name: "s" }],
+  resumeSchedule: ["manage and send", { queue, name: "s" }],
+  runSchedule: ["manage and send", { queue, name: "s" }],
+  deleteSchedule: ["manage", { queue, name: "s" }],
   deleteQueue: ["manage", { queue }],
 };
 
@@ -113,6 +129,7 @@ export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
       ["watch:source", ...ACTIONS.filter((other) => other !== action).map(right)],
     ]),
   ),
+  may_manage_and_send: ["manage:q", "send:q"],
   another: ["send:other-*", "receive:other-*", "manage:other-*", "watch:other-*", "watch:source"],
   owner: ["all"],
 };

@@ -48,13 +48,10 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive-fair.ts",
-        find: `  const more = takeAll(core, call, allowance, () =>
-    earlier(fair, firstUngrouped(queue), fair.firstOfAll()),
-  );`,
-        replace: `  const more = takeAll(core, call, allowance, () => {
-    fair.exclude(noisyTenants(queue));
-    return earlier(fair, firstUngrouped(queue), fair.firstOfAll());
-  });`,
+        find: `  if (!fair.hasPriorities) return firstAllowed(core, order, "normal");`,
+        replace: `  const noisy = noisyTenants(queue);
+  fair.exclude(noisy);
+  if (!fair.hasPriorities) return firstAllowed(core, { ...order, noisy }, "normal");`,
       },
     ],
     caughtBy: ["quiet-first"],

@@ -85,14 +85,14 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/order/fifo.ts",
-        find: "  if (fifo.groups.first(group) === referenceTo(page, slot))\n    joinRoundIfReady(core, fifo, page, group);\n}",
+        find: "  if (fifo.groups.first(group) === referenceTo(page, slot))\n    joinRoundIfReady(core, page.queue, group);\n}",
         replace: `  const reference = referenceTo(page, slot);
   if (page.state(slot) === STATE.redelivered && fifo.groups.last(group) !== reference) {
     unlink(core, page, slot);
     linkLast(core.pool, fifo, page, slot);
     fifo.groups.release(group);
   }
-  if (fifo.groups.first(group) === reference) joinRoundIfReady(core, fifo, page, group);
+  if (fifo.groups.first(group) === reference) joinRoundIfReady(core, page.queue, group);
 }`,
       },
     ],

@@ -63,9 +63,9 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
-        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
+        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
-          "  removeMessage(core, page, slot);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, arrival);",
+          "  removeMessage(core, page, slot);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, { job, ...arrival });",
       },
     ],
     caughtBy: ["counters", "message-fate"],

@@ -96,8 +96,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/partitions/sealed.ts",
-        find: "const isBusy = queue.stored > 0 ||",
-        replace: "const isBusy = queue.available > 0 ||",
+        find: "const isBusy = queue.stored + records > 0 ||",
+        replace: "const isBusy = queue.available + records > 0 ||",
       },
     ],
     caughtBy: ["message-fate"],
@@ -161,8 +161,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/receives/receive-handler.ts",
-        find: "this.#watches.add(queue, watch);\n    this.#answerWatches(queue);",
-        replace: "this.#watches.add(queue, watch);",
+        find: "this.#nowMs);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
+        replace: "this.#nowMs);\n  }\n\n  /** Returns true if an earlier",
       },
     ],
     caughtBy: ["long-polls"],

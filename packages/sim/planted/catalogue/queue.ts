@@ -22,6 +22,11 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         find: "for (let i = 0; i < count; i++) {",
         replace: "for (let i = 0; i < Math.min(count, 7); i++) {",
       },
+      {
+        file: "queue/src/operations/send.ts",
+        find: "const max = count - i - 1;",
+        replace: "const max = Math.min(count, 7) - i - 1;",
+      },
     ],
     caughtBy: ["no-acknowledged-send-lost", "message-fate", "counters"],
     plan: (plan) => withLoad(faultFree(plan), { sendMax: 20 }),
@@ -33,9 +38,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "if (!hasToken(page, slot, lease.token)) return SETTLED.stale;",
+        find: "if (checked !== SETTLED.ok) return checked;",
         replace:
-          'if (lease.kind !== "tombstone" && !hasToken(page, slot, lease.token)) return SETTLED.stale;',
+          'if (checked === SETTLED.gone || (checked !== SETTLED.ok && lease.kind !== "tombstone")) return checked;',
       },
     ],
     caughtBy: ["stale-receipt", "responses"],
@@ -158,9 +163,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
-        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
+        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
-          "  putReady(core, page, slot);\n  appendMovedMessage(core, target, body, arrival);",
+          "  putReady(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
       },
     ],
     caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],

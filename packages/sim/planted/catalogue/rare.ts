@@ -10,8 +10,9 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/receive.ts",
-        find: "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity);",
-        replace: "  const messages = limit & ~RECEIVE_BOUNDED;",
+        find: "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity, queueAllowance(core, queue));",
+        replace:
+          "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, queueAllowance(core, queue));",
       },
     ],
     caughtBy: ["counters"],

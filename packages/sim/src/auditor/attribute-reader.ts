@@ -1,5 +1,6 @@
 /** Decodes queue attributes for the auditor, independently of the state machine's decoders. */
 import type { ByteReader } from "@kqueuey/base";
+import { type JobAttributes, readJobAttributes } from "./jobs/job-attributes.ts";
 
 /** The attribute changes in a command. Numeric attributes are keyed by name. */
 export interface AttributeChanges {
@@ -10,6 +11,8 @@ export interface AttributeChanges {
   readonly deduplicationScope: DeduplicationScope | undefined;
   /** Undefined if the command does not set it. */
   readonly fairness: FairnessSettings | undefined;
+  /** Absent if the command sets no job attribute. */
+  readonly jobs?: Partial<JobAttributes>;
 }
 
 /** String attributes by name. An undefined value means that the attribute is unset. */
@@ -33,6 +36,8 @@ export interface DeadLetterPolicy {
 
 /** The tag that precedes fairness settings, in the byte where a FIFO queue has its flags. */
 const FAIRNESS = 4;
+/** Takes the place of the mask if job attributes precede it. */
+const JOBS_FIRST = 0x60;
 const NUMBERS = [
   "visibilityTimeoutMs",
   "delayMs",
@@ -44,6 +49,7 @@ const NUMBERS = [
 /** Decodes the attributes that a command sets. */
 export function readAttributes(reader: ByteReader): AttributeChanges {
   const mask = reader.u8();
+  if (mask === JOBS_FIRST) return { jobs: readJobAttributes(reader), ...readAttributes(reader) };
   const numbers = new Map<string, number>();
   NUMBERS.forEach((name, bit) => {
     if ((mask & (1 << bit)) !== 0) numbers.set(name, longMs(reader.u32()));

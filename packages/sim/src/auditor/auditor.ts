@@ -11,6 +11,8 @@ import type { AttributeChanges } from "./attribute-reader.ts";
 import { AuditedCatalogue } from "./catalogue.ts";
 import {
   type AuditedCommand,
+  type AuditedFifoSend,
+  type AuditedSend,
   type MoveCommand,
   readEntry,
   type SettleKind,
@@ -18,12 +20,18 @@ import {
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
 import type { Definition, SyncQueue } from "./group-commands.ts";
+import { NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
+import { NO_OPTIONS } from "./jobs/job-commands.ts";
+import { JobOperations } from "./jobs/job-operations.ts";
+import { LimitRules } from "./jobs/limit-rules.ts";
+import { wakeGroups } from "./jobs/limits.ts";
+import type { Moment } from "./model.ts";
 import { Fifo, type Grant, Queue, type Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { callerKeyOf, RequestTable } from "./request-table.ts";
-import { type Moment, Rules } from "./rules.ts";
+import { Rules } from "./rules.ts";
 import { Transfers } from "./transfers.ts";
 
 /** The effect of one log entry according to the model. */
@@ -84,6 +92,7 @@ type QueueCommand = Extract<
       | "sendGrouped"
       | "sendFifo"
       | "receive"
+      | "job"
       | SettleKind
       | MoveCommand["kind"]
       | "setQueue"
@@ -97,6 +106,8 @@ export class Auditor {
   readonly moves: MoveTasks = new MoveTasks(this.rules);
   readonly #transfers = new Transfers(this.rules, this.moves);
   readonly #fifoRules = new FifoRules(this.rules);
+  readonly #jobOperations = new JobOperations(this.rules);
+  readonly #limitRules = new LimitRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
   /** Every queue and partition that ever existed in this group, including deleted ones, by id. */
@@ -116,6 +127,7 @@ export class Auditor {
   #isInitialised = false;
   #level = 1;
   #now = 0;
+  #wallMs = 0;
 
   /** The auditor of a data group needs the auditor of group 0. */
   constructor(group = 0, metadata?: Auditor) {
@@ -168,6 +180,7 @@ export class Auditor {
         isReceivable,
         grants: grants.length,
       });
+      if (queue.jobs.isUsed) this.rules.jobs.recordState(queue, entry.index);
       if (!queue.isDeleted) queues.push({ id: queue.id, ...counters });
     }
     const tasks: TaskAfter[] = [];
@@ -184,6 +197,7 @@ export class Auditor {
       return;
     }
     this.#now = Math.max(this.#now, read.clusterTimeMs);
+    this.#wallMs = read.wallMs;
     const at = { index: entry.index, now: this.#now };
     this.#requests.advance(this.#now);
     this.moves.advanceTime(this.rules.advanceTime(at), at);
@@ -266,6 +280,7 @@ export class Auditor {
       case "sendGrouped":
       case "sendFifo":
       case "receive":
+      case "job":
       case "tombstone":
       case "extend":
       case "release":
@@ -307,27 +322,19 @@ export class Auditor {
       case "sendGrouped":
         if (fifo !== undefined) return rejected("wrong-kind");
         if (queue.isSealed) return rejected("moved");
+        if (queue.jobs.isUsed) return this.#sendWithoutOptions(queue, command.messages, at);
         return { kind: "sent", messageIds: rules.send(queue, command.messages, at) };
       case "sendFifo":
         if (fifo === undefined) return rejected("wrong-kind");
+        if (queue.jobs.isUsed) return this.#sendWithoutOptions(queue, command.messages, at);
         return {
           kind: "sent",
           messageIds: this.#fifoRules.send(queue, fifo, command.messages, at),
         };
-      case "receive": {
-        const leaseMs = command.leaseMs ?? queue.number("visibilityTimeoutMs");
-        if (fifo !== undefined) {
-          const options = { ...command, leaseMs };
-          return { kind: "granted", grants: this.#fifoRules.receive(queue, fifo, options, at) };
-        }
-        const capacity = command.inFlightMax - queue.counters.inFlight;
-        if (capacity <= 0) return rejected("in-flight-limit");
-        const options = { ...command, limit: Math.min(command.limit, capacity), leaseMs };
-        const grants = queue.hasGroups
-          ? this.fairRules.receive(queue, options, at)
-          : rules.receive(queue, options, at);
-        return { kind: "granted", grants };
-      }
+      case "receive":
+        return this.#receive(queue, command, at);
+      case "job":
+        return this.#jobOperations.execute(queue, command, at, this.#wallMs);
       case "tombstone":
       case "extend":
       case "release":
@@ -353,9 +360,44 @@ export class Auditor {
     }
   }
 
+  #sendWithoutOptions(
+    queue: Queue,
+    sends: readonly (AuditedSend | AuditedFifoSend)[],
+    at: Moment,
+  ): AuditedOutcome {
+    const messages = sends.map((send) => ({ ...NO_OPTIONS, ...send }));
+    return this.#jobOperations.send(queue, messages, at);
+  }
+
+  #receive(
+    queue: Queue,
+    command: Extract<QueueCommand, { readonly kind: "receive" }>,
+    at: Moment,
+  ): AuditedOutcome {
+    const { fifo } = queue;
+    const leaseMs = command.leaseMs ?? queue.number("visibilityTimeoutMs");
+    if (queue.jobs.isUsed) {
+      const grants = this.#limitRules.receive(queue, { limit: command.limit, leaseMs }, at);
+      return { kind: "granted", grants };
+    }
+    if (fifo !== undefined) {
+      const options = { ...command, leaseMs };
+      return { kind: "granted", grants: this.#fifoRules.receive(queue, fifo, options, at) };
+    }
+    const capacity = command.inFlightMax - queue.counters.inFlight;
+    if (capacity <= 0) return rejected("in-flight-limit");
+    const options = { ...command, limit: Math.min(command.limit, capacity), leaseMs };
+    const grants = queue.hasGroups
+      ? this.fairRules.receive(queue, options, at)
+      : this.rules.receive(queue, options, at);
+    return { kind: "granted", grants };
+  }
+
   #update(queue: Queue, changes: AttributeChanges, at: Moment): void {
     const delayBefore = queue.number("delayMs");
     queue.attributes = changed(queue.attributes, changes);
+    queue.jobs.isUsed ||= changes.jobs !== undefined;
+    wakeGroups(queue, Number.POSITIVE_INFINITY);
     this.rules.touched.add(queue);
     if (queue.fifo !== undefined) {
       this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
@@ -379,6 +421,8 @@ export class Auditor {
     const { attributes, purges } = wanted;
     const queue = known ?? this.#addQueue(id, attributes, partition);
     if (purges > (queue.synced?.purges ?? purges)) this.rules.purge(queue, "purged", at);
+    // A version lists all job attributes that are turned on, and not only those that have changed.
+    queue.attributes = { ...queue.attributes, jobs: NO_JOB_ATTRIBUTES };
     this.#update(queue, attributes, at);
     queue.synced = { version, purges };
     queue.isPaused = wanted.isPaused;
@@ -403,7 +447,7 @@ export class Auditor {
 
   #addQueue(id: number, attributes: AttributeChanges, partition?: Definition["partition"]): Queue {
     const initial = changed(
-      { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined },
+      { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined, jobs: NO_JOB_ATTRIBUTES },
       NO_CHANGES,
     );
     const { deduplicationScope: scope } = attributes;
@@ -413,6 +457,7 @@ export class Auditor {
     const queue = new Queue(id, name, changed(initial, attributes), fifo);
     this.rules.queues.set(id, queue);
     queue.publicId = parent;
+    queue.jobs.isUsed = attributes.jobs !== undefined;
     queue.firstNumber = firstNumber;
     queue.nextSequence = firstNumber;
     this.allQueues.set(id, queue);
@@ -441,5 +486,6 @@ function changed(before: Queue["attributes"], changes: AttributeChanges): Queue[
         ? undefined
         : changes.deadLetter;
   const fairness = changes.fairness ?? before.fairness;
-  return { numbers: new Map([...before.numbers, ...changes.numbers]), deadLetter, fairness };
+  const numbers = new Map([...before.numbers, ...changes.numbers]);
+  return { numbers, deadLetter, fairness, jobs: { ...before.jobs, ...changes.jobs } };
 }

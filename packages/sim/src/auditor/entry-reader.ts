@@ -2,6 +2,7 @@
  * Decodes the commands of a Raft log entry into plain objects for the auditor (the reference model). It shares no code
  * with the state machine's decoder, so that a bug in that decoder shows up as a difference.
  */
+
 import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
 import { countedKeyOf, requestKeyOf } from "../workload/request-ids.ts";
 import {
@@ -12,6 +13,8 @@ import {
   type TextsByName,
 } from "./attribute-reader.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
+import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
+import type { LocatedBody } from "./located-body.ts";
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {
@@ -121,6 +124,7 @@ export type AuditedCommand =
           }
         | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
+        | (JobCommand & { readonly kind: "job" })
         | {
             readonly kind: "setQueue";
             readonly attributes: AttributeChanges;
@@ -140,12 +144,14 @@ export type AuditedCommand =
 /** A decoded entry of commands. */
 export interface AuditedEntry {
   readonly clusterTimeMs: number;
+  /** The leader's wall clock. */
+  readonly wallMs: number;
   readonly commands: readonly AuditedCommand[];
 }
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 5;
+const ENTRY_VERSION_MAX = 6;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
@@ -164,7 +170,7 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
   if (version < 1 || version > ENTRY_VERSION_MAX) return "the entry has an unknown version";
   reader.skip(1);
   const clusterTimeMs = reader.u48();
-  reader.skip(6);
+  const wallMs = reader.u48();
   const count = reader.u16();
   const commands: AuditedCommand[] = [];
   for (let i = 0; i < count; i++) {
@@ -172,7 +178,7 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
     if (typeof command === "string") return command;
     commands.push(command);
   }
-  return reader.ok ? { clusterTimeMs, commands } : "the entry is truncated";
+  return reader.ok ? { clusterTimeMs, wallMs, commands } : "the entry is truncated";
 }
 
 function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | string {
@@ -264,11 +270,22 @@ function readFields(
       return readMove(kind, common, reader);
     case 23:
       return { requestKey, counted, queueId, kind: "fail", leases: readFailures(reader) };
-    default: {
-      const ofGroups = readGroupCommand(kind, reader, () => readRecord(data, reader));
-      return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
-    }
+    default:
+      return readOther(kind, common, data, reader);
   }
+}
+
+function readOther(
+  kind: number,
+  common: Common,
+  data: Uint8Array,
+  reader: ByteReader,
+): AuditedCommand | string {
+  const readBody = (): LocatedBody => readRecord(data, reader);
+  const ofJobs = readJobCommand(kind, { reader, data }, readBody);
+  if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };
+  const ofGroups = readGroupCommand(kind, reader, readBody);
+  return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
 }
 
 /** Decodes a queue update (kind 8) or a purge (kind 10), each with an optional precondition. */

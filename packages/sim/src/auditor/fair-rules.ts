@@ -4,8 +4,9 @@
  * order from all messages of the queue.
  */
 import type { FairnessCounts } from "../history/event.ts";
+import type { Moment } from "./model.ts";
 import { type Grant, isRedelivered, type Message, type Queue, setState } from "./model.ts";
-import { type Moment, type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
+import { type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
 
 /** The default fairness settings. */
 const DEFAULT_FAIRNESS = { inFlightMin: 30, inFlightPercent: 10 } as const;
@@ -67,7 +68,7 @@ export class FairRules {
 }
 
 /** Returns the groups whose in-flight messages exceed the thresholds. Ungrouped messages belong to no group. */
-function noisyGroupsOf(queue: Queue): Set<string> {
+export function noisyGroupsOf(queue: Queue): Set<string> {
   const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? DEFAULT_FAIRNESS;
   const inFlightByGroup = new Map<string, number>();
   let inFlight = 0;

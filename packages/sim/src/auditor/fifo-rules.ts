@@ -5,6 +5,7 @@
 import type { MessageId } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { AuditedFifoSend } from "./entry-reader.ts";
+import type { Moment } from "./model.ts";
 import {
   type Fifo,
   type Grant,
@@ -13,7 +14,7 @@ import {
   type Queue,
   setState,
 } from "./model.ts";
-import { type Moment, type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
+import { type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
 
 /** How long deduplication ids and receive attempts are remembered. */
 const WINDOW_MS = 300_000;
@@ -30,9 +31,15 @@ export class FifoRules {
 
   /**
    * Returns the id of each message, or for a duplicate the id of the original. From its seal on, a partition records
-   * deduplication ids per message group, whatever its scope was before.
+   * deduplication ids per message group, whatever its scope was before. A message without a deduplication id is
+   * never a duplicate, and a follow-up message from an outbox already has an id.
    */
-  send(queue: Queue, fifo: Fifo, sends: readonly AuditedFifoSend[], at: Moment): MessageId[] {
+  send(
+    queue: Queue,
+    fifo: Fifo,
+    sends: readonly (AuditedFifoSend & { readonly id?: MessageId })[],
+    at: Moment,
+  ): MessageId[] {
     return sends.map((send) => {
       const { group, deduplicationId } = send;
       const inGroup = `${group} ${deduplicationId}`;
@@ -41,9 +48,9 @@ export class FifoRules {
       }
       if (queue.turnsAway(group)) return MOVED;
       const key = fifo.scope === "queue" && !queue.isSealed ? deduplicationId : inGroup;
-      const id = messageIdOf(queue.id, queue.nextSequence);
+      const id = send.id ?? messageIdOf(queue.id, queue.nextSequence);
       this.#store(queue, { id, ...send }, at);
-      fifo.sends.set(key, { id, atMs: at.now });
+      if (deduplicationId !== "") fifo.sends.set(key, { id, atMs: at.now });
       return id;
     });
   }

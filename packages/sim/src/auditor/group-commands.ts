@@ -1,7 +1,10 @@
 /** Decodes the commands of feature levels 3 and 4 for the auditor, independently of the state machine's decoders. */
+
 import { type ByteReader, toHex } from "@kqueuey/base";
 import type { AttributeChanges } from "./attribute-reader.ts";
 import { readAttributes, readTexts } from "./attribute-reader.ts";
+import { readShippedJob, type ShippedJob } from "./jobs/job-commands.ts";
+import type { LocatedBody } from "./located-body.ts";
 
 /** Copies a version of a queue from group 0 to the queue's data group. */
 export interface SyncQueue {
@@ -38,13 +41,6 @@ export interface OutboxItem {
   readonly target: number;
 }
 
-/** The text, size and position of a body record in an entry. */
-export interface LocatedBody {
-  readonly body: string;
-  readonly bytes: number;
-  readonly offset: number;
-}
-
 /** A message as it arrives from another Raft group. */
 export interface Envelope extends LocatedBody {
   readonly target: number;
@@ -58,6 +54,7 @@ export interface Envelope extends LocatedBody {
   /** The hash of the message group id in hex, or "" if the message has no group. */
   readonly group: string;
   readonly failure: string;
+  readonly job: ShippedJob | undefined;
 }
 
 /** Identifies a shipment by the other group and its number between the two groups. */
@@ -92,6 +89,7 @@ export type GroupCommand =
 
 const IS_FIFO = 2;
 const HAS_GROUP = 4;
+const HAS_JOB = 8;
 const KEY_BYTES = 16;
 const SYNC_FORM = { deletion: 0, partition: 2, retirement: 3 };
 const STEP_REMOVED = 2;
@@ -173,7 +171,9 @@ function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelop
     const ageMs = reader.u48();
     const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
     const route = { target, originQueue, originSequence, source, isFifo: (flags & IS_FIFO) !== 0 };
-    envelopes.push({ ...route, count, ageMs, group, failure: reader.text(), ...readBody() });
+    const failure = reader.text();
+    const job = (flags & HAS_JOB) === 0 ? undefined : readShippedJob(reader);
+    envelopes.push({ ...route, count, ageMs, group, failure, job, ...readBody() });
   }
   return envelopes;
 }

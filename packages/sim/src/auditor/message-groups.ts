@@ -16,6 +16,8 @@ export class MessageGroups<M extends Grouped> {
   readonly #groups = new Map<string, Map<number, M>>();
   /** The groups whose head message is ready, in the order in which they became ready. */
   readonly #rotation = new Set<string>();
+  /** The groups that a limit has taken out of the rotation, each with its head. They return when that head changes. */
+  readonly #parked = new Map<string, M | undefined>();
 
   join(message: M): void {
     const group = this.#groups.get(message.group);
@@ -46,8 +48,24 @@ export class MessageGroups<M extends Grouped> {
 
   /** Updates the rotation after a message of the group has changed state. */
   updateRotation(name: string): void {
-    if (firstOf(this.#groups.get(name))?.state === "ready") this.#rotation.add(name);
+    const head = firstOf(this.#groups.get(name));
+    if (head?.state === "ready" && this.#parked.get(name) === head) return;
+    this.#parked.delete(name);
+    if (head?.state === "ready") this.#rotation.add(name);
     else this.#rotation.delete(name);
+  }
+
+  /** Takes a group out of the rotation because of a limit. */
+  park(name: string): void {
+    if (this.#rotation.delete(name)) this.#parked.set(name, firstOf(this.#groups.get(name)));
+  }
+
+  unpark(name: string): void {
+    if (this.#parked.delete(name)) this.updateRotation(name);
+  }
+
+  isHead(message: M): boolean {
+    return firstOf(this.#groups.get(message.group)) === message;
   }
 
   /** Returns the messages of the group that is served next. */

@@ -5,12 +5,25 @@
 import { Heap } from "@kqueuey/base";
 import type { FairnessCounts, MessageId } from "../history/event.ts";
 import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./attribute-reader.ts";
+import type { JobAttributes } from "./jobs/job-attributes.ts";
+import { type Job, QueueJobs, type Span } from "./jobs/job-model.ts";
 import { MessageGroups } from "./message-groups.ts";
+
+/** The log position and time at which a rule is applied. */
+export interface Moment {
+  /** Index of the entry. */
+  readonly index: number;
+  /** Cluster time. */
+  readonly now: number;
+}
 
 /** The state of a message in its queue. In "outbox" it is on its way to another Raft group. "gone" is final. */
 export type MessageState = "ready" | "delayed" | "leased" | "outbox" | "gone";
 
-/** The reason why a message left its queue. "retired" means that it was lost with a partition that had not drained. */
+/**
+ * The reason why a message left its queue. "retired" means that it was lost with a partition that had not drained. A
+ * newer message of its slot has "replaced" it, or has "overwritten" it and taken its id.
+ */
 export type Fate =
   | "tombstoned"
   | "expired"
@@ -18,7 +31,10 @@ export type Fate =
   | "deleted"
   | "dead-lettered"
   | "moved"
-  | "retired";
+  | "retired"
+  | "cancelled"
+  | "replaced"
+  | "overwritten";
 
 /** The reason why a lease ended. */
 export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
@@ -84,6 +100,13 @@ export interface Message {
   /** Each time that the message entered this queue's outbox. */
   readonly departures: Departure[];
   isFromOtherGroup: boolean;
+  /** True if the message has its id from an earlier record, in this or another queue. */
+  readonly isMoved: boolean;
+  job: Job | undefined;
+  /** The cluster time at which the time to live ends, or 0. */
+  expiresAt: number;
+  /** The periods in which job control has kept the message from being delivered. */
+  readonly delays: Span[];
 }
 
 /** One stay of a message in its queue's outbox. */
@@ -91,8 +114,11 @@ export interface Departure {
   readonly message: Message;
   /** Id of the queue in the other Raft group. */
   readonly target: number;
-  /** The move task that took the message, or undefined for a dead letter. */
-  readonly task: Task | undefined;
+  readonly purpose: "dead-letter" | "move" | "retry" | "follow-up";
+  /** For a follow-up message, the group of the acknowledged message, which it keeps in the source queue. */
+  readonly sourceGroup?: string;
+  /** The move task that took the message. */
+  readonly task?: Task;
   /** The source queue and the receive count with which the message must arrive. */
   readonly history: { readonly source: number; readonly count: number };
   /** Index of the log entry that put the message in the outbox. */
@@ -152,6 +178,7 @@ export interface Attributes {
   readonly deadLetter: DeadLetterPolicy | undefined;
   /** Set only on a standard queue with explicit fairness settings. */
   readonly fairness: FairnessSettings | undefined;
+  readonly jobs: JobAttributes;
 }
 
 /** What a read of the queue would have returned after the entry at `index`. */
@@ -233,6 +260,7 @@ export class Queue {
   hasGroups = false;
   /** Undefined for a standard queue. */
   readonly fifo: Fifo | undefined;
+  readonly jobs: QueueJobs = new QueueJobs();
 
   constructor(id: number, name: string, attributes: Attributes, fifo?: Fifo) {
     this.id = id;
@@ -260,7 +288,10 @@ export class Queue {
   /** Whether a new message must go to a newer generation. A sealed partition keeps only the FIFO groups that it has. */
   turnsAway(group: string): boolean {
     if (!this.isSealed) return false;
-    return this.fifo === undefined || ![...this.live.values()].some((each) => each.group === group);
+    const groups = [...this.live.values()].map(
+      (each) => each.departures[0]?.sourceGroup ?? each.group,
+    );
+    return this.fifo === undefined || !groups.includes(group);
   }
 }
 
@@ -302,7 +333,7 @@ export function reviveLease({ grant }: Message): void {
 }
 
 /** Removes the message from its queue permanently. */
-export function leave(message: Message, fate: Fate, at: { index: number; now: number }): void {
+export function leave(message: Message, fate: Fate, at: Moment): void {
   if (message.state === "leased") endLease(message, fate, at.now);
   setState(message, "gone");
   message.fate = fate;

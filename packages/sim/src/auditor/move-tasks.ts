@@ -4,9 +4,9 @@
  */
 
 import type { MoveCommand } from "./entry-reader.ts";
-import type { Departure, Message, Queue, Task, TaskStatus } from "./model.ts";
+import type { Departure, Message, Moment, Queue, Task, TaskStatus } from "./model.ts";
 import { type AuditedOutcome, rejected } from "./outcome.ts";
-import { isSameKind, type Moment, type Rules } from "./rules.ts";
+import { isSameKind, type Rules } from "./rules.ts";
 
 const RUNNING_MAX = 100;
 const REMEMBERED_MAX = 10;
@@ -143,7 +143,7 @@ export class MoveTasks {
     const here = this.#rules.queues.get(to);
     const target = here?.isSealed === true ? undefined : here;
     if (target === undefined && this.#rules.hasDataGroups) {
-      this.#rules.putInOutbox(message, { target: to, task }, at);
+      this.#rules.putInOutbox(message, { target: to, purpose: "move", task }, at);
     } else if (target !== undefined && isSameKind(target, task.source)) {
       this.#rules.moveTo(message, target, at);
       task.moved += 1;

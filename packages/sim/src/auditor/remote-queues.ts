@@ -7,9 +7,8 @@ import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { Generations } from "./generations.ts";
 import type { PartitionQueue } from "./group-commands.ts";
-import type { Queue } from "./model.ts";
+import type { Moment, Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
-import type { Moment } from "./rules.ts";
 
 interface RemoteQueue {
   /** 0 while the name is only reserved. */

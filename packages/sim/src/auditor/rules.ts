@@ -3,10 +3,12 @@
  * and expiry. It is written for clarity, with plain objects in maps, and shares no code with the real state machine.
  */
 import { assert, Heap } from "@kqueuey/base";
-import type { MessageId, Settled } from "../history/event.ts";
+import type { MessageId, MessageStatus, Settled } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { DeadLetterPolicy } from "./attribute-reader.ts";
 import type { AuditedLease, AuditedSend, SettleKind } from "./entry-reader.ts";
+import { carriedJob, jobFor } from "./jobs/job-model.ts";
+import { JobRules, storeResult } from "./jobs/job-rules.ts";
 import {
   type Departure,
   endLease,
@@ -14,6 +16,7 @@ import {
   isRedelivered,
   leave,
   type Message,
+  type Moment,
   type Queue,
   reviveLease,
   setState,
@@ -23,14 +26,6 @@ import {
 const LEASE_TOTAL_MS_MAX = 43_200_000;
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
-
-/** The log position and time at which a rule is applied. */
-export interface Moment {
-  /** Index of the entry. */
-  readonly index: number;
-  /** Cluster time. */
-  readonly now: number;
-}
 
 /** The fields that a message carries into a queue. */
 type Arrival = Pick<
@@ -46,7 +41,16 @@ type Arrival = Pick<
   | "count"
   | "delayedUntil"
   | "failure"
->;
+> &
+  Partial<Pick<Message, "job">>;
+
+/** The result that a message has after it was deleted for each reason. */
+const ENDINGS = {
+  tombstoned: "done",
+  cancelled: "cancelled",
+  replaced: "cancelled",
+  expired: "expired",
+} as const;
 
 /** The parameters of a receive. */
 export interface ReceiveParams {
@@ -87,6 +91,7 @@ export class Rules {
   readonly messages: Message[] = [];
   /** The queues that the current entry changed. */
   readonly touched: Set<Queue> = new Set();
+  readonly jobs: JobRules = new JobRules(this);
   readonly #timers = new Heap<Timer>(timerBefore);
   #retentionSecond = -1;
 
@@ -110,9 +115,15 @@ export class Rules {
     });
   }
 
-  append(queue: Queue, arrival: Arrival, at: Moment): Message {
+  /** Adds a message that has no state yet. It gets the next sequence number, unless it takes that of another. */
+  append(
+    queue: Queue,
+    arrival: Arrival,
+    at: Moment,
+    sequence: number = queue.nextSequence,
+  ): Message {
     const { id, body, bytes, group, entry, offset, enqueuedSecond, source, count } = arrival;
-    const { delayedUntil, failure } = arrival;
+    const { delayedUntil, failure, job } = arrival;
     const message: Message = {
       id,
       body,
@@ -129,7 +140,7 @@ export class Rules {
       delayedUntil,
       failure,
       queue,
-      sequence: queue.nextSequence,
+      sequence,
       countOnArrival: count,
       state: "gone",
       visibleAt: 0,
@@ -140,8 +151,14 @@ export class Rules {
       leftAt: 0,
       departures: [],
       isFromOtherGroup: false,
+      isMoved: id !== messageIdOf(queue.id, sequence),
+      job,
+      expiresAt: 0,
+      delays: [],
     };
-    queue.nextSequence += 1;
+    queue.nextSequence = Math.max(queue.nextSequence, sequence + 1);
+    // Failed attempts alone do not change how a queue behaves, and any dead letter may bring them along.
+    queue.jobs.isUsed ||= job !== undefined && jobFor({ ...job, attempts: [] }) !== undefined;
     queue.live.set(message.sequence, message);
     if (queue.fifo !== undefined) queue.fifo.groups.join(message);
     else if (group !== "") queue.hasGroups = true;
@@ -211,7 +228,10 @@ export class Rules {
       return grant;
     });
     // A zero-length lease expires immediately.
-    if (leaseMs === 0) for (const message of chosen) this.#requeue(message, "deadline", at);
+    for (const message of leaseMs === 0 ? chosen : []) {
+      endLease(message, "deadline", at.now);
+      this.requeue(message, at);
+    }
     return grants;
   }
 
@@ -224,7 +244,7 @@ export class Rules {
       case "tombstone":
         // In a FIFO queue the group may have advanced since the lease expired.
         if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
-        leave(message, "tombstoned", at);
+        this.remove(message, "tombstoned", at);
         return "ok";
       case "undelivered":
         if (message.isRegranted) return "stale";
@@ -275,6 +295,7 @@ export class Rules {
   #release(message: Message, ms: number, at: Moment): Settled {
     endLease(message, "released", at.now);
     if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
+    else if (this.jobs.dropIfObsolete(message, at)) return "ok";
     else if (ms > 0) this.hold(message, "delayed", at.now + ms);
     else setState(message, "ready");
     return "ok";
@@ -291,14 +312,26 @@ export class Rules {
     // A message whose lease has expired leaves the ready state first, so that its group moves to the back of the FIFO
     // rotation.
     if (message.state === "ready") setState(message, "gone");
-    this.#requeue(message, "undelivered", at);
+    else endLease(message, "undelivered", at.now);
+    this.requeue(message, at);
     return "ok";
   }
 
-  #requeue(message: Message, end: "deadline" | "undelivered", at: Moment): void {
-    if (message.state === "leased") endLease(message, end, at.now);
+  /** Makes a message whose lease has ended ready again, unless it has no further attempt. */
+  requeue(message: Message, at: Moment): void {
     if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
-    else setState(message, "ready");
+    else if (!this.jobs.dropIfObsolete(message, at)) setState(message, "ready");
+  }
+
+  /** Deletes one message. `value` is the result that its worker has reported. */
+  remove(message: Message, fate: keyof typeof ENDINGS, at: Moment, value = ""): void {
+    storeResult(message, { status: ENDINGS[fate], value }, at);
+    this.jobs.handOver(message, at, () => leave(message, fate, at));
+    this.touched.add(message.queue);
+  }
+
+  hasDeadLetterQueue(queue: Queue): boolean {
+    return this.#policyOf(queue) !== undefined;
   }
 
   #policyOf(queue: Queue): DeadLetterPolicy | undefined {
@@ -329,30 +362,38 @@ export class Rules {
   }
 
   /** Dead-letters the message: within a Raft group, it leaves one queue and enters the other in the same entry. */
-  deadLetter(message: Message, at: Moment): void {
+  deadLetter(message: Message, at: Moment, status: MessageStatus["status"] = "dead"): void {
     const policy = this.#policyOf(message.queue);
+    storeResult(message, { status, value: "" }, at);
     if (policy !== undefined && this.#isElsewhere(policy)) {
-      this.putInOutbox(message, { target: policy.queueId, task: undefined }, at);
+      this.putInOutbox(message, { target: policy.queueId, purpose: "dead-letter" }, at);
       return;
     }
     const target = policy === undefined ? undefined : this.queues.get(policy.queueId);
     assert(target !== undefined, "a dead letter must have a target queue");
-    leave(message, "dead-lettered", at);
+    this.jobs.handOver(message, at, () => leave(message, "dead-lettered", at));
     this.touched.add(message.queue);
-    const deadLetter = { ...message, source: message.queue.publicId };
+    const deadLetter = { ...message, source: message.queue.publicId, job: carriedJob(message.job) };
     // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
   }
 
   /** Takes a message out of circulation until a queue in another Raft group has stored or refused it. */
-  putInOutbox(message: Message, to: Pick<Departure, "target" | "task">, at: Moment): void {
+  putInOutbox(
+    message: Message,
+    to: Pick<Departure, "target" | "purpose" | "sourceGroup" | "task">,
+    at: Moment,
+  ): void {
     const { queue, count } = message;
     if (message.state === "leased") endLease(message, "dead-lettered", at.now);
-    setState(message, "outbox");
+    this.jobs.handOver(message, at, () => {
+      setState(message, "outbox");
+      message.job = carriedJob(message.job);
+    });
     queue.fifo?.groups.leave(message);
     const history =
-      to.task === undefined ? { source: queue.publicId, count } : { source: 0, count: 0 };
+      to.purpose === "dead-letter" ? { source: queue.publicId, count } : { source: 0, count: 0 };
     const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
     const departure: Departure = { message, history, state: "waiting", ...to, ...times };
     message.departures.push(departure);
@@ -366,6 +407,7 @@ export class Rules {
     departure.state = "returned";
     departure.untilMs = at.now;
     message.token = 0;
+    message.expiresAt = 0;
     message.queue.fifo?.groups.rejoin(message);
     setState(message, "ready");
     this.touched.add(message.queue);
@@ -380,12 +422,19 @@ export class Rules {
     return fresh.sequence < redelivered.sequence ? fresh : redelivered;
   }
 
-  /** Moves a message for a move task. It keeps its id and body, and otherwise behaves as if it had just been sent. */
+  /** Moves or retries a message. It keeps its id and body, and otherwise behaves as if it had just been sent. */
   moveTo(message: Message, target: Queue, at: Moment): void {
     leave(message, "moved", at);
     this.touched.add(message.queue);
     const enqueuedSecond = Math.floor(at.now / 1_000);
-    const moved = { ...message, source: 0, count: 0, failure: "", enqueuedSecond };
+    const moved = {
+      ...message,
+      source: 0,
+      count: 0,
+      failure: "",
+      enqueuedSecond,
+      job: carriedJob(message.job),
+    };
     setState(this.append(target, moved, at), "ready");
   }
 
@@ -400,8 +449,8 @@ export class Rules {
   }
 
   /**
-   * Processes due expirations: leases and delays in (time, queue, sequence) order, then retention in (queue, sequence)
-   * order. Returns how many of this entry's `TIME_STEPS_MAX` steps are left for move tasks.
+   * Processes due expirations: leases and delays in (time, queue, sequence) order, then the timers of job control,
+   * then retention in (queue, sequence) order. Returns how many of this entry's steps are left for move tasks.
    */
   advanceTime(at: Moment): number {
     let steps = TIME_STEPS_MAX;
@@ -416,11 +465,12 @@ export class Rules {
         if (steps === 0) return 0;
         steps -= 1;
         this.touched.add(message.queue);
-        if (message.state === "leased") this.#requeue(message, "deadline", at);
+        if (message.state === "leased") this.jobs.expireLease(message, at);
         else setState(message, "ready");
       }
       this.#timers.pop();
     }
+    this.jobs.advanceTime(at);
     return this.#applyRetention(steps, at);
   }
 
@@ -436,8 +486,7 @@ export class Rules {
         if (message.enqueuedSecond >= second - kept || message.state === "outbox") continue;
         if (left === 0) return 0;
         left -= 1;
-        this.touched.add(queue);
-        leave(message, "expired", at);
+        this.remove(message, "expired", at);
       }
     }
     this.#retentionSecond = second;
@@ -450,7 +499,8 @@ export function isSameKind(one: Queue, other: Queue): boolean {
   return (one.fifo === undefined) === (other.fifo === undefined);
 }
 
-function isExpired(message: Message, at: Moment): boolean {
+/** Whether the message is no longer leased, or its lease has expired. */
+export function isExpired(message: Message, at: Moment): boolean {
   return message.state !== "leased" || message.visibleAt <= at.now;
 }
 

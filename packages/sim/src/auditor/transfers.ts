@@ -4,9 +4,12 @@
  */
 import { messageIdOf } from "../workload/response.ts";
 import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
+import { carriedJob } from "./jobs/job-model.ts";
+import { JobStore } from "./jobs/job-store.ts";
+import type { Moment } from "./model.ts";
 import { type Departure, leave, setState } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
-import type { Moment, Rules } from "./rules.ts";
+import type { Rules } from "./rules.ts";
 
 /** The target's results for a message. The model's FIFO queues never reach their limit, which is the fourth result. */
 const STORED = 0;
@@ -23,6 +26,7 @@ interface Shipment {
 export class Transfers {
   readonly #rules: Rules;
   readonly #moves: MoveTasks;
+  readonly #jobStore: JobStore;
   /** The last shipment to each group. */
   readonly #outgoing = new Map<number, Shipment>();
   /** The number of the last shipment from each group. */
@@ -31,6 +35,7 @@ export class Transfers {
   constructor(rules: Rules, moves: MoveTasks) {
     this.#rules = rules;
     this.#moves = moves;
+    this.#jobStore = new JobStore(rules);
   }
 
   execute(command: TransferCommand, at: Moment): void {
@@ -73,13 +78,23 @@ export class Transfers {
     const queue = this.#rules.queues.get(envelope.target);
     if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
     if (queue.turnsAway(envelope.group)) return;
+    const id = messageIdOf(envelope.originQueue, envelope.originSequence);
+    const { body, bytes, offset, job } = envelope;
+    if (job?.followUp !== undefined) {
+      const sequence = queue.nextSequence;
+      this.#jobStore.store(queue, { id, body, bytes, offset, ...job.followUp }, at);
+      const message = queue.live.get(sequence);
+      if (message !== undefined) message.isFromOtherGroup = true;
+      return;
+    }
     const arrival = {
-      id: messageIdOf(envelope.originQueue, envelope.originSequence),
+      id,
       entry: at.index,
       // In a FIFO queue, retention restarts on arrival.
       enqueuedSecond: Math.floor((at.now - (envelope.isFifo ? 0 : envelope.ageMs)) / 1_000),
       delayedUntil: 0,
       ...envelope,
+      job: carriedJob(job),
     };
     const message = this.#rules.append(queue, arrival, at);
     message.isFromOtherGroup = true;
@@ -99,21 +114,26 @@ export class Transfers {
   }
 
   #settle(departure: Departure, result: number, at: Moment): void {
-    const { message, target, task } = departure;
+    const { message, target, task, purpose } = departure;
     const isPurged = message.state === "gone";
     departure.state = result === STORED ? "stored" : "waiting";
     if (result === STORED) {
       if (task !== undefined) this.#moves.countArrival(task);
-      if (!isPurged) leave(message, task === undefined ? "dead-lettered" : "moved", at);
+      if (!isPurged) leave(message, purpose === "dead-letter" ? "dead-lettered" : "moved", at);
       this.#rules.touched.add(message.queue);
       return;
     }
     const keepsWaiting =
       result === OMITTED && (task === undefined || this.#moves.isRunningOn(message.queue));
     if (isPurged || keepsWaiting) return;
+    if (purpose === "follow-up") {
+      leave(message, "deleted", at);
+      this.#rules.touched.add(message.queue);
+      return;
+    }
     this.#rules.returnFromOutbox(departure, at);
-    if (task === undefined) message.queue.goneTarget = target;
-    else if (result !== OMITTED && task.status === "running") {
+    if (purpose === "dead-letter") message.queue.goneTarget = target;
+    else if (result !== OMITTED && task?.status === "running") {
       this.#moves.end(task, "failed queue-gone", at);
     }
   }

@@ -9,11 +9,12 @@ import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
+import { hasJobsByDefault, nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
 import { type Shrunk, shrinkFailure } from "./shrink-failure.ts";
-import { sizedPlanOf } from "./sizes.ts";
+import { sizedJobPlanOf, sizedPlanOf } from "./sizes.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
 /** A plan to run, with its display name and its replay command. */
@@ -166,22 +167,28 @@ export function* trialsOfSeeds(
   return undefined;
 }
 
-type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups" | "partitions">;
+type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups" | "partitions" | "jobs">;
 
 function planOfSeed(seed: number, options: SeedOptions): Plan {
   const { faultyMs, partitions, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
-  if (faultyMs === undefined) return sizedPlanOf(seed, groups, partitions);
+  const hasJobs = groups && (options.jobs ?? hasJobsByDefault(seed));
+  if (faultyMs === undefined)
+    return hasJobs ? sizedJobPlanOf(seed, partitions) : sizedPlanOf(seed, groups, partitions);
   const plan = planOf(seed, { faultyMs });
-  return groups ? withPartitions(withDataGroups(plan, faultyMs), partitions) : plan;
+  if (!groups) return plan;
+  const nodes = hasJobs ? nodesWithJobs(seed) : undefined;
+  const grouped = withPartitions(withDataGroups(plan, faultyMs, nodes), partitions);
+  return hasJobs ? withJobs(grouped) : grouped;
 }
 
 function trialOfSeed(seed: number, options: SeedOptions): Trial {
-  const { faultyMs, twice, groups, partitions } = options;
+  const { faultyMs, twice, groups, partitions, jobs } = options;
   const plan = planOfSeed(seed, options);
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
   if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");
   if (partitions !== undefined) words.push(partitions ? "--partitions" : "--no-partitions");
+  if (jobs !== undefined) words.push(jobs ? "--jobs" : "--no-jobs");
   if (twice) words.push("--twice");
   return { name: `seed ${seed}`, plan, replay: words.join(" ") };
 }

@@ -12,6 +12,8 @@ export interface CampaignOptions {
   readonly groups: boolean | undefined;
   /** Whether generated plans with data groups have partitioned queues. If undefined, it depends on the seed. */
   readonly partitions: boolean | undefined;
+  /** Whether generated plans with data groups use job control. If undefined, it depends on the seed. */
+  readonly jobs: boolean | undefined;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -69,6 +71,8 @@ with fault injection and checkers.
   --no-groups        simulate only clusters without data groups (feature level 2)
   --partitions       simulate only clusters with partitioned queues (default: half of those with data groups)
   --no-partitions    simulate no partitioned queues
+  --jobs             simulate only runs that use job control (default: a third of those with data groups)
+  --no-jobs          simulate no job control
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -98,7 +102,8 @@ export function parseOptions(
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
     groups: groupsOf(flags),
-    partitions: partitionsOf(flags),
+    partitions: choiceOf("partitions", flags),
+    jobs: choiceOf("jobs", flags),
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -120,6 +125,8 @@ interface Flags {
   readonly "no-groups": boolean;
   readonly partitions: boolean;
   readonly "no-partitions": boolean;
+  readonly jobs: boolean;
+  readonly "no-jobs": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -145,6 +152,8 @@ function parseFlags(args: readonly string[]): Flags {
         "no-groups": { type: "boolean", default: false },
         partitions: { type: "boolean", default: false },
         "no-partitions": { type: "boolean", default: false },
+        jobs: { type: "boolean", default: false },
+        "no-jobs": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -159,17 +168,18 @@ function parseFlags(args: readonly string[]): Flags {
   }
 }
 
-function groupsOf({ groups, "no-groups": noGroups, partitions }: Flags): boolean | undefined {
-  if (partitions && noGroups)
-    throw new UsageError("--partitions needs data groups: omit --no-groups");
-  if (groups && noGroups) throw new UsageError("use only one of --groups and --no-groups");
-  return groups || partitions || noGroups ? !noGroups : undefined;
+function groupsOf(flags: Flags): boolean | undefined {
+  const dependent = (["partitions", "jobs"] as const).find((name) => flags[name]);
+  if (dependent !== undefined && flags["no-groups"])
+    throw new UsageError(`--${dependent} needs data groups: omit --no-groups`);
+  return dependent === undefined ? choiceOf("groups", flags) : true;
 }
 
-function partitionsOf({ partitions, "no-partitions": noPartitions }: Flags): boolean | undefined {
-  if (partitions && noPartitions)
-    throw new UsageError("use only one of --partitions and --no-partitions");
-  return partitions || noPartitions ? partitions : undefined;
+/** Reads a pair of flags such as `--jobs` and `--no-jobs`. Returns undefined if neither is given. */
+function choiceOf(name: "groups" | "partitions" | "jobs", flags: Flags): boolean | undefined {
+  const [isWanted, isRefused] = [flags[name], flags[`no-${name}`]];
+  if (isWanted && isRefused) throw new UsageError(`use only one of --${name} and --no-${name}`);
+  return isWanted || isRefused ? isWanted : undefined;
 }
 
 function faultyMsOf(virtual: string | undefined): number | undefined {

@@ -3,10 +3,12 @@
  * about four seconds of faults and a hundred messages, which costs half as much as a full-length run. Occasional long
  * or busy runs cover bugs that need time or volume.
  */
+
 import { withDataGroups } from "../groups/group-plan.ts";
 import { withPartitions } from "../groups/partition-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
+import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
@@ -19,15 +21,25 @@ const RATE_MAX = 40;
 const RESPONSE_MS = 15;
 
 /** Generates the plan of a seed, with a size that is also drawn from the seed. */
-export function sizedPlanOf(seed: number, hasGroups = false, hasPartitions?: boolean): Plan {
+export function sizedPlanOf(
+  seed: number,
+  hasGroups = false,
+  hasPartitions?: boolean,
+  nodes?: number,
+): Plan {
   const random = stream(seed, "size");
   const faultyMs = random.pick(FAULTY_MS);
   const ordinary = planOf(seed, { faultyMs });
   const plan = hasGroups
-    ? withPartitions(withDataGroups(ordinary, faultyMs), hasPartitions)
+    ? withPartitions(withDataGroups(ordinary, faultyMs, nodes), hasPartitions)
     : ordinary;
   const isBusy = random.chance(1, 6);
   return isBusy ? plan : { ...plan, workload: throttle(plan.workload) };
+}
+
+/** Like `sizedPlanOf`, for a run with job control. */
+export function sizedJobPlanOf(seed: number, hasPartitions?: boolean): Plan {
+  return withJobs(sizedPlanOf(seed, true, hasPartitions, nodesWithJobs(seed)));
 }
 
 /** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */

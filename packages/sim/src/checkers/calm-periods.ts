@@ -85,9 +85,11 @@ export class CalmPeriods implements Checker {
   #isCommitting(group: GroupId, nowMs: number): boolean {
     const replica = this.#groups.cluster.leadingReplica(group);
     if (replica === undefined) return false;
-    const { lastIndex, transferTo } = replica.raft.status();
-    // A leader accepts no commands during a transfer, and it cannot know that the target has just lost power.
-    if (transferTo !== 0 && this.#groups.cluster.process(transferTo) === undefined) return false;
+    const { lastIndex, transferTo, peers } = replica.raft.status();
+    // A leader accepts no commands during a transfer, and it cannot know that the target has just lost power. It must
+    // not choose a target to which it is not replicating, so a transfer to such a node still counts as calm.
+    const target = peers.find(({ id, state }) => id === transferTo && state === "replicate");
+    if (target !== undefined && this.#groups.cluster.process(target.id) === undefined) return false;
     const index = replica.machine.appliedIndex;
     const before = this.#progress.get(group);
     const isWaiting = before?.index === index && lastIndex > index;

@@ -67,6 +67,8 @@ export class CrossGroupMessages implements Checker {
       const [arrival] = arrivals;
       const { queue, group } = departure.message;
       if (arrival === undefined || queue.fifo === undefined) continue;
+      // The follow-up messages of different partitions have no order among them.
+      if (departure.purpose === "follow-up") continue;
       const key = `${queue.publicId} ${departure.target} ${group}`;
       const earlier = latest.get(key);
       if (earlier !== undefined && earlier.sequence > arrival.sequence) {

@@ -11,6 +11,13 @@ import { messagesOf, repeats, type SendRecord } from "../history/messages.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
+/** After these fates, another record has the same id. */
+const CONTINUING_FATES: ReadonlySet<Message["fate"]> = new Set([
+  "dead-lettered",
+  "moved",
+  "overwritten",
+]);
+
 /** Accounts for every acknowledged message at the end of a run. */
 export class MessageFate implements Checker {
   readonly name = "message-fate";
@@ -72,7 +79,7 @@ export class MessageFate implements Checker {
     for (const stored of records.values()) {
       // One group's model cannot account for a message that crosses groups. `cross-group-messages` follows it.
       if (stored.some((each) => each.isFromOtherGroup || each.departures.length > 0)) continue;
-      const here = stored.filter((each) => each.fate !== "dead-lettered" && each.fate !== "moved");
+      const here = stored.filter(({ fate }) => !CONTINUING_FATES.has(fate));
       if (here.length === 1) continue;
       const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.state}`);
       this.#violations.report(`${stored[0]?.body}: ${where.join(", ")}`);

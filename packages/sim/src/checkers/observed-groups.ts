@@ -39,6 +39,11 @@ export class AppliedLog implements Checker {
     if (entry.kind === "membership") this.membership = decodeMembership(entry.data);
   }
 
+  /** Returns the last index that had been applied before `ms`. */
+  indexBefore(ms: number): number {
+    return this.#times.findLastIndex((time) => time < ms) + 1;
+  }
+
   /** Returns when the entry was first applied, or infinity if it never was. */
   timeOf(index: number): number {
     return this.#times[index - 1] ?? Number.POSITIVE_INFINITY;

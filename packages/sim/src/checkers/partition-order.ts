@@ -2,6 +2,7 @@
  * Checks that a FIFO message group is in one partition at a time, and that its sequence numbers and fencing tokens keep
  * growing when it passes to another. `fifo-order` and `group-lock` check each partition, so order holds throughout.
  */
+import { isWaitingFollowUp } from "../auditor/jobs/job-store.ts";
 import type { Message } from "../auditor/model.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
@@ -34,7 +35,7 @@ export class PartitionOrder implements Checker {
     const byGroup = new Map<string, Stay[]>();
     for (const { auditor, log } of this.#groups.audits.values()) {
       for (const message of auditor.rules.messages) {
-        if (message.queue.fifo === undefined) continue;
+        if (message.queue.fifo === undefined || isWaitingFollowUp(message)) continue;
         const key = `${message.queue.publicId} ${message.group}`;
         const stays = byGroup.get(key) ?? [];
         byGroup.set(key, stays);

@@ -65,6 +65,7 @@ export class Responses implements Checker {
       case "settled":
       case "done":
       case "task":
+      case "job":
         if (executions.some((each) => isSame(each.outcome, response))) return undefined;
         return `the response was ${describe(response)}, but the log has ${describeAll(executions)}`;
       case "granted":
@@ -78,6 +79,7 @@ export class Responses implements Checker {
       case "described":
       case "found":
       case "listed":
+      case "result":
         return undefined;
     }
   }
@@ -129,6 +131,13 @@ function isSame(outcome: AuditedOutcome, response: ClientResponse): boolean {
       return outcome.kind === "done" && outcome.changed === response.changed;
     case "task":
       return outcome.kind === "task" && outcome.moved === response.moved;
+    case "job":
+      return (
+        outcome.kind === "job" &&
+        outcome.result === response.result &&
+        isEqual(outcome.messageIds, response.messageIds)
+      );
+    case "result":
     case "granted":
     case "rejected":
     case "unknown":
@@ -157,6 +166,10 @@ function describe(response: ClientResponse | AuditedOutcome): string {
       return `done, ${response.changed ? "changed" : "nothing to do"}`;
     case "task":
       return `a task, moved ${response.moved}`;
+    case "job":
+      return [response.result, ...response.messageIds].join(" ");
+    case "result":
+      return response.status;
     case "rejected":
       return `rejected: ${response.reason}`;
     case "granted":

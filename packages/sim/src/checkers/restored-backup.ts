@@ -1,7 +1,8 @@
 /**
  * Restores one backup of the run onto a new cluster, usually of another size. Each group must start with the messages
  * that the model had at its snapshot. The cluster must then settle and complete the transfers between groups that were
- * in progress, without losing or duplicating a message.
+ * in progress, without losing or duplicating a message. The messages of the job workload are not counted, because
+ * its schedules, slots and times to live add and remove messages in the new cluster.
  */
 import { type GroupId, must } from "@kqueuey/base";
 import { type QueueMachine, SETTING_PREFIX } from "@kqueuey/queue";
@@ -14,6 +15,7 @@ import { groupConfigOf } from "../groups/node-config.ts";
 import { whyUnsettled } from "../groups/settled-layout.ts";
 import type { MessageId } from "../history/event.ts";
 import { deleteSteps } from "../workload/commands.ts";
+import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import { RequestIds } from "../workload/request-ids.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
@@ -70,7 +72,9 @@ export class RestoredBackup implements Checker {
     for (const [group, index] of indexes) {
       const { auditor, log } = must(this.#groups.audits.get(group), "the group's model");
       const isPresent = ({ leftAt }: Message): boolean => leftAt === 0 || leftAt > index;
-      const arrived = auditor.rules.messages.filter(({ arrivedAt }) => arrivedAt <= index);
+      const arrived = auditor.rules.messages.filter(
+        ({ arrivedAt, queue }) => arrivedAt <= index && isCounted(queue),
+      );
       counts.set(group, arrived.filter(isPresent).length);
       for (const message of arrived) {
         const atMs = log.timeOf(message.arrivedAt);
@@ -123,7 +127,11 @@ class FirstStates {
     const stepped: Checker["stepped"] = ({ replica: { machine } }) => {
       if (this.counts.has(group)) return;
       this.counts.set(group, messagesOf(machine));
-      const retentions = machine.queueIds().map((id) => machine.attributes(id)?.retentionMs ?? 0);
+      const retentions = machine
+        .queueIds()
+        .flatMap((id) => machine.describe(id) ?? [])
+        .filter(isCounted)
+        .map(({ attributes }) => attributes.retentionMs);
       this.mayShrink ||= Math.min(...retentions) < LASTING_RETENTION_MS;
       this.mayShrink ||= machine.remoteQueues.unconfirmed.size + machine.unfinished(1).length > 0;
     };
@@ -170,8 +178,13 @@ function leadingMachines(cluster: SimCluster): QueueMachine[] {
 
 function messagesOf(machine: QueueMachine, only?: "outbox"): number {
   const views = machine.queueIds().flatMap((id) => machine.describe(id) ?? []);
-  const others = views.map(({ available, inFlight, delayed }) => available + inFlight + delayed);
-  return sum(views.map(({ outbox }) => outbox)) + (only === undefined ? sum(others) : 0);
+  if (only === "outbox") return sum(views.map(({ outbox }) => outbox));
+  const counted = views.filter(isCounted);
+  return sum(counted.map((view) => view.available + view.inFlight + view.delayed + view.outbox));
+}
+
+function isCounted({ name }: { readonly name: string }): boolean {
+  return !name.startsWith(JOB_QUEUE_PREFIX);
 }
 
 function sum(values: readonly number[]): number {

@@ -17,7 +17,8 @@ export interface ClockPlan {
 /** Clocks without drift or offset. */
 export const TRUE_CLOCK: ClockPlan = { driftPpm: 0, originMs: 0, wallOffsetMs: 0 };
 
-const WALL_EPOCH_MS = 1_700_000_000_000;
+/** The true wall-clock time at the start of a simulation. */
+export const WALL_EPOCH_MS = 1_700_000_000_000;
 
 /** Converts true virtual time into one node's clock readings. */
 export class NodeClocks {

@@ -303,6 +303,11 @@ export class SimCluster {
     return this.#node(id).clocks.monotonic(this.world.nowMs);
   }
 
+  /** Reads a node's wall clock. */
+  wallMs(id: NodeId): number {
+    return this.#node(id).clocks.wall(this.world.nowMs);
+  }
+
   /** Steps a node's wall clock forwards or backwards. */
   jumpClock(id: NodeId, byMs: number): void {
     this.log(id, `wall clock jumps by ${byMs} ms`);

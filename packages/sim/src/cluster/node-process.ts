@@ -16,6 +16,7 @@ import { NodeEngine } from "@kqueuey/replica";
 import { crc32, digest16 } from "../digests.ts";
 import type { CrashKind, SimulatedDisk } from "../disk/disk.ts";
 import type { World } from "../world.ts";
+import { CALENDAR } from "./calendar.ts";
 import type { NodeClocks } from "./clocks.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
 
@@ -99,6 +100,7 @@ export class NodeProcess {
         crc32,
         digest: digest16,
         random,
+        calendar: CALENDAR,
         randomBytes: (count) => Uint8Array.from({ length: count }, () => random.nextU32() & 0xff),
         net: {
           send: (to, channel, frame) =>

@@ -13,6 +13,8 @@ import {
   historyCheckers,
   partitionCheckers,
 } from "../checkers/index.ts";
+import { JobAudits } from "../checkers/jobs/job-audits.ts";
+import { OverdueSchedules } from "../checkers/jobs/overdue-schedules.ts";
 import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { History } from "../history/history.ts";
@@ -36,9 +38,15 @@ export class GroupAudits implements ObservedGroups {
   readonly #deps: GroupAuditsDeps;
   readonly #byGroup = new Map<GroupId, readonly Checker[]>();
   readonly #global: readonly Checker[];
+  readonly #jobs: JobAudits | undefined;
 
   constructor(
-    options: CheckerOptions & { readonly hasGroups: boolean; readonly hasPartitions: boolean },
+    options: CheckerOptions & {
+      readonly hasGroups: boolean;
+      readonly hasPartitions: boolean;
+      readonly hasJobs: boolean;
+      readonly hasFullDisks: boolean;
+    },
     deps: GroupAuditsDeps,
   ) {
     this.#options = options;
@@ -47,8 +55,12 @@ export class GroupAudits implements ObservedGroups {
     this.#global = [
       ...historyCheckers(),
       ...(options.hasGroups ? crossGroupCheckers(this) : []),
-      ...(options.hasPartitions ? [calm, ...partitionCheckers(this, calm)] : []),
+      ...(options.hasPartitions || options.hasJobs ? [calm] : []),
+      ...(options.hasPartitions ? partitionCheckers(this, calm) : []),
+      // A leader suspends the schedules until it learns that the disks have space again, which outlasts the fault.
+      ...(options.hasJobs && !options.hasFullDisks ? [new OverdueSchedules(this, calm)] : []),
     ];
+    this.#jobs = options.hasJobs ? new JobAudits(calm) : undefined;
   }
 
   get cluster(): SimCluster {
@@ -67,7 +79,8 @@ export class GroupAudits implements ObservedGroups {
     const clock = group === GROUP ? {} : { leaderTime: () => this.#leaderTime(group) };
     const own = checkersOfGroup(auditor, { ...this.#options, ...clock });
     this.#byGroup.set(group, own);
-    const checkers = group === GROUP ? [...own, ...this.#global] : own;
+    const ofJobs = this.#jobs?.observersOf(group, { auditor, log }) ?? [];
+    const checkers = [...own, ...ofJobs, ...(group === GROUP ? this.#global : [])];
     const tracer = new ViolationTracer(checkers, (id, violation) => {
       const { promise, checker, what } = violation;
       this.cluster.log(id, `${VIOLATION_PREFIX}${promise} (${checker}): ${what}`);
@@ -82,7 +95,7 @@ export class GroupAudits implements ObservedGroups {
   }
 
   /** Ends the run for every checker, and returns their violations. */
-  end(drained: boolean, history: History): Violation[] {
+  end(drained: boolean, history: History, jobHistory?: History): Violation[] {
     const violations: Violation[] = [];
     for (const [group, checkers] of this.#byGroup) {
       const end = { drained, nodes: this.cluster.views(group), history: history.ofGroup(group) };
@@ -98,6 +111,7 @@ export class GroupAudits implements ObservedGroups {
       checker.ended?.({ drained, nodes: this.cluster.views(), history });
       violations.push(...checker.violations);
     }
-    return violations;
+    const ofJobs = jobHistory && this.#jobs?.end(drained, jobHistory);
+    return [...violations, ...(ofJobs ?? [])];
   }
 }

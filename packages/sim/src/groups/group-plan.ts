@@ -17,11 +17,11 @@ const NODES_MAX = 9;
 /** How long a node may be silent before it loses its replicas. The short times turn crashes into moves. */
 const DEAD_AFTER_MS = [1_000, 2_500, 600_000];
 
-/** Converts an ordinary plan into a plan with data groups. */
-export function withDataGroups(plan: Plan, faultyMs: number): Plan {
+/** Converts an ordinary plan into a plan with data groups. By default, the seed chooses the number of nodes. */
+export function withDataGroups(plan: Plan, faultyMs: number, nodeCount?: number): Plan {
   const { seed } = plan;
   const random = stream(seed, "groups");
-  const nodes = random.pick(NODE_COUNTS);
+  const nodes = nodeCount ?? random.pick(NODE_COUNTS);
   const groups: GroupsPlan = {
     zones: random.pick([0, 2, 3, 3]),
     deadAfterMs: random.pick(DEAD_AFTER_MS),

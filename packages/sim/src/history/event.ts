@@ -82,6 +82,15 @@ export type Operation =
   | { readonly kind: "cancel-move"; readonly queue: string }
   /** Changes the number of partitions. It may also narrow the deduplication scope to the message group. */
   | { readonly kind: "partition"; readonly queue: string; readonly count: number }
+  /** A command of job control other than a send. `action` describes it for the reader of a history. */
+  | { readonly kind: "job"; readonly action: string; readonly queue: string }
+  /** Looks up the status of a message, and waits up to `waitMs` for its end. */
+  | {
+      readonly kind: "result";
+      readonly queue: string;
+      readonly messageId: MessageId;
+      readonly waitMs: number;
+    }
   | { readonly kind: "list"; readonly prefix: string }
   /** Opens a session. The client's later requests are numbered, and are deduplicated however late they are retried. */
   | { readonly kind: "open-session" };
@@ -118,12 +127,23 @@ export interface Counters {
   readonly delayed: number;
 }
 
+/** The state or the result of a message. */
+export interface MessageStatus {
+  readonly status: "unknown" | "waiting" | "running" | "done" | "cancelled" | "dead" | "expired";
+  readonly value: string;
+  readonly progress: string;
+  readonly failure: string;
+}
+
 /** The response that a client observed. */
 export type ClientResponse =
   | { readonly kind: "sent"; readonly messageIds: readonly MessageId[] }
   | { readonly kind: "granted"; readonly messages: readonly GrantedMessage[] }
   | { readonly kind: "settled"; readonly results: readonly Settled[] }
   | { readonly kind: "done"; readonly changed: boolean }
+  /** The result of a command of job control, and the ids of the messages that it has sent. */
+  | { readonly kind: "job"; readonly result: string; readonly messageIds: readonly MessageId[] }
+  | ({ readonly kind: "result" } & MessageStatus)
   /** The progress of a move task. */
   | { readonly kind: "task"; readonly moved: number }
   | {
@@ -170,7 +190,7 @@ export interface Completed {
   readonly clusterTimeMs?: number;
   /** Whether the responding node was the leader. */
   readonly isFromLeader?: boolean;
-  /** For a routed call, when the attempt began that got the response. */
+  /** When the attempt began that got the response. */
   readonly attemptAtMs?: number;
   /** If that attempt called group 0 directly and the group changed its term meanwhile, when that call returned. */
   readonly failoverEndedAtMs?: number;

@@ -19,6 +19,7 @@ export const SIMPLIFICATIONS: readonly Simplification[] = [
   simplerFifo,
   simplerFair,
   simplerPartitions,
+  simplerJobs,
   fewerClients,
   lowerRates,
   smallerRequests,
@@ -146,6 +147,23 @@ function simplerPartitions(plan: Plan): Plan[] {
     { partitions: { ...partitions, anonymous: 0 } },
     { queues: queues.map(({ partitions: _, ...queue }) => queue) },
   ]);
+}
+
+/** Removes the job workload, or applies the simplifications of clients to it, or turns off one use of job control. */
+function simplerJobs({ jobs: workload, ...plan }: Plan): Plan[] {
+  const clients = workload?.jobs;
+  if (workload === undefined || clients === undefined) return [];
+  const asOnly = { ...plan, workload };
+  const withoutRate = Object.keys(clients.rates).map((name) => ({
+    jobs: { ...clients, rates: { ...clients.rates, [name]: 0 } },
+  }));
+  const own = [{ jobs: { ...clients, operators: 0 } }, { jobs: { ...clients, schedules: 0 } }];
+  const simpler = [
+    ...changes(asOnly, [...own, ...withoutRate]),
+    ...fewerClients(asOnly),
+    ...lowerRates(asOnly),
+  ];
+  return [plan, ...simpler.map((each) => ({ ...plan, jobs: each.workload }))];
 }
 
 function fewerClients(plan: Plan): Plan[] {

@@ -151,7 +151,7 @@ export class ClientDriver {
       isCurrent = false;
       cancel();
     };
-    const waitMs = request.kind === "receive" ? request.waitMs : 0;
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
     const timeoutMs = waitMs + this.#random.between(TIMEOUT_MS.from, TIMEOUT_MS.to);
     world.schedule(timeoutMs, () => {
       if (!isCurrent || pending.isDone) return;
@@ -242,6 +242,7 @@ export class ClientDriver {
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
       ...(end.node === undefined ? {} : { isFromLeader: end.node === leader }),
+      ...(end.reply !== undefined && { attemptAtMs: pending.attemptAtMs }),
       ...(pending.spec.routedTo !== undefined &&
         end.reply !== undefined &&
         routingFacts(pending, end.reply)),
@@ -268,11 +269,10 @@ export class ClientDriver {
 }
 
 function routingFacts(
-  { attemptAtMs, failoverEndedAtMs, group }: PendingCall,
+  { failoverEndedAtMs, group }: PendingCall,
   reply: EngineReply,
 ): Partial<CompletionFacts> {
   return {
-    attemptAtMs,
     ...(failoverEndedAtMs !== undefined && { failoverEndedAtMs }),
     ...(group !== PARTITIONED && { raftGroup: group }),
     ...(reply.kind === "granted" && reply.grant.count > 0 && { partition: reply.grant.queueId }),

@@ -39,6 +39,7 @@ import { GROUP } from "../cluster/cluster.ts";
 import { crc32, digest16 } from "../digests.ts";
 import type { NewMessage, Operation, SettleAction } from "../history/event.ts";
 import type { CallSpec } from "./client-driver.ts";
+import type { JobQueuePlan } from "./jobs/job-plan.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import type { NamedRequestId } from "./request-ids.ts";
 import { attributeValues, PADDING } from "./response.ts";
@@ -65,6 +66,8 @@ export interface KnownQueue {
   readonly fifo?: FifoPlan;
   /** Set for a standard queue with message groups. */
   readonly fair?: FairPlan;
+  /** Set for a queue of the job workload. */
+  readonly jobs?: JobQueuePlan;
   /** Set if the queue may have partitions. `group` is then only where it was when it was created. */
   readonly isRouted?: true;
   /** Set if `id` and `group` are those of one partition. It is the id of the partition's queue. */
@@ -79,12 +82,17 @@ export function partitionOf(
   return { ...queue, id: queueId, group, parent: queue.id };
 }
 
-function requestIdAt({ id, parent = id }: KnownQueue, named: NamedRequestId): RequestId {
+/** Returns the request id under which a queue or a partition stores a call. */
+export function requestIdAt({ id, parent = id }: KnownQueue, named: NamedRequestId): RequestId {
   return requestIdAtPartition(named.id, parent, id);
 }
 
 /** Returns where a send, a receive or a description goes. */
-function destinationOf({ id, group, isRouted }: KnownQueue): Pick<Request, "group" | "routedTo"> {
+export function destinationOf({
+  id,
+  group,
+  isRouted,
+}: KnownQueue): Pick<Request, "group" | "routedTo"> {
   return isRouted === true ? { group, routedTo: id } : { group };
 }
 
@@ -109,7 +117,8 @@ export interface PresentedLease extends HeldReceipt {
 /** A call without the client that makes it. */
 export type Request = Omit<CallSpec, "client">;
 
-function commandOf(encode: (writer: ByteWriter) => void): EngineRequest {
+/** Builds the engine request for a command. */
+export function commandOf(encode: (writer: ByteWriter) => void): EngineRequest {
   const writer = new ByteWriter(256);
   encode(writer);
   return { kind: "command", command: writer.take() };
@@ -138,7 +147,8 @@ export function sendRequest(
   return { operation, request, requestKey: id.key, ...destinationOf(queue) };
 }
 
-function recordOf(message: { readonly body: string; readonly bytes: number }): BodyRecord {
+/** Builds the body record of a message, padded to at least `bytes`. */
+export function recordOf(message: { readonly body: string; readonly bytes: number }): BodyRecord {
   const body = encodeUtf8(message.body.padEnd(message.bytes, PADDING));
   return {
     sentAtMs: wallTime(1),
@@ -186,7 +196,7 @@ export function sendFifoRequest(
 }
 
 /** Hashes a name into a 16-byte key. */
-function keyOf(name: string): Uint8Array {
+export function keyOf(name: string): Uint8Array {
   return digest16(encodeUtf8(name));
 }
 

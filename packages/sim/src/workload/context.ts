@@ -68,6 +68,12 @@ export class WorkloadContext {
     this.#random = parts.random;
   }
 
+  /** The plan's queues except its dead-letter queues. */
+  get workQueues(): KnownQueue[] {
+    const policies = this.plan.queues.filter(({ maximumReceives }) => maximumReceives > 0);
+    return this.queues.filter((_, at) => policies.every((each) => each.deadLetterQueue !== at));
+  }
+
   later(delayMs: number, task: () => void): void {
     this.cluster.world.schedule(delayMs, task);
   }

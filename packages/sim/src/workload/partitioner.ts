@@ -39,7 +39,8 @@ export class Partitioner {
       context.later(POLL_INTERVAL_MS, () => this.#act());
       return;
     }
-    const queue = random.pick([...context.queues, ...context.temporary]);
+    const queues = [...context.queues, ...context.temporary];
+    const queue = random.pick(queues.filter(({ jobs }) => jobs?.isPartitionable !== false));
     const count = random.between(1, this.#plan.countMax);
     const change = { count, candidates, narrowsDeduplication: !random.chance(1, 10) };
     context.busy += 1;

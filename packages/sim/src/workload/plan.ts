@@ -1,6 +1,7 @@
 /** The workload of a run as plain data: its queues, its clients and the frequency of each client behaviour. */
 import type { Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueAttributes } from "@kqueuey/queue";
+import type { JobClientsPlan, JobQueuePlan } from "./jobs/job-plan.ts";
 
 /** The usage of a FIFO queue. Probabilities are out of 10,000. */
 export interface FifoPlan {
@@ -44,6 +45,8 @@ export interface QueuePlan {
   readonly fair?: FairPlan;
   /** The number of partitions with which the queue is created, if the cluster has data groups by then. */
   readonly partitions?: number;
+  /** Set for a queue of the job workload. */
+  readonly jobs?: JobQueuePlan;
 }
 
 /** How the queues of a run are partitioned. Probabilities are out of 10,000. */
@@ -131,6 +134,8 @@ export interface WorkloadPlan {
   readonly queuePauseMs?: number;
   /** If set, queues are partitioned and repartitioned. It requires data groups. */
   readonly partitions?: PartitionsPlan;
+  /** Set for the job workload. */
+  readonly jobs?: JobClientsPlan;
 }
 
 const DAY_MS = 86_400_000;

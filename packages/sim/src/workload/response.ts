@@ -43,10 +43,16 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       const ids = reply.messages.map(({ queueId, sequence }) => messageIdOf(queueId, sequence));
       return { kind: "sent", messageIds: ids };
     }
+    case "result": {
+      if (reply.result === undefined) return { kind: "rejected", reason: "queue-not-found" };
+      const { status, value, progress, failure } = reply.result;
+      return { kind: "result", status, value: decodeUtf8(value) ?? "", progress, failure };
+    }
     case "tasks":
     case "watched":
     case "drained":
     case "known":
+    case "schedules":
     case "inspected":
       return { kind: "done", changed: false };
     case "failed":
@@ -77,6 +83,10 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       return { kind: "done", changed: outcome.created };
     case "move":
       return { kind: "task", moved: outcome.moved };
+    case "job": {
+      const ids = outcome.messages.map(({ queueId, sequence }) => messageIdOf(queueId, sequence));
+      return { kind: "job", result: outcome.result, messageIds: ids };
+    }
     case "session":
     case "held":
     case "delivered":

@@ -84,12 +84,9 @@ export class Sender {
   /** Picks any queue except a dead-letter queue, and occasionally a temporary queue. */
   #pickQueue(): KnownQueue {
     const { random } = this.#client;
-    const { temporary, queues, plan } = this.#context;
+    const { temporary, workQueues } = this.#context;
     if (temporary.length > 0 && random.chance(1, 8)) return random.pick(temporary);
-    const deadLetterQueues = new Set(
-      plan.queues.filter((each) => each.maximumReceives > 0).map((each) => each.deadLetterQueue),
-    );
-    return random.pick(queues.filter((_, index) => !deadLetterQueues.has(index)));
+    return random.pick(workQueues);
   }
 
   #requestFor(queue: KnownQueue, count: number): Request {

@@ -219,8 +219,11 @@ function successCount(response: ClientResponse): number {
   return response.kind === "settled" ? response.results.filter((each) => each === "ok").length : 0;
 }
 
-/** The receipts name the partition that made the grant. */
-function receiptsOf(source: KnownQueue, { response, reply, group }: CallResult): HeldReceipt[] {
+/** Returns the receipts of a response. They name the partition that made the grant. */
+export function receiptsOf(
+  source: KnownQueue,
+  { response, reply, group }: CallResult,
+): HeldReceipt[] {
   if (response.kind !== "granted" || reply?.kind !== "granted") return [];
   const { grant } = reply;
   const queue = partitionOf(source, { queueId: grant.queueId, group });

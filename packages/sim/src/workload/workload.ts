@@ -11,6 +11,8 @@ import { ClientDriver } from "./client-driver.ts";
 import { sessionRequest } from "./commands.ts";
 import { type Client, WorkloadContext } from "./context.ts";
 import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
+import { startJobClients } from "./jobs/job-clients.ts";
+import { attributesOf } from "./jobs/job-requests.ts";
 import { Mover } from "./mover.ts";
 import { Partitioner } from "./partitioner.ts";
 import { Pauser } from "./pauser.ts";
@@ -29,6 +31,7 @@ export class Workload {
   readonly #context: WorkloadContext;
   readonly #random: Prng;
   readonly #senders: Sender[] = [];
+  #jobSenders: readonly { readonly acknowledged: number }[] = [];
   readonly #workers: Worker[] = [];
   #clients = 0;
   #seen:
@@ -51,13 +54,14 @@ export class Workload {
     const client = this.#newClient();
     for (const index of [...plan.queues.keys()].reverse()) {
       const planned = must(plan.queues[index], "a queue of the plan");
-      const { fifo, fair } = planned;
+      const { fifo, fair, jobs } = planned;
       const attributes = this.#attributesOf(planned);
       let created: CreatedQueue | undefined;
       let isDone = false;
       const deadLetterQueue =
         attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
-      const placement = this.#context.drawPlacement(planned.partitions, fifo);
+      const placement =
+        jobs?.isInGroup0 === true ? {} : this.#context.drawPlacement(planned.partitions, fifo);
       const newQueue = { name: planned.name, attributes, deadLetterQueue, ...placement };
       createQueue(this.#context, client, newQueue, (result) => {
         created = result;
@@ -72,6 +76,7 @@ export class Workload {
         ...kind,
         ...this.#context.routing,
         ...(fair === undefined ? {} : { fair }),
+        ...(jobs === undefined ? {} : { jobs }),
       };
     }
   }
@@ -84,7 +89,8 @@ export class Workload {
         ? { queueId: target.id, group: target.group, maximumReceives }
         : undefined;
     const times = { visibilityTimeoutMs, delayMs, retentionMs };
-    return { ...DEFAULT_ATTRIBUTES, ...times, ...kindOf(planned), deadLetter };
+    const jobs = planned.jobs && { jobs: attributesOf(planned.jobs.settings) };
+    return { ...DEFAULT_ATTRIBUTES, ...times, ...kindOf(planned), ...jobs, deadLetter };
   }
 
   /** The id of the plan's first queue. */
@@ -95,20 +101,26 @@ export class Workload {
   /** Starts all clients. */
   start(): void {
     const context = this.#context;
-    const { senders, workers, readers, administrators, movers, queuePauseMs, partitions } =
-      context.plan;
+    const { readers, administrators, movers, queuePauseMs, partitions, jobs } = context.plan;
     context.isSending = true;
     context.isWellBehaved = false;
-    for (let i = 0; i < senders; i++)
-      this.#senders.push(new Sender(context, this.#newSessionClient()));
-    for (let i = 0; i < workers; i++)
-      this.#workers.push(new Worker(context, this.#newSessionClient()));
-    for (const client of [...this.#senders, ...this.#workers]) client.run();
+    if (jobs === undefined) this.#startSendersAndWorkers();
+    else this.#jobSenders = startJobClients(context, jobs, () => this.#newClient());
     for (let i = 0; i < readers; i++) new Reader(context, this.#newClient()).run();
     for (let i = 0; i < administrators; i++) new Administrator(context, this.#newClient()).run();
     for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
     if (queuePauseMs !== undefined) new Pauser(context, this.#newClient(), queuePauseMs).run();
     if (partitions !== undefined) new Partitioner(context, this.#newClient(), partitions).run();
+  }
+
+  #startSendersAndWorkers(): void {
+    const context = this.#context;
+    const { senders, workers } = context.plan;
+    for (let i = 0; i < senders; i++)
+      this.#senders.push(new Sender(context, this.#newSessionClient()));
+    for (let i = 0; i < workers; i++)
+      this.#workers.push(new Worker(context, this.#newSessionClient()));
+    for (const client of [...this.#senders, ...this.#workers]) client.run();
   }
 
   /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
@@ -145,13 +157,15 @@ export class Workload {
     return this.#context.busy === 0;
   }
 
-  /** Whether the queues in use that belong to the machine's group are empty. */
+  /** Whether the queues in use that belong to the machine's group have no messages and no schedules. */
   isEmpty(machine: QueueMachine, group: GroupId = GROUP): boolean {
     const { queues, temporary } = this.#context;
     const seen = this.#seen;
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
     const isEmpty = [...queues, ...temporary].every((queue) => {
+      if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)
+        return false;
       if (queue.isRouted === true) return viewsOf(queue.id, machine).every(hasNoMessages);
       return queue.group !== group || hasNoMessages(machine.describe(queue.id));
     });
@@ -196,7 +210,8 @@ export class Workload {
 
   /** The number of acknowledged messages so far. */
   get acknowledged(): number {
-    return this.#senders.reduce((sum, sender) => sum + sender.acknowledged, 0);
+    const senders = [...this.#senders, ...this.#jobSenders];
+    return senders.reduce((sum, sender) => sum + sender.acknowledged, 0);
   }
 
   /** The number of messages rejected because the disk was full. */

@@ -1,4 +1,5 @@
 /** Verifies that docs/internals/checkers.md mentions every checker and that each checker's file is named after it. */
+
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
@@ -9,6 +10,9 @@ import {
   historyCheckers,
   partitionCheckers,
 } from "../../src/checkers/index.ts";
+import { JOB_CHECKS } from "../../src/checkers/jobs/job-audits.ts";
+import { JobState } from "../../src/checkers/jobs/job-state.ts";
+import { OverdueSchedules } from "../../src/checkers/jobs/overdue-schedules.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
@@ -32,4 +36,18 @@ describe("checker documentation", () => {
     expect(page).toContain(`\`${name}\``);
     expect(read(`packages/sim/src/checkers/${name}.ts`)).toContain(`"${name}"`);
   });
+
+  const jobNames = [
+    new JobState(new Auditor()),
+    new OverdueSchedules(groups, new CalmPeriods(groups, () => true)),
+    ...JOB_CHECKS,
+  ].map((checker) => checker.name);
+
+  test.each(jobNames)(
+    "the job checker %s is documented and has a file of the same name",
+    (name) => {
+      expect(page).toContain(`\`${name}\``);
+      expect(read(`packages/sim/src/checkers/jobs/${name}.ts`)).toContain(`"${name}"`);
+    },
+  );
 });

@@ -9,10 +9,16 @@ export class DrainingDisk implements Disk {
   readonly #disk: Disk;
   /** Modifying requests that are in flight or whose callback is still running. */
   #changes = 0;
+  #changesStarted = 0;
   #waiting: (() => void)[] = [];
 
   constructor(disk: Disk) {
     this.#disk = disk;
+  }
+
+  /** The number of modifying requests so far. */
+  get changesStarted(): number {
+    return this.#changesStarted;
   }
 
   /** Calls back once no modification is in flight, including those that other completions start. */
@@ -71,6 +77,7 @@ export class DrainingDisk implements Disk {
 
   #track<T>(done: DiskDone<T>): DiskDone<T> {
     this.#changes += 1;
+    this.#changesStarted += 1;
     return (result) => {
       done(result);
       this.#changes -= 1;

@@ -103,6 +103,8 @@ export interface NodeStorage {
   requireFormat(format: number): void;
   /** Whether the disk is too full for another WAL segment. */
   readonly isLogFull: boolean;
+  /** The number of requests so far that modify the directory. */
+  readonly diskChanges: number;
   walStats(): WalStats;
   /** Drives all timers and background work. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void;
@@ -409,6 +411,10 @@ class OpenStorage implements NodeStorage {
 
   get isLogFull(): boolean {
     return this.#wal.isFull;
+  }
+
+  get diskChanges(): number {
+    return this.#ports.disk.changesStarted;
   }
 
   walStats(): WalStats {

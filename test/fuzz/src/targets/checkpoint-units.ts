@@ -8,6 +8,7 @@ import {
   type UnitStore,
 } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
+import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
 import { concatBytes } from "../samples.ts";
@@ -56,7 +57,7 @@ function samples(): readonly Uint8Array[] {
   full.run([{ op: "send", queue: 1, messages: Array.from({ length: 8 }, () => one), id: "a" }]);
   full.run([{ op: "receive", queue: 1, limit: 3, id: "b" }]);
   full.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
-  return [empty, full, fifoState(), partitioning(false).driver].map(unitsOf);
+  return [empty, full, fifoState(), partitioning(false).driver, jobControl().driver].map(unitsOf);
 }
 
 /** Builds a FIFO queue with in-flight messages, a receive attempt id and a deduplicated send. */

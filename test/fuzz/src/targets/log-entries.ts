@@ -7,6 +7,7 @@ import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
 import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/commands/entry.ts";
 import { encodeEntry, entryOf } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
+import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
 import { concatBytes } from "../samples.ts";
@@ -94,12 +95,27 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
   ];
   const partitioned = partitioning(true).commands.map((command) => entryOf(command, 1_000));
-  const versions = [...scenario, ...partitioned].map((entry) => readEntryHeader(entry)?.version);
+  const jobs = [
+    encodeEntry(
+      [
+        { op: "init", secret: 3 },
+        { op: "raise", level: 2 },
+        { op: "raise", level: 3 },
+        { op: "raise", level: 4 },
+        { op: "raise", level: 5 },
+      ],
+      1_000,
+    ),
+    ...jobControl().commands.map((command) => entryOf(command, 1_000)),
+  ];
+  const all = [...scenario, ...partitioned, ...jobs];
+  const versions = all.map((entry) => readEntryHeader(entry)?.version);
   ensure(versions.includes(ENTRY_VERSION_MAX), "no sample has the newest entry version");
   const entries = scenario.map(framed);
   return [
     concatBytes(entries),
     concatBytes(partitioned.map(framed)),
+    concatBytes(jobs.map(framed)),
     ...entries.map((entry) => concatBytes([...entries.slice(0, 3), entry])),
   ];
 }

@@ -1,5 +1,5 @@
 /** Parses one line of `send --jsonl`. The output of `kqueuey receive --json` is valid input. */
-import type { AttributeValue, NewMessage } from "@kqueuey/client";
+import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
 type MessageObject = Exclude<NewMessage, string | Uint8Array>;
@@ -17,15 +17,33 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "sequenceNumber",
   "deadLetterSource",
   "lastError",
+  "keepsResult",
 ]);
 const FIELDS =
-  "body, bodyBase64, attributes, attributeTypes, delayMs, groupId, deduplicationId, traceHeader";
+  "body, bodyBase64, attributes, attributeTypes, delayMs, groupId, deduplicationId, traceHeader, " +
+  "priority, ttlMs, slot, maxDelayMs, keepResultMs";
+
+/** The priorities, from the highest to the lowest. */
+export const PRIORITIES: readonly Priority[] = ["high", "normal", "low"];
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
 export function parseJsonMessage(line: string | Uint8Array): MessageObject {
-  const value = parse(line);
+  return messageOf(parse(line));
+}
+
+/** Parses a line of `ack --send-jsonl`, which is a message with the name of its queue. */
+export function parseJsonFollowUp(line: string): {
+  readonly queue: string;
+  readonly message: MessageObject;
+} {
+  const { queue, ...fields }: { readonly queue?: unknown } = parse(line);
+  if (typeof queue === "string") return { queue, message: messageOf(fields) };
+  throw invalidMessage('a message must name its queue, such as {"queue":"emails","body":"hello"}');
+}
+
+function messageOf(value: object): MessageObject {
   const fields = new Map(Object.entries(value));
   const take = (name: string): unknown => {
     const field: unknown = fields.get(name) ?? undefined;
@@ -39,12 +57,28 @@ export function parseJsonMessage(line: string | Uint8Array): MessageObject {
     groupId: textOf("groupId", take("groupId")),
     deduplicationId: textOf("deduplicationId", take("deduplicationId")),
     traceHeader: textOf("traceHeader", take("traceHeader")),
+    ...jobOptionsOf(take),
   };
   for (const name of fields.keys()) {
     if (!DELIVERY_FIELDS.has(name))
       throw invalidMessage(`unknown field ${name}; the fields are ${FIELDS}`);
   }
   return message;
+}
+
+/** Returns only the options that the line has, so that the others can take their defaults from the command line. */
+function jobOptionsOf(take: (name: string) => unknown): JobOptions {
+  const given = take("priority");
+  const priority = PRIORITIES.find((each) => each === given);
+  if (priority !== given) throw invalidMessage("priority must be high, normal or low");
+  const options = {
+    priority,
+    ttlMs: numberOf("ttlMs", take("ttlMs")),
+    slot: textOf("slot", take("slot")),
+    maxDelayMs: numberOf("maxDelayMs", take("maxDelayMs")),
+    keepResultMs: numberOf("keepResultMs", take("keepResultMs")),
+  };
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
 function parse(line: string | Uint8Array): object {

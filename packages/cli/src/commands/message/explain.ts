@@ -8,6 +8,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { renderJobDetails } from "../../render/jobs.ts";
 import { escapeControls } from "../../render/table.ts";
 
 /** Registers `kqueuey message explain`. */
@@ -17,7 +18,7 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
     .summary("explain why a message is not being delivered")
     .description(
       "Explains in one sentence why a message is not being delivered, and suggests a next step if " +
-        "there is one. The message is not consumed.",
+        "there is one. It also lists the message's job options and failed attempts. The message is not consumed.",
     )
     .argument("<queue>", "the queue that the message was sent to")
     .argument("<id>", "the message id, as printed by send, receive and peek");
@@ -28,19 +29,24 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
     const explanation = await withClient(context, options, (client) =>
       client.explainMessage(queue, id, { signal: context.signal }),
     );
-    const next = nextStep(queue, explanation);
-    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}`;
+    const next = nextStep(queue, id, explanation);
+    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderJobDetails(explanation.job)}`;
     print(context, options, { json: { messageId: id, ...explanation, next }, text });
   });
 }
 
 /** Returns the command that the user can run next, if any. */
-function nextStep(queue: string, explanation: Explanation): string | undefined {
+function nextStep(queue: string, id: string, explanation: Explanation): string | undefined {
   switch (explanation.reason) {
     case "paused":
       return `kqueuey queue resume ${queue}`;
     case "dead_letter":
-      return `kqueuey dlq redrive ${queue}`;
+      // Only a cluster with job control, which can retry a single dead letter, reports job details.
+      return explanation.job === undefined
+        ? `kqueuey dlq redrive ${queue}`
+        : `kqueuey message retry ${queue} ${id}`;
+    case "limited":
+      return `kqueuey queue show ${queue}`;
     case "blocked":
       return `kqueuey message explain ${queue} ${explanation.blockedBy ?? ""}`;
     default:

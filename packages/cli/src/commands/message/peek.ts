@@ -9,6 +9,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { summarizeJob } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
 
@@ -112,19 +113,23 @@ export async function peekMany(
 function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options): string {
   const what = options.state === "next" || options.state === "all" ? "" : ` ${options.state}`;
   if (messages.length === 0) return `no${what} messages in ${queue}\n`;
+  const jobs = messages.map(({ job }) => summarizeJob(job));
+  const hasJobs = jobs.some((job) => job !== "");
   const table = renderTable(
     [
       { title: "message id" },
       { title: "state" },
       { title: "sent" },
       { title: "received", align: "right" },
+      ...(hasJobs ? [{ title: "job" }] : []),
       { title: "body" },
     ],
-    messages.map((message) => [
+    messages.map((message, index) => [
       message.id,
       stateText(message),
       `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
       formatCount(message.receiveCount),
+      ...(hasJobs ? [jobs[index] ?? ""] : []),
       bodyPreview(message),
     ]),
   );

@@ -1,10 +1,11 @@
 /** `kqueuey send`: sends an argument, a file or the lines of standard input. */
-import type { NewMessage } from "@kqueuey/client";
-import { errorMessage, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { JobClient, NewMessage } from "@kqueuey/client";
+import { JOB_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
+import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
 import { parseJsonMessage } from "../../args/input/json-message.ts";
 import { UsageError } from "../../args/usage-error.ts";
-import { collectPair, countParser, parseDuration } from "../../args/values.ts";
+import { collectPair, countParser, durationParser, parseDuration } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -12,9 +13,16 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import {
+  addMessageJobOptions,
+  jobOptionsOf,
+  type MessageJobOptions,
+} from "../job/message-options.ts";
+import { parseResultWait, printResult } from "../job/result.ts";
 import { sendLines } from "./send-lines.ts";
 
-interface Options extends ClusterOptions {
+interface Options extends ClusterOptions, MessageJobOptions {
+  readonly wait?: number;
   readonly file?: string;
   readonly delay?: number;
   readonly attribute?: Readonly<Record<string, string>>;
@@ -24,10 +32,8 @@ interface Options extends ClusterOptions {
   readonly fromLine?: number;
 }
 
-/** As a message or a file name, this stands for standard input. */
-const STANDARD_INPUT = "-";
-/** The largest message size that any configuration allows. */
-const BODY_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
+/** The default of `--keep-result` with `--wait`. It leaves time to ask again after a lost connection. */
+const KEEP_RESULT_MS = 300_000;
 
 /** Registers `kqueuey send`. */
 export function addSend(parent: Command, context: CliContext): void {
@@ -55,10 +61,24 @@ export function addSend(parent: Command, context: CliContext): void {
       "--dedup-id <id>",
       "deduplication id: repeats within a day (5 minutes on a FIFO queue) are dropped",
     );
+  addMessageJobOptions(command)
+    .option(
+      "--max-delay <time>",
+      "with --slot: the longest that later sends may postpone the delivery",
+      durationParser(JOB_LIMITS.maxDelayMs),
+    )
+    .option(
+      "-w, --wait <time>",
+      "wait this long for the result and print it, as `message result` does",
+      parseResultWait,
+    );
   addClusterOptions(command, [
     'kqueuey send orders "hello"',
     'kqueuey send orders.fifo "hello" --group customer-7 --dedup-id order-12',
     "kqueuey send orders --file order.json --attribute type=order",
+    'kqueuey send emails "reset password" --priority high --ttl 10m',
+    'kqueuey send reindex "user 7" --slot user-7 --delay 30s --max-delay 5m',
+    'kqueuey send reports "2030-01" --wait 1m',
     "seq 100000 | kqueuey send orders",
     "kqueuey receive late --max 1000 --ack --json | kqueuey send orders --jsonl",
   ]).action((queue: string, message: string | undefined, options: Options) =>
@@ -79,7 +99,15 @@ async function send(
   if (call.message !== undefined && options.file !== undefined) {
     throw new UsageError("give either a message or --file, not both");
   }
+  if (options.maxDelay !== undefined && options.slot === undefined && options.jsonl !== true) {
+    throw new UsageError("--max-delay requires --slot");
+  }
   if (message === undefined && options.file === undefined) {
+    if (options.wait !== undefined) {
+      throw new UsageError(
+        "--wait applies to a single message: give it as an argument or with --file",
+      );
+    }
     const { lines } = context;
     if (lines === undefined) {
       throw new UsageError("nothing to send: give a message, --file, or lines on standard input");
@@ -97,44 +125,42 @@ async function send(
   if (options.jsonl === true || options.fromLine !== undefined) {
     throw new UsageError("--jsonl and --from-line apply only to lines on standard input");
   }
-  const body = message ?? (await readBody(context, options.file ?? ""));
-  const sent = await withClient(context, options, (client) =>
-    client.queue(queue).send(withOptions(body, options), { signal: context.signal }),
+  const body = message ?? (await readInput(context, "--file", options.file ?? ""));
+  await withClient(context, options, (client) =>
+    sendOne(context, client, { queue, body, options }),
   );
+}
+
+/** Sends one message, and then waits for its result if the options ask for that. */
+async function sendOne(
+  context: CliContext,
+  client: JobClient,
+  call: { readonly queue: string; readonly body: string | Uint8Array; readonly options: Options },
+): Promise<void> {
+  const { body, options } = call;
+  const { signal } = context;
+  const queue = client.queue(call.queue);
+  const keep = options.wait === undefined ? {} : { keepResult: KEEP_RESULT_MS };
+  const sent = await queue.send(withOptions(body, { ...keep, ...options }), { signal });
   const text =
     sent.duplicate === true
       ? `dropped as a duplicate of ${sent.messageId}\n`
       : `sent ${sent.messageId}\n`;
-  print(context, options, { json: sent, text });
-}
-
-async function readBody(context: CliContext, path: string): Promise<Uint8Array> {
-  try {
-    if (path === STANDARD_INPUT && context.input !== undefined) {
-      return await readAll(context.input());
-    }
-    return context.readFile(path);
-  } catch (error) {
-    const text = errorMessage(error);
-    throw new UsageError(`--file ${path} cannot be read: ${text}`);
-  }
-}
-
-async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of input) {
-    chunks.push(chunk);
-    bytes += chunk.length;
-    if (bytes > BODY_BYTES_MAX) throw new Error(`it is larger than ${BODY_BYTES_MAX} bytes`);
-  }
-  return Buffer.concat(chunks);
+  if (options.wait === undefined) return print(context, options, { json: sent, text });
+  // The id is printed first, so that the user can still ask for the result after an interruption.
+  if (options.json !== true) context.err(text);
+  printResult(
+    context,
+    options,
+    await queue.result(sent.messageId, { waitMs: options.wait, signal }),
+  );
 }
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */
 function withDefaults(message: ReturnType<typeof parseJsonMessage>, options: Options): NewMessage {
   const { delay, attribute, group, dedupId } = options;
   return {
+    ...jobOptionsOf(options),
     ...message,
     delayMs: message.delayMs ?? delay,
     attributes: message.attributes ?? attribute,
@@ -151,5 +177,6 @@ function withOptions(body: string | Uint8Array, options: Options): NewMessage {
     ...(attribute === undefined ? {} : { attributes: attribute }),
     ...(group === undefined ? {} : { groupId: group }),
     ...(dedupId === undefined ? {} : { deduplicationId: dedupId }),
+    ...jobOptionsOf(options),
   };
 }

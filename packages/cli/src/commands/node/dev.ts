@@ -1,5 +1,6 @@
 /** `kqueuey dev`: runs a local development cluster. */
 import { resolve } from "node:path";
+import { readDeclarations } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { countParser } from "../../args/values.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
@@ -21,7 +22,15 @@ interface Options extends DevOptions {
 const PORT_MIN = 1;
 const PORT_MAX = 65_000;
 /** The options that apply only when the cluster starts. */
-const START_OPTIONS = ["fresh", "port", "clientPortBase", "peerPortBase", "nodes", "logLevel"];
+const START_OPTIONS = [
+  "fresh",
+  "port",
+  "clientPortBase",
+  "peerPortBase",
+  "nodes",
+  "logLevel",
+  "declare",
+];
 
 /** Registers `kqueuey dev`. */
 export function addDev(parent: Command, context: CliContext): void {
@@ -35,6 +44,7 @@ export function addDev(parent: Command, context: CliContext): void {
         "reuses the data.",
     )
     .option("--fresh", "delete the nodes' data before starting")
+    .option("--declare <path>", "create the missing queues and schedules of this YAML file")
     .option("--data-dir <path>", "directory for data, logs and dev.json", DEV_FOLDER)
     .addOption(
       new Option("--port <port>", "client port of node 1; its peer port is the next one")
@@ -75,6 +85,7 @@ export function addDev(parent: Command, context: CliContext): void {
       exampleText([
         "kqueuey dev",
         "kqueuey dev --fresh",
+        "kqueuey dev --declare queues.yaml",
         "kqueuey dev --port 19324 --data-dir /tmp/other",
         "kqueuey dev --kill-node 2",
         "kqueuey dev --add-node",
@@ -93,8 +104,19 @@ async function dev(context: CliContext, options: Options): Promise<void> {
     print(context, { json }, { json: node, text: `killed node ${node.id} (pid ${node.pid})\n` });
   } else {
     const ports = first === undefined ? {} : { clientPortBase: first, peerPortBase: first + 1 };
-    const initialPlan = planDev({ ...options, ...ports }, resolve(dataDir));
+    // The file is checked here, so that a mistake in it is reported before --fresh deletes anything.
+    const declarations =
+      options.declare === undefined
+        ? undefined
+        : readDeclarations(options.declare, context.readFile);
+    const declare = declarations && resolve(declarations.file);
+    const initialPlan = planDev({ ...options, ...ports, declare }, resolve(dataDir));
     const plan = fresh === true ? initialPlan : withMembershipChanges(initialPlan);
-    await runDev(context, plan, { fresh: fresh === true, dataDir, json: json === true });
+    await runDev(context, plan, {
+      fresh: fresh === true,
+      dataDir,
+      json: json === true,
+      declarations,
+    });
   }
 }

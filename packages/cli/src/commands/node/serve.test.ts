@@ -29,3 +29,16 @@ test("a joining node handles SIGHUP as a reload, and exits on SIGTERM without wa
   expect(ended).toEqual({ code: 0, out: "", err: "" });
   expect(steps).toEqual(["is a service", "asks to join"]);
 });
+
+test.each(["serve", "dev"])(
+  "%s reports an invalid --declare file and starts nothing",
+  async (command) => {
+    const { run } = setUp({ readFile: () => Buffer.from("queues:\n  a:\n    delay: 5\n") });
+    const own = command === "serve" ? ["--print-config"] : ["--data-dir", "/dev/null/unusable"];
+    expect(await run(command, "--declare", "q.yaml", ...own)).toEqual({
+      code: 2,
+      out: "",
+      err: expect.stringContaining("CONFIG_INVALID: q.yaml:3: queues.a.delay must have a unit"),
+    });
+  },
+);

@@ -8,6 +8,7 @@ import {
   loadConfig,
   printConfig,
   type RunningServer,
+  readDeclarations,
   startServer,
   tuneV8,
 } from "@kqueuey/server";
@@ -41,6 +42,7 @@ export function addServe(parent: Command, context: CliContext): void {
           "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325",
         "kqueuey serve --join http://10.0.0.1:9324 --token kqj_... --client-listen 10.0.0.4:9324 --peer-listen 10.0.0.4:9325",
         "kqueuey serve --config /etc/kqueuey.yaml --print-config",
+        "kqueuey serve --declare queues.yaml",
       ]),
     )
     .action((flags: Readonly<Record<string, unknown>>) => serve(context, flags));
@@ -62,6 +64,10 @@ async function serve(
     env: context.env,
     readFile: readText,
   });
+  const { declare } = loaded.config;
+  // The file is checked before a join, which uses up its token.
+  const declarations =
+    declare === undefined ? undefined : readDeclarations(declare, context.readFile);
   if (printAndExit === true) {
     const values = CONFIG_FIELDS.map(({ key }) => [key, loaded.config[key]] as const);
     context.out(json === true ? renderJson(Object.fromEntries(values)) : printConfig(loaded));
@@ -87,6 +93,7 @@ async function serve(
   try {
     server = await startServer({
       config,
+      declarations,
       joins: joinedConfig !== undefined,
       logger,
       version: packageVersion(),

@@ -11,6 +11,7 @@ import { RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser, parseDuration, parseSize } from "../../args/values.ts";
+import { jobAttributePairs } from "../../render/jobs.ts";
 import { formatBytes, formatDuration } from "../../render/table.ts";
 
 /** The parsed attribute options. */
@@ -139,6 +140,7 @@ export function attributePairs(
     ["dead-letter queue", target],
     ...fifoPairs(attributes),
     ...fairnessPairs(attributes),
+    ...jobAttributePairs(attributes),
   ];
 }
 

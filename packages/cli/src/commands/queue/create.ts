@@ -17,8 +17,13 @@ import {
   attributesOf,
   scopeOption,
 } from "./attributes.ts";
+import {
+  addJobAttributeOptions,
+  type JobAttributeOptions,
+  newJobAttributesOf,
+} from "./job-options.ts";
 
-interface Options extends ClusterOptions, AttributeOptions {
+interface Options extends ClusterOptions, AttributeOptions, JobAttributeOptions {
   readonly tag?: Readonly<Record<string, string>>;
   readonly fifo?: boolean;
   readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
@@ -39,17 +44,23 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
     .addOption(scopeOption("deduplicate across the queue or per message group; requires --fifo"))
     .option("--content-based-deduplication", "deduplicate by message body; requires --fifo");
   addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
+  addJobAttributeOptions(command, false);
   addClusterOptions(command, [
     "kqueuey queue create orders",
     "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
     "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
     "kqueuey queue create orders --dead-letter-queue orders-failed --maximum-receives 5",
     "kqueuey queue create clicks --partitions 6",
+    "kqueuey queue create webhooks --group-rate 5/s --retry-delay 10s --retry-max-delay 6h",
   ]).action((name: string, options: Options) => createQueue(context, name, options));
 }
 
 async function createQueue(context: CliContext, name: string, options: Options): Promise<void> {
-  const attributes = { ...attributesOf(options), ...fifoOf(options) };
+  const attributes = {
+    ...attributesOf(options),
+    ...fifoOf(options),
+    ...newJobAttributesOf(options),
+  };
   const needed = `${options.fifo === true ? "" : "--fifo "}--deduplication-scope messageGroup`;
   const { created } = await withClient(context, options, (client) =>
     client.createQueue(name, { attributes, tags: options.tag ?? {}, signal: context.signal }),

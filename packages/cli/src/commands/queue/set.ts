@@ -17,8 +17,14 @@ import {
   attributesOf,
   scopeOption,
 } from "./attributes.ts";
+import {
+  addJobAttributeOptions,
+  type JobAttributeOptions,
+  jobChangesOf,
+  needsCurrentAttributes,
+} from "./job-options.ts";
 
-interface Options extends ClusterOptions, AttributeOptions {
+interface Options extends ClusterOptions, AttributeOptions, JobAttributeOptions {
   readonly removeDeadLetter?: boolean;
   readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
 }
@@ -39,9 +45,13 @@ export function addQueueSet(parent: Command, context: CliContext): void {
   addAttributeOptions(command)
     .addOption(scopeOption("messageGroup lets a FIFO queue have partitions; requires --partitions"))
     .option("--remove-dead-letter", "remove the dead-letter policy");
+  addJobAttributeOptions(command, true);
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
     "kqueuey queue set orders --remove-dead-letter",
+    "kqueuey queue set orders --rate 10/s --max-in-flight 5",
+    "kqueuey queue set orders --rate off",
+    "kqueuey queue set webhooks --for-group customer-7 --group-rate 50/s",
     "kqueuey queue set orders --partitions 6",
     "kqueuey queue set orders.fifo --partitions 6 --deduplication-scope messageGroup",
   ]).action((name: string, options: Options) => setQueue(context, name, options));
@@ -53,12 +63,15 @@ async function setQueue(context: CliContext, name: string, options: Options): Pr
   if (scope !== undefined && (scope !== "messageGroup" || changes.partitions === undefined)) {
     throw new UsageError(SCOPE_RULE);
   }
-  if (Object.keys(changes).length === 0) {
+  const isMerged = needsCurrentAttributes(options);
+  if (!isMerged && Object.keys({ ...changes, ...jobChangesOf(options, {}) }).length === 0) {
     throw new UsageError("nothing to change: give an attribute, such as --visibility-timeout 2m");
   }
   const { signal } = context;
   const { changed, draining } = await withClient(context, options, async (client) => {
-    const all = scope === undefined ? changes : await withGroupScope(client, name, changes, signal);
+    const current = isMerged ? (await client.describeQueue(name, { signal })).attributes : {};
+    const merged = { ...changes, ...jobChangesOf(options, current) };
+    const all = scope === undefined ? merged : await withGroupScope(client, name, merged, signal);
     await client
       .setQueueAttributes(name, all, { signal })
       .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));

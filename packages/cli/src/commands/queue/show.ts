@@ -15,6 +15,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { jobCountPairs } from "../../render/jobs.ts";
 import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
@@ -84,6 +85,7 @@ function renderDescription(
     ["available", formatCount(description.available)],
     ["in flight", formatCount(description.inFlight)],
     ["delayed", formatCount(description.delayed)],
+    ...jobCountPairs(description.jobs, description.available),
     ...expiredPairs(expiries),
     ...noisyPairs(description),
     ...pausedPairs(description),

@@ -77,6 +77,26 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   expect(code).toBe(5);
 });
 
+test.each([
+  ["a rate limit", { limit: { rate: { count: 1, perMs: 3_600_000 } } }],
+  ["a rate limit per group", { groupLimit: { rate: { count: 1, perMs: 3_600_000 } } }],
+])("doctor does not report a FIFO queue that waits for %s as a problem", async (_, attributes) => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const client = await t.client();
+  await client.createQueue("mail.fifo", { attributes });
+  const mail = client.queue("mail.fifo");
+  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", deduplicationId: id });
+  mail.work(() => undefined);
+  await (await t.cluster()).advance("5m");
+  expect((await client.describeQueue("mail.fifo")).available).toBe(1);
+  const { code, out } = await t.run("doctor");
+  expect([code, out]).toEqual([
+    0,
+    expect.stringMatching(/^NOTE +queues +a limit holds messages back in mail.fifo/m),
+  ]);
+});
+
 test("doctor still reports on the cluster if the queues cannot be listed", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);

@@ -1,8 +1,11 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
-import { encodeUtf8, monotonic } from "@kqueuey/base";
+import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
+import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { numbered, PartitionBench } from "../../../test/partition-bench.ts";
+import { FIFO, message, numbered, PartitionBench } from "../../../test/partition-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { callEngine } from "../../broker/engine-call.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
@@ -45,6 +48,20 @@ async function expose(
     names,
   );
   return bytes.toString();
+}
+
+/** Raises the feature level, and leaves job events, a priority, a slot and a blocked message group in two queues. */
+async function useJobControl(bench: PartitionBench): Promise<void> {
+  const writer = new ByteWriter();
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: JOBS_LEVEL });
+  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
+  await bench.finish(callEngine(bench.cluster.leader.engine, CATALOGUE, request));
+  await bench.create("jobs");
+  await bench.create("jobs.fifo", FIFO);
+  const job = { slot: "s", priority: "high" };
+  for (const body of ["old", "new"]) await bench.send("jobs", [message(body, { job })]);
+  await bench.send("jobs.fifo", [message("a", { groupId: "g" })]);
+  await bench.receive("jobs.fifo");
 }
 
 /** Parses the exposition format into values keyed by metric name and labels. */
@@ -113,6 +130,7 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   );
   await broker.describeQueue(call, "none").catch(() => undefined);
   await broker.pauseQueue(call, "q", true);
+  await useJobControl(bench);
   const text = await expose(leader, calls);
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
   expect(exported.sort()).toEqual(Object.keys(METRICS).sort());

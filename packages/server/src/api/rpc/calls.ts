@@ -16,6 +16,7 @@ import type {
 import {
   describeOutOfRange,
   isFifoQueueName,
+  JOB_LIMITS,
   KQueueyError,
   parseQueueName,
   QUEUE_NAME_LENGTH_MAX,
@@ -221,9 +222,10 @@ export async function extend(
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
-  const entries = request.entries.map(({ receiptHandle, visibilityTimeoutMs }) => ({
+  const entries = request.entries.map(({ receiptHandle, visibilityTimeoutMs, progress }) => ({
     receiptHandle,
     visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
+    ...(progress !== undefined && { progress }),
   }));
   return executeValidEntries(
     entries,
@@ -244,15 +246,19 @@ export async function release(
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
-  const entries = request.entries.map(({ receiptHandle, delayMs, failure, final }) => ({
-    receiptHandle,
-    delayMs,
-    ...(failure !== "" && { failure }),
-    ...(final && { isFinal: final }),
+  const entries = request.entries.map((entry) => ({
+    receiptHandle: entry.receiptHandle,
+    delayMs: entry.delayMs,
+    ...(entry.failure !== "" && { failure: entry.failure }),
+    ...(entry.final && { isFinal: true }),
+    ...(entry.useRetryPolicy && { useRetryPolicy: true }),
+    ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
   }));
   return executeValidEntries(
     entries,
-    ({ delayMs }) => outOfRange("delay_ms", delayMs, LIMITS.delayMs),
+    ({ delayMs, holdGroupMs = 0 }) =>
+      outOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??
+      outOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs),
     (valid) => broker.release(context, queue, valid, { notBegun: request.notBegun }),
   );
 }

@@ -6,6 +6,7 @@ import { createContextKey } from "@connectrpc/connect";
 import {
   ClusterService,
   InspectService,
+  JobService,
   ListQueueFiguresResponseSchema,
   ListQueueStatsResponseSchema,
   LookService,
@@ -20,6 +21,7 @@ import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { createInspection } from "./inspection.ts";
+import { createJobControl, type JobControl } from "./job-control.ts";
 import {
   fromReceiveRequest,
   fromSendRequest,
@@ -66,7 +68,7 @@ export interface ServiceOptions {
 /** Registers a service that does not call the broker. */
 export type RegisterService = (router: ConnectRouter, run: Run) => void;
 
-/** Registers the queue, inspection and cluster services on `router`. */
+/** Registers the queue, job, inspection and cluster services on `router`. */
 export function registerServices(
   router: ConnectRouter,
   broker: Broker,
@@ -97,6 +99,7 @@ export function registerServices(
     ...administrativeMethods(administration, run),
     ...messageMethods(broker, run),
   });
+  router.service(JobService, jobMethods(createJobControl(broker), run));
   registerInspection(router, createInspection(broker), { run, watch });
   registerMore?.(router, run);
   router.service(ClusterService, {
@@ -132,6 +135,8 @@ function registerInspection(
     ...shared,
     listQueueStats: (request, context) =>
       run(context, (caller) => inspection.listQueueStats(caller, request)),
+    getQueueHistory: (request, context) =>
+      run(context, (caller) => inspection.getQueueHistory(caller, request)),
     watchQueueStats: (request, context) =>
       watch(ListQueueStatsResponseSchema, context, (caller) =>
         inspection.listQueueStats(caller, request),
@@ -192,6 +197,29 @@ function administrativeMethods(
   };
 }
 
+function jobMethods(jobs: JobControl, run: Run): ServiceImpl<typeof JobService> {
+  return {
+    cancelMessage: (request, context) =>
+      run(context, (caller) => jobs.cancelMessage(caller, request)),
+    rescheduleMessage: (request, context) =>
+      run(context, (caller) => jobs.rescheduleMessage(caller, request)),
+    retryMessage: (request, context) =>
+      run(context, (caller) => jobs.retryMessage(caller, request)),
+    complete: (request, context) => run(context, (caller) => jobs.complete(caller, request)),
+    getResult: (request, context) => run(context, (caller) => jobs.getResult(caller, request)),
+    putSchedule: (request, context) => run(context, (caller) => jobs.putSchedule(caller, request)),
+    listSchedules: (request, context) =>
+      run(context, (caller) => jobs.listSchedules(caller, request)),
+    deleteSchedule: (request, context) =>
+      run(context, (caller) => jobs.deleteSchedule(caller, request)),
+    pauseSchedule: (request, context) =>
+      run(context, (caller) => jobs.pauseSchedule(caller, request)),
+    resumeSchedule: (request, context) =>
+      run(context, (caller) => jobs.resumeSchedule(caller, request)),
+    runSchedule: (request, context) => run(context, (caller) => jobs.runSchedule(caller, request)),
+  };
+}
+
 function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, AdministrativeMethod> {
   return {
     send: (request, context) =>
@@ -211,7 +239,9 @@ function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, Administra
         }
         context.values.get(DELIVERY_TRACKER)(delivery);
         const { bodiesAsData } = request;
-        return { messages: delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData)) };
+        const { pacing } = delivery;
+        const messages = delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData));
+        return pacing === undefined ? { messages } : { messages, pacing };
       }),
     tombstone: (request, context) =>
       run(context, async (caller) => {

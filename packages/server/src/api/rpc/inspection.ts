@@ -1,12 +1,14 @@
 /**
- * The native API's read-only inspection methods (peek, explain, queue statistics), on the generated protobuf messages.
- * Both transports share them.
+ * The native API's read-only inspection methods (peek, explain, queue statistics and their history), on the generated
+ * protobuf messages. Both transports share them.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
   ExplainMessageRequest,
   ExplainMessageResponseSchema,
+  GetQueueHistoryRequest,
+  GetQueueHistoryResponseSchema,
   ListQueueStatsRequest,
   PeekedMessageSchema,
   PeekMessagesRequest,
@@ -17,6 +19,7 @@ import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { PeekedMessage, PeekedState, QueueStats } from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
+import { toJobDetails } from "./job-conversion.ts";
 import { toAttribute } from "./proto-conversion.ts";
 
 const STATES: readonly PeekedState[] = [
@@ -35,10 +38,10 @@ const STATS_LIMIT_DEFAULT = 100;
 type Fields<Message> = Omit<Message, "$typeName" | "$unknown">;
 
 interface StatsPage {
-  readonly queues: Fields<StatsMessage>[];
+  readonly queues: Partial<Fields<StatsMessage>>[];
   readonly found: number;
   readonly queueCount: number;
-  readonly total: Fields<StatsMessage>;
+  readonly total: Partial<Fields<StatsMessage>>;
 }
 
 /** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
@@ -52,6 +55,10 @@ export interface Inspection {
     request: ExplainMessageRequest,
   ): Promise<MessageInitShape<typeof ExplainMessageResponseSchema>>;
   listQueueStats(caller: Caller, request: Fields<ListQueueStatsRequest>): Promise<StatsPage>;
+  getQueueHistory(
+    caller: Caller,
+    request: GetQueueHistoryRequest,
+  ): Promise<MessageInitShape<typeof GetQueueHistoryResponseSchema>>;
 }
 
 /** Implements the inspection methods on `broker`. */
@@ -80,6 +87,7 @@ export function createInspection(broker: Broker): Inspection {
         ...(remainingMs === undefined ? {} : { remainingMs: wholeMs(remainingMs) }),
         ...(blockedBy === undefined ? {} : { blockedBy }),
         ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
+        ...(explanation.job === undefined ? {} : { job: toJobDetails(explanation.job) }),
       };
     },
     async listQueueStats(caller, request) {
@@ -92,6 +100,17 @@ export function createInspection(broker: Broker): Inspection {
       const { found, queueCount } = page;
       const queues = page.queues.map(toQueueStats);
       return { queues, found, queueCount, total: toQueueStats(page.total) };
+    },
+    async getQueueHistory(caller, { queue }) {
+      const context = queue === "" ? caller : contextFor(caller, queue, "");
+      const samples = await broker.getQueueHistory(context, queue);
+      return {
+        samples: samples.map((sample) => ({
+          ...sample,
+          atMs: BigInt(Math.round(sample.atMs)),
+          oldestMs: BigInt(Math.round(sample.oldestMs)),
+        })),
+      };
     },
   };
 }
@@ -143,6 +162,7 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
     ...(deduplicationId === undefined ? {} : { deduplicationId }),
     ...(deadLetterSource === undefined ? {} : { deadLetterSource }),
     ...(lastFailure === undefined ? {} : { lastFailure }),
+    ...(message.job === undefined ? {} : { job: toJobDetails(message.job) }),
   };
 }
 
@@ -156,7 +176,7 @@ function textOf(body: Uint8Array, length: number): string | undefined {
   return undefined;
 }
 
-function toQueueStats(stats: QueueStats): Fields<StatsMessage> {
+function toQueueStats(stats: QueueStats): StatsPage["total"] {
   const { deadLetterQueue, lastExpiredAtMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return {

@@ -30,7 +30,13 @@ import type {
   StatusResponseSchema,
   TombstoneRequest,
 } from "@kqueuey/contract";
-import { checkReceiptParts, errorToDetail, KQueueyError, packedOf } from "@kqueuey/contract";
+import {
+  checkReceiptParts,
+  errorToDetail,
+  jobOptionsOf,
+  KQueueyError,
+  packedOf,
+} from "@kqueuey/contract";
 import type {
   ClusterStatus,
   MoveTask,
@@ -42,6 +48,7 @@ import type {
   SendResult,
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
+import { fromJobAttributes, toJobAttributes } from "./job-conversion.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
@@ -61,7 +68,9 @@ export function fromSendRequest(request: SendRequest): HotSendRequest {
   return { queue, messages, packed: undefined, omitSuccesses, requestId };
 }
 
-function fromNewMessage(message: NewMessageMessage): HotNewMessage {
+/** Converts one message to send. */
+export function fromNewMessage(message: NewMessageMessage): HotNewMessage {
+  const job = message.job && jobOptionsOf(message.job);
   return {
     body: bytesOf(message.body),
     attributes: message.attributes.map(fromAttribute),
@@ -69,6 +78,7 @@ function fromNewMessage(message: NewMessageMessage): HotNewMessage {
     ...(message.traceHeader === undefined ? {} : { traceHeader: message.traceHeader }),
     ...(message.groupId === undefined ? {} : { groupId: message.groupId }),
     ...(message.deduplicationId === undefined ? {} : { deduplicationId: message.deduplicationId }),
+    ...(job === undefined ? {} : { job }),
   };
 }
 
@@ -77,7 +87,8 @@ type BytesOrText =
   | { readonly case: "data"; readonly value: Uint8Array }
   | { readonly case: undefined };
 
-function bytesOf(value: BytesOrText): Uint8Array {
+/** Returns the bytes of a `text` or `data` field. */
+export function bytesOf(value: BytesOrText): Uint8Array {
   switch (value.case) {
     case "text":
       return encodeUtf8(value.value);
@@ -157,7 +168,7 @@ export function toReceivedMessage(
 ): MessageInitShape<typeof ReceivedMessageSchema> {
   const text = bodiesAsData ? undefined : decodeUtf8(message.body);
   const { messageId, receiptHandle, sender, receiveCount, traceHeader, deadLetterSource } = message;
-  const { groupId, sequenceNumber, deduplicationId, lastFailure } = message;
+  const { groupId, sequenceNumber, deduplicationId, lastFailure, keepsResult } = message;
   return {
     messageId,
     receiptHandle,
@@ -176,6 +187,7 @@ export function toReceivedMessage(
     ...(sequenceNumber === undefined ? {} : { sequenceNumber }),
     ...(deduplicationId === undefined ? {} : { deduplicationId }),
     ...(lastFailure === undefined ? {} : { lastFailure }),
+    ...(keepsResult === undefined ? {} : { keepsResult }),
   };
 }
 
@@ -197,7 +209,7 @@ export function toAttribute(
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
   const { visibilityTimeoutMs, delayMs, retentionMs, maximumMessageBytes } = attributes;
-  const { receiveWaitMs, deadLetter, fifo, fairness, partitions } = attributes;
+  const { receiveWaitMs, deadLetter, fifo, fairness, partitions, jobs } = attributes;
   return {
     ...(visibilityTimeoutMs === undefined ? {} : { visibilityTimeoutMs }),
     ...(delayMs === undefined ? {} : { delayMs }),
@@ -211,6 +223,7 @@ function fromAttributes(attributes: AttributesMessage | undefined): QueueAttribu
         }),
     ...(fifo === undefined ? {} : { fifo: fromFifo(fifo) }),
     ...(fairness === undefined ? {} : { fairness: fromFairness(fairness) }),
+    ...(jobs === undefined ? {} : { jobs: fromJobAttributes(jobs) }),
     ...(partitions === undefined ? {} : { partitions }),
   };
 }
@@ -266,7 +279,7 @@ export function fromSetQueueAttributesRequest(request: SetQueueAttributesRequest
 }
 
 function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof QueueAttributesSchema> {
-  const { deadLetter, fifo, fairness, partitions, ...others } = attributes;
+  const { deadLetter, fifo, fairness, partitions, jobs, ...others } = attributes;
   return {
     ...others,
     // The SQS API can set durations that do not fit into these 32-bit fields.
@@ -275,6 +288,7 @@ function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof Queu
     ...(deadLetter === undefined ? {} : { deadLetter }),
     ...(fifo === undefined ? {} : { fifo }),
     ...(fairness === undefined ? {} : { fairness }),
+    ...(jobs === undefined ? {} : { jobs: toJobAttributes(jobs) }),
     ...(partitions === undefined ? {} : { partitions }),
   };
 }
@@ -284,7 +298,7 @@ export function toDescribeQueueResponse(
   description: QueueDescription,
 ): MessageInitShape<typeof DescribeQueueResponseSchema> {
   const { name, tags, available, inFlight, delayed, noisyGroups, availableQuiet } = description;
-  const { pausedAtMs } = description;
+  const { pausedAtMs, jobs } = description;
   return {
     queue: name,
     attributes: toAttributes(description.attributes),
@@ -299,6 +313,7 @@ export function toDescribeQueueResponse(
     createdAtMs: BigInt(description.createdAtMs),
     modifiedAtMs: BigInt(description.modifiedAtMs),
     ...(pausedAtMs === undefined ? {} : { pausedAtMs: BigInt(pausedAtMs) }),
+    ...(jobs === undefined ? {} : { jobs }),
   };
 }
 

@@ -22,12 +22,16 @@ import {
   ExplainMessageRequestSchema,
   ExplainMessageResponseSchema,
   ExtendRequestSchema,
+  encodePacing,
   encodePackedMessages,
   encodePackedSendResponse,
   encodeReceiptResponse,
   encodeReceiveResponse,
   encodeSendResponse,
+  GetQueueHistoryRequestSchema,
+  GetQueueHistoryResponseSchema,
   groupOfReceipt,
+  JobService,
   ListMoveTasksRequestSchema,
   ListMoveTasksResponseSchema,
   ListQueueStatsRequestSchema,
@@ -55,6 +59,7 @@ import { createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
 import { createInspection } from "./inspection.ts";
+import { createJobControl, type JobControl } from "./job-control.ts";
 
 /** The result of a stream call. */
 export interface StreamResponse {
@@ -81,7 +86,12 @@ function respondWith(
 
 /** Creates one `StreamCall` per method. */
 export function createStreamCalls(broker: Broker): Readonly<Record<MethodName, StreamCall>> {
-  return { ...messageCalls(broker), ...administrativeCalls(broker), ...inspectionCalls(broker) };
+  return {
+    ...messageCalls(broker),
+    ...administrativeCalls(broker),
+    ...inspectionCalls(broker),
+    ...jobCalls(broker),
+  };
 }
 
 type MessageMethod = "send" | "receive" | "tombstone" | "extend" | "release";
@@ -112,11 +122,13 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       const { queue, requestId: key } = request;
       const delivery = await receive(broker, caller, request);
       const packed = request.packed ? delivery.packed() : undefined;
-      if (packed !== undefined) {
-        return { encode: (writer) => encodePacked(writer, packed), delivery, queue, key };
-      }
-      const { messages } = delivery;
-      return { encode: (writer) => encodeReceiveResponse(writer, messages), delivery, queue, key };
+      const messages = packed === undefined ? delivery.messages : undefined;
+      const encode = (writer: WireWriter): void => {
+        if (packed !== undefined) encodePacked(writer, packed);
+        if (messages !== undefined) encodeReceiveResponse(writer, messages);
+        encodePacing(writer, delivery.pacing);
+      };
+      return { encode, delivery, queue, key };
     },
     async tombstone(caller, frame) {
       const request = decodeTombstoneRequest(frame.bytes, frame.payloadStart);
@@ -162,7 +174,9 @@ const NONE: Uint8Array = new Uint8Array(0);
 
 function administrativeCalls(
   broker: Broker,
-): Readonly<Record<Exclude<MethodName, MessageMethod | InspectionMethod>, StreamCall>> {
+): Readonly<
+  Record<Exclude<MethodName, MessageMethod | InspectionMethod | keyof JobControl>, StreamCall>
+> {
   const administration = createAdministration(broker);
   return {
     createQueue: schemaCall(
@@ -228,7 +242,7 @@ function administrativeCalls(
   };
 }
 
-type InspectionMethod = "peekMessages" | "explainMessage" | "listQueueFigures";
+type InspectionMethod = "peekMessages" | "explainMessage" | "listQueueFigures" | "getQueueHistory";
 
 function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, StreamCall>> {
   const inspection = createInspection(broker);
@@ -248,7 +262,37 @@ function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, Stre
       ListQueueStatsResponseSchema,
       inspection.listQueueStats,
     ),
+    getQueueHistory: schemaCall(
+      GetQueueHistoryRequestSchema,
+      GetQueueHistoryResponseSchema,
+      inspection.getQueueHistory,
+    ),
   };
+}
+
+function jobCalls(broker: Broker): Readonly<Record<keyof JobControl, StreamCall>> {
+  const jobs = createJobControl(broker);
+  const { method } = JobService;
+  return {
+    cancelMessage: methodCall(method.cancelMessage, jobs.cancelMessage),
+    rescheduleMessage: methodCall(method.rescheduleMessage, jobs.rescheduleMessage),
+    retryMessage: methodCall(method.retryMessage, jobs.retryMessage),
+    complete: methodCall(method.complete, jobs.complete),
+    getResult: methodCall(method.getResult, jobs.getResult),
+    putSchedule: methodCall(method.putSchedule, jobs.putSchedule),
+    listSchedules: methodCall(method.listSchedules, jobs.listSchedules),
+    deleteSchedule: methodCall(method.deleteSchedule, jobs.deleteSchedule),
+    pauseSchedule: methodCall(method.pauseSchedule, jobs.pauseSchedule),
+    resumeSchedule: methodCall(method.resumeSchedule, jobs.resumeSchedule),
+    runSchedule: methodCall(method.runSchedule, jobs.runSchedule),
+  };
+}
+
+function methodCall<I extends DescMessage, O extends DescMessage>(
+  { input, output }: { readonly input: I; readonly output: O },
+  call: (caller: Caller, request: MessageShape<I>) => Promise<MessageInitShape<O>>,
+): StreamCall {
+  return schemaCall(input, output, call);
 }
 
 function schemaCall<I extends DescMessage, O extends DescMessage>(

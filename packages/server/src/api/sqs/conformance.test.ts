@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { BEHAVIOURS } from "../../../test/sqs/conformance/index.ts";
+import { JOBS } from "../../../test/sqs/conformance/jobs.ts";
 import { PARTITIONS } from "../../../test/sqs/conformance/partitions.ts";
 import { withPartitions } from "../../../test/sqs/partitioning-broker.ts";
 import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
@@ -23,11 +24,14 @@ const PER_PARTITION = [
   "SendMessage: a deduplication id that was used in the last five minutes",
 ];
 
-/** Returns the rows that apply to a cluster. Those about the attribute `Partitions` must choose the number freely. */
+/**
+ * Returns the rows that apply to a cluster. Those about the attribute `Partitions` must choose the number freely, and
+ * those about job control need feature level 5 and queues without partitions.
+ */
 function rowsOf(cluster: string) {
   const isFixed = cluster === WITHOUT_GROUPS || cluster === PARTITIONED;
   const omitted = cluster === PARTITIONED ? PER_PARTITION : [];
-  return BEHAVIOURS.filter((row) => !(isFixed && PARTITIONS.includes(row)))
+  return BEHAVIOURS.filter((row) => !(isFixed && (PARTITIONS.includes(row) || JOBS.includes(row))))
     .filter((row) => !omitted.some((start) => `${row.action}: ${row.behaviour}`.startsWith(start)))
     .map((row) => [row.action, row.behaviour, row] as const);
 }

@@ -154,6 +154,12 @@ export function invalidAttributeValue(name: string): SqsError {
   return new SqsError("InvalidAttributeValue", `Invalid value for the parameter ${name}.`);
 }
 
+/** Creates the error for an invalid value of a queue attribute that Amazon SQS does not validate in this way. */
+export function invalidValueBecause(name: string, reason: string): SqsError {
+  const text = `Invalid value for the parameter ${name}. Reason: ${reason}`;
+  return new SqsError("InvalidAttributeValue", text);
+}
+
 /** Creates the error for a missing queue. */
 export function queueDoesNotExist(): SqsError {
   return new SqsError("QueueDoesNotExist", "The specified queue does not exist.");

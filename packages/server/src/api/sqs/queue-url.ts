@@ -23,9 +23,15 @@ export function isFifoQueueName(name: string): boolean {
  * ("/queue/region/account/name"). The name is the last segment.
  */
 export function queueNameOf(input: Members): string {
-  const name = lastSegment(requiredString(input, "QueueUrl"));
-  if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();
+  const name = queueNameIn(requiredString(input, "QueueUrl"));
+  if (name === undefined) throw queueDoesNotExist();
   return name;
+}
+
+/** Returns the queue name in any form of `QueueUrl`, or undefined if it has no valid name. */
+export function queueNameIn(url: string): string | undefined {
+  const name = lastSegment(url);
+  return isQueueName(name) || isFifoQueueName(name) ? name : undefined;
 }
 
 const SLASH = 0x2f;

@@ -2,13 +2,15 @@
  * Measures calls for the `bytesPerSecond` limit. Everything counts that the caller can fill with data of its own and
  * the cluster stores. Otherwise a key could avoid the limit by putting its payload into attributes.
  */
-import type { Broker, LeaseRelease, NewMessage } from "../../broker/broker.ts";
+import type { Broker, LeaseExtension, LeaseRelease, NewMessage } from "../../broker/broker.ts";
+import type { Completion } from "../../broker/job-api.ts";
 
-/** The bytes of the messages' bodies, attributes, trace headers and ids. */
+/** The bytes of the messages' bodies, attributes, trace headers, ids and slots. */
 export function messageBytes(messages: readonly NewMessage[]): number {
   let bytes = 0;
-  for (const { body, attributes, traceHeader, groupId, deduplicationId } of messages) {
+  for (const { body, attributes, traceHeader, groupId, deduplicationId, job } of messages) {
     bytes += body.length + textBytes(traceHeader) + textBytes(groupId) + textBytes(deduplicationId);
+    if (job !== undefined) bytes += textBytes(job.slot);
     for (const { name, type, value } of attributes) {
       bytes += textBytes(name) + textBytes(type) + value.length;
     }
@@ -23,13 +25,27 @@ export function failureBytes(entries: readonly LeaseRelease[]): number {
   return bytes;
 }
 
-/** The bytes of a queue's tags and of its text attributes, such as its policy. */
+/** The bytes of the progress texts of extended leases. */
+export function progressBytes(entries: readonly LeaseExtension[]): number {
+  let bytes = 0;
+  for (const { progress } of entries) bytes += textBytes(progress);
+  return bytes;
+}
+
+/** The bytes of a result and of its follow-up messages. */
+export function completionBytes({ result, messages }: Completion): number {
+  return (result?.length ?? 0) + messageBytes(messages.map(({ message }) => message));
+}
+
+/** The bytes of a queue's tags, of its text attributes, such as its policy, and of the ids in its group overrides. */
 export function queueTextBytes({
+  attributes,
   extra,
   tags = {},
 }: Parameters<Broker["setQueueAttributes"]>[2]): number {
   const texts = [...Object.entries(extra), ...Object.entries(tags)];
-  return texts.reduce((sum, [name, text]) => sum + textBytes(name) + textBytes(text), 0);
+  const groups = attributes.jobs?.groupOverrides?.keys() ?? [];
+  return [...texts.flat(), ...groups].reduce((sum, text) => sum + textBytes(text), 0);
 }
 
 function textBytes(text: string | undefined): number {

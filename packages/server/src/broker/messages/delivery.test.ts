@@ -22,6 +22,7 @@ import { type DeliveryContext, makeDelivery } from "./delivery.ts";
 const secret = new Uint8Array(32).fill(7);
 const context: DeliveryContext = {
   group: groupId(1),
+  isFifo: false,
   secret,
   receipts: new Receipts(secret),
   crc32: (bytes, seed = 0) => crc32(bytes, seed),

@@ -26,6 +26,7 @@ import { sequenceNumberOf } from "./fifo-messages.ts";
 /** What a delivery needs from the broker. */
 export interface DeliveryContext {
   readonly group: GroupId;
+  readonly isFifo: boolean;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
   readonly crc32: Crc32;
@@ -59,6 +60,10 @@ class GrantDelivery implements Delivery {
 
   get count(): number {
     return this.#granted.grant.count;
+  }
+
+  get pacing(): Delivery["pacing"] {
+    return this.#granted.grant.pacing;
   }
 
   get messages(): readonly ReceivedMessage[] {
@@ -101,7 +106,7 @@ class GrantDelivery implements Delivery {
 
 /**
  * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing or was moved, if a
- * record has more than a body, or if the senders differ.
+ * record has more than a body, if a sender wants a result, or if the senders differ.
  */
 function packMessages(
   { grant, records, checked }: Granted,
@@ -109,6 +114,7 @@ function packMessages(
 ): PackedMessages | undefined {
   const { count } = grant;
   if (count === 0 || grant.replayed || grant.originQueues !== undefined) return undefined;
+  if (grant.keepsResult !== undefined) return undefined;
   // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
   const columns = {
@@ -229,7 +235,9 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
       traceHeader: record.traceHeader,
       ...groupingOf(record, {
         sequence: valueAt(grant.sequences, i),
-        movedAs: valueAt(grant.originQueues, i) === 0 ? undefined : id,
+        id,
+        isMoved: valueAt(grant.originQueues, i) !== 0,
+        isFifo: context.isFifo,
       }),
       sender: record.sender,
       sentAtMs: record.sentAtMs,
@@ -239,6 +247,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
       leaseRemainingMs: Math.max(0, valueAt(grant.deadlines, i) - now),
       deadLetterSource: source === 0 ? undefined : context.nameOf(queueId(source)),
       ...(grant.failures?.[i] ? { lastFailure: grant.failures[i] } : {}),
+      ...(grant.keepsResult?.[i] === 1 ? { keepsResult: true } : {}),
     });
   }
   return messages;
@@ -253,17 +262,22 @@ function originOf(grant: GrantedOutcome, i: number): [QueueId, Sequence] {
 
 /**
  * Returns the FIFO fields of a message. A moved message uses its message id as deduplication id, so it is never a
- * duplicate.
+ * duplicate. So does a message that a schedule or an acknowledgement has sent without a deduplication id.
  */
 function groupingOf(
   record: BodyRecord,
-  of: { readonly sequence: number; readonly movedAs: string | undefined },
+  of: {
+    readonly sequence: number;
+    readonly id: string;
+    readonly isMoved: boolean;
+    readonly isFifo: boolean;
+  },
 ): Pick<ReceivedMessage, "groupId" | "deduplicationId" | "sequenceNumber"> {
   const { groupId, deduplicationId } = record;
-  if (deduplicationId === undefined) return { groupId };
+  if (deduplicationId === undefined && !of.isFifo) return { groupId };
   return {
     groupId,
-    deduplicationId: of.movedAs ?? deduplicationId,
+    deduplicationId: of.isMoved ? of.id : (deduplicationId ?? of.id),
     sequenceNumber: sequenceNumberOf(of.sequence),
   };
 }

@@ -4,7 +4,7 @@
  * call stored a deduplication id, so such a retry reports only the repeats within its own batch.
  */
 import { ByteWriter, RecentMap } from "@kqueuey/base";
-import type { QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
+import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import {
   encodeTombstone,
   fencingToken,
@@ -31,7 +31,7 @@ export interface SendCall {
 /** The number of queues for which a node remembers the highest sequence number that it has returned. */
 const QUEUES_MAX = 10_000;
 /** No message ever has this sequence number, so acknowledging it changes nothing. */
-const NO_LEASE = { sequence: sequence(ID_END - 1), token: fencingToken(1) };
+export const NO_LEASE: LeaseReference = { sequence: sequence(ID_END - 1), token: fencingToken(1) };
 /** Distinguishes the request id of a call's marker from that of its messages without a key. */
 const MARKER_CONTENT = 0x6b72616d;
 
@@ -90,14 +90,21 @@ function routeOfFirstKey({ queueId }: QueueLocation, key: string): number {
   return id.kind === "hash" ? routeOfKey(id.hash) : 0;
 }
 
-/** Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. */
-export function markRepeats(results: readonly SendResult[]): readonly SendResult[] {
+/**
+ * Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. Messages are
+ * compared by `identityAt`, or else by their ids.
+ */
+export function markRepeats(
+  results: readonly SendResult[],
+  identityAt?: (position: number) => string | number,
+): readonly SendResult[] {
   if (results.length === 1) return results;
-  const seen = new Set<string>();
-  return results.map((result) => {
+  const seen = new Set<string | number>();
+  return results.map((result, at) => {
     if (!result.ok || result.duplicate === true) return result;
-    if (seen.has(result.messageId)) return { duplicate: true, ...result };
-    seen.add(result.messageId);
+    const identity = identityAt?.(at) ?? result.messageId;
+    if (seen.has(identity)) return { duplicate: true, ...result };
+    seen.add(identity);
     return result;
   });
 }

@@ -7,15 +7,21 @@ import { formatDuration } from "../explanation.ts";
 /** The maximum delay in Amazon SQS. */
 const SQS_DELAY_MAX_MS = 900_000;
 
+/** Returns the size of a message as the limits count it. */
+export function sizeWithAttributes(message: NewMessage): number {
+  let bytes = message.body.length;
+  for (const { name, type, value } of message.attributes) {
+    bytes += Buffer.byteLength(name) + Buffer.byteLength(type) + value.length;
+  }
+  return bytes;
+}
+
 /** Returns an error if the message with its attributes exceeds the queue's maximum message size. */
 export function validateMessageSize(
   message: NewMessage,
   attributes: QueueAttributes,
 ): KQueueyError | undefined {
-  let bytes = message.body.length;
-  for (const { name, type, value } of message.attributes) {
-    bytes += Buffer.byteLength(name) + Buffer.byteLength(type) + value.length;
-  }
+  const bytes = sizeWithAttributes(message);
   if (bytes <= attributes.maximumMessageBytes) return undefined;
   return new KQueueyError(
     "MESSAGE_TOO_LARGE",

@@ -3,18 +3,15 @@
  * handles, proposes one command for the valid handles of each partition and returns a result for every handle.
  */
 
-import { ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
+import { ByteWriter, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { LeaseReference, LeaseRun, QueueId, RequestId, SettledOutcome } from "@kqueuey/queue";
+import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
-  DEAD_LETTER_NOW,
   encodeExtend,
-  encodeFail,
   encodePackedTombstone,
   encodeRelease,
   encodeTombstone,
   encodeUndelivered,
-  FAILURE_BYTES_MAX,
   NO_REQUEST_ID,
   RECEIPT_PART_BYTES,
   requestIdAtPartition,
@@ -27,32 +24,22 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
+import { findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
 import type { Holder } from "../partitions.ts";
 import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
+import {
+  type Encode,
+  jobExtension,
+  jobRelease,
+  needsJobsLevel,
+  plainRelease,
+  type ReceiptAction,
+  type ReceiptCommand,
+} from "./receipt-commands.ts";
 import { hasDrained, holderOf, isDraining } from "./receipt-holders.ts";
-
-/** One action on a batch of receipts. */
-interface ReceiptAction {
-  readonly action: string;
-  readonly handles: readonly string[];
-  /** The content that the request id covers. Defaults to the handles. */
-  readonly content?: unknown;
-  readonly encode: Encode;
-  /** A fallback command, proposed if the leader rejects the first one with "wrong-state". */
-  readonly fallback?: Encode;
-}
-
-/** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
-type Encode = (writer: ByteWriter, command: ReceiptCommand, positions: readonly number[]) => void;
-
-interface ReceiptCommand {
-  readonly requestId: RequestId;
-  readonly queueId: QueueId;
-  readonly leases: readonly LeaseReference[];
-}
 
 /** One attempt of a call with receipts. */
 interface ReceiptCall {
@@ -101,6 +88,10 @@ export class ReceiptActions {
       revives,
     }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
   ): Promise<readonly ReceiptResult[]> {
+    // Below the level of job control nothing can show progress, and a worker must still be able to keep its lease.
+    const hasProgress = entries.some(({ progress = "" }) => progress !== "");
+    if (hasProgress && !revives && hasJobsLevel(this.#calls.engine))
+      return this.#settle(context, queue, jobExtension(entries));
     return this.#settle(context, queue, {
       action: "extend",
       handles: entries.map((entry) => entry.receiptHandle),
@@ -119,36 +110,25 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
-    const release: Encode = (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => {
-        return { ms: entries[positions[i] ?? 0]?.delayMs ?? 0, ...lease };
-      });
-      encodeRelease(writer, { ...command, leases });
-    };
-    const common = { handles: entries.map((entry) => entry.receiptHandle), content: entries };
-    const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
-    if (!isFailure) {
-      return this.#settle(context, queue, { action: "release", encode: release, ...common });
-    }
-    return this.#settle(context, queue, {
-      action: "fail",
-      ...common,
-      encode: (writer, command, positions) => {
-        const leases = command.leases.map((lease, i) => {
-          const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
-          return {
-            ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
-            failure: truncateFailure(failure),
-            ...lease,
-          };
-        });
-        encodeFail(writer, { ...command, leases });
-      },
-      // While some node runs a version without failure reasons, the leader rejects `fail`, and a plain release is used
-      // instead. The release has no request id, because the id belongs to the rejected command.
-      fallback: (writer, command, positions) =>
-        release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
-    });
+    if (entries.some(needsJobsLevel)) return this.#releaseIfSupported(context, queue, entries);
+    // Below the level of job control no queue has a retry policy, so the request for it needs no new command.
+    const usesPolicy =
+      entries.some(({ useRetryPolicy }) => useRetryPolicy) && hasJobsLevel(this.#calls.engine);
+    return this.#settle(context, queue, usesPolicy ? jobRelease(entries) : plainRelease(entries));
+  }
+
+  /** Releases a batch of which some entries need job control. Below its feature level, only those entries fail. */
+  async #releaseIfSupported(
+    context: CallContext,
+    queue: string,
+    entries: readonly LeaseRelease[],
+  ): Promise<readonly ReceiptResult[]> {
+    const action = "a release that holds a message group or has a delay of more than 15 minutes";
+    const error = await findLevelError(this.#calls.engine, action);
+    if (error === undefined) return this.#settle(context, queue, jobRelease(entries));
+    const validate = (at: number): KQueueyError | undefined =>
+      needsJobsLevel(must(entries[at], "an entry")) ? error : undefined;
+    return this.#settle(context, queue, { validate, ...plainRelease(entries) });
   }
 
   /**
@@ -236,13 +216,17 @@ export class ReceiptActions {
   async #settle(
     context: CallContext,
     queue: string,
-    { action, handles, content = handles, encode, fallback }: ReceiptAction,
+    { action, handles, content = handles, encode, fallback, validate }: ReceiptAction,
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {
       const results: ReceiptResult[] = [];
       const read = handles.map((handle) => receipts.read(handle));
-      const { shares, unheld } = divide(location, read);
+      const { shares: all, unheld } = divide(location, read);
+      const shares =
+        validate === undefined
+          ? all
+          : leaveOutInvalid(all, (at) => validate(at, location), results);
       if (unheld.size > 0) {
         const drained = await this.#drainedAmong({ context, queue, location }, unheld);
         for (const [at, id] of unheld) {
@@ -331,6 +315,25 @@ function divide<Item extends { readonly queueId: QueueId }>(
   return { shares, unheld: unheld ?? NONE_UNHELD };
 }
 
+/** Returns the shares without their invalid entries, whose errors it stores in `results`. */
+function leaveOutInvalid<Item>(
+  shares: readonly Share<Item>[],
+  errorAt: (position: number) => KQueueyError | undefined,
+  results: ReceiptResult[],
+): readonly Share<Item>[] {
+  return shares.flatMap(({ holder, items, positions }) => {
+    const isValid = positions.map((at) => {
+      const error = errorAt(at);
+      if (error !== undefined) results[at] = { ok: false, error };
+      return error === undefined;
+    });
+    const valid = (_: unknown, i: number): boolean => isValid[i] === true;
+    return isValid.includes(true)
+      ? [{ holder, items: items.filter(valid), positions: positions.filter(valid) }]
+      : [];
+  });
+}
+
 /** This runs for every receipt, so it allocates no callback. */
 function shareOf<Item>(
   shares: readonly Share<Item>[],
@@ -365,15 +368,6 @@ function encodeCommand(
   const writer = new ByteWriter(64 + command.leases.length * 16);
   encode(writer, command, positions);
   return writer.view();
-}
-
-/** Truncates a failure reason to the stored maximum, at a UTF-8 character boundary. */
-function truncateFailure(failure: string): string {
-  const bytes = encodeUtf8(failure);
-  if (bytes.length <= FAILURE_BYTES_MAX) return failure;
-  let end = FAILURE_BYTES_MAX;
-  while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
-  return decodeUtf8(bytes.subarray(0, end)) ?? "";
 }
 
 function receiptResult(outcome: SettledOutcome | "gone", ordinal: number): ReceiptResult {

@@ -83,6 +83,7 @@ export class Receiver {
       const { group = location.group } = granted;
       return makeDelivery(granted, {
         group,
+        isFifo: queue.endsWith(".fifo"),
         secret,
         receipts,
         crc32: this.#deps.crc32,

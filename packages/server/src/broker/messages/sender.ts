@@ -4,38 +4,29 @@
  * so that the leader can detect that the attributes have changed.
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
-import { ByteWriter, must } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { QueueAttributes, SendMessage, SentOutcome } from "@kqueuey/queue";
-import {
-  encodePackedSend,
-  encodeSend,
-  encodeSendFifo,
-  encodeSendGrouped,
-  messageId,
-  messageIdRun,
-  sequence,
-} from "@kqueuey/queue";
+import type { QueueAttributes, SentOutcome } from "@kqueuey/queue";
+import { encodePackedSend, messageId, messageIdRun, sequence } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import { isNothingStored, throwAsPartial } from "../engine-call.ts";
+import { findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
+import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
+import {
+  type JobSupport,
+  type Validation,
+  validateBatch,
+  withoutInvalidOptions,
+} from "./batch-validation.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
-import {
-  fifoMessage,
-  groupedMessage,
-  sequenceNumberOf,
-  validateFifoMessages,
-} from "./fifo-messages.ts";
-import {
-  delayWarning,
-  hasLongDelay,
-  validateMessageDelay,
-  validateMessageSize,
-} from "./message-limits.ts";
+import { sequenceNumberOf } from "./fifo-messages.ts";
+import { delayWarning, hasLongDelay } from "./message-limits.ts";
+import { sendCommandOf } from "./message-records.ts";
 
 /** The checksum and clock that `Sender` uses. */
 export interface SenderDeps {
@@ -43,19 +34,8 @@ export interface SenderDeps {
   wallMs(): WallTimeMs;
 }
 
-/** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
-const NO_MD5 = new Uint8Array(16);
 /** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
 const VALIDATIONS_MAX = 100;
-
-/** The result of validating a batch against a queue's attributes. */
-interface Validation {
-  readonly attributes: QueueAttributes;
-  /** The error that rejects the whole batch. FIFO batches are all or nothing. */
-  readonly batchError: KQueueyError | undefined;
-  /** The errors of individual messages by index, or undefined if all are valid. */
-  readonly messageErrors: ReadonlyMap<number, KQueueyError> | undefined;
-}
 
 /** A send call, and for a keyed message to a standard queue whether this is the call's first attempt. */
 type StoreCall = SendCall & { readonly isFirstAttempt?: Promise<boolean> };
@@ -144,7 +124,7 @@ export class Sender {
       validation.attributes.fifo === undefined &&
       messages.some(({ deduplicationId }) => deduplicationId !== undefined);
     return isKeyed
-      ? this.#storeKeyed(sent, messages, validation.attributes)
+      ? this.#storeKeyed(sent, messages, validation)
       : this.#store(sent, messages, validation);
   }
 
@@ -156,7 +136,7 @@ export class Sender {
   async #storeKeyed(
     sent: SendCall,
     messages: readonly NewMessage[],
-    attributes: QueueAttributes,
+    { attributes, support }: Validation,
   ): Promise<readonly SendResult[]> {
     const { queueId } = sent.location;
     const first = messages.find(({ deduplicationId }) => deduplicationId !== undefined);
@@ -164,7 +144,7 @@ export class Sender {
     // The messages may go to other partitions than the marker, so no log orders them after it.
     if (sent.location.partitions !== undefined) await isFirstAttempt;
     const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
-      this.#store(call, some, validateBatch(some, attributes));
+      this.#store(call, some, validateBatch(some, attributes, support)).catch(failEachIfFull(some));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
     const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
     const ofEach = messages.flatMap((message) => {
@@ -189,7 +169,10 @@ export class Sender {
         }
       );
     });
-    return markRepeats(merged);
+    const [head] = merged;
+    if (head?.ok === false && merged.every(isQueueFull)) throw head.error;
+    // Messages that replace each other in a slot can have one id without being duplicates.
+    return markRepeats(merged, (at) => messages[at]?.deduplicationId ?? at);
   }
 
   async #store(
@@ -199,7 +182,9 @@ export class Sender {
   ): Promise<readonly SendResult[]> {
     let validation = initial;
     const mayRepeat = initial.attributes.fifo !== undefined || sent.isFirstAttempt !== undefined;
-    const storedBelow = mayRepeat ? this.#duplicates.storedBelow(sent.location) : 0;
+    const hasSlots = initial.support !== undefined && messages.some(hasSlot);
+    // A new message that replaces another in its slot can have an old sequence number.
+    const storedBelow = mayRepeat && !hasSlots ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
       const accepted =
@@ -210,12 +195,14 @@ export class Sender {
         if (batchError !== undefined) throw batchError;
         return this.#results(messages, validation, undefined);
       }
-      const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
+      const encoded = isRejected ? withoutInvalidOptions(messages, validation) : accepted;
+      const command = this.#encode(sent, encoded, attributes);
       const to = { group: sent.location.group, queue: sent.queue };
       const precondition = sendPrecondition(attributes);
       const outcome = await this.#calls.conditionalCommand(sent.context, to, {
         command,
         precondition,
+        hasSlots,
       });
       if (outcome.kind === "sent" || outcome.kind === "sentEach") {
         if (mayRepeat && outcome.kind === "sent") this.#duplicates.observe(outcome);
@@ -236,7 +223,7 @@ export class Sender {
           "INTERNAL",
           `unexpected outcome "${outcome.kind}" of a send command: please report this bug`,
         );
-      validation = validateBatch(messages, outcome.attributes);
+      validation = validateBatch(messages, outcome.attributes, initial.support);
     }
     throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
   }
@@ -250,14 +237,23 @@ export class Sender {
     { context, queue, location }: SendCall,
     messages: readonly NewMessage[],
   ): Promise<Validation> {
+    const { engine } = this.#calls;
+    let support: JobSupport | undefined;
+    if (messages.some(hasJobOptions)) {
+      const levelError = hasJobsLevel(engine)
+        ? undefined
+        : await findLevelError(engine, "a message with job options");
+      support = { isPartitioned: location.partitions !== undefined, levelError };
+    }
     const local = this.#calls.directory.localAttributes(location);
     if (local !== undefined && !messages.some(hasLongDelay)) {
-      const validation = validateBatch(messages, local);
+      const validation = validateBatch(messages, local, support);
       if ((validation.batchError ?? validation.messageErrors) === undefined) return validation;
     }
     return validateBatch(
       messages,
       await this.#calls.directory.attributesAtLeader(queue, location, context.signal),
+      support,
     );
   }
 
@@ -266,21 +262,16 @@ export class Sender {
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Uint8Array {
-    const sentAtMs = this.#deps.wallMs();
-    const { crc32 } = this.#deps;
-    const records = messages.map((message) => recordOf(message, sentAtMs, context.principal));
-    const writer = new ByteWriter(64 + sizeOf(records));
-    const header = { requestId, queueId: location.queueId };
-    if (attributes.fifo !== undefined) {
-      const grouped = records.map((message) => fifoMessage(message));
-      encodeSendFifo(writer, { messages: grouped, ...header }, crc32);
-    } else if (records.some(({ groupId }) => groupId !== undefined)) {
-      const grouped = records.map((message) => groupedMessage(message));
-      encodeSendGrouped(writer, { messages: grouped, ...header }, crc32);
-    } else {
-      encodeSend(writer, { messages: records, ...header }, crc32);
-    }
-    return writer.view();
+    const { queueId } = location;
+    const isFifo = attributes.fifo !== undefined;
+    const header = {
+      requestId,
+      queueId,
+      isFifo,
+      sentAtMs: this.#deps.wallMs(),
+      sender: context.principal,
+    };
+    return sendCommandOf(messages, header, this.#deps.crc32);
   }
 
   /** Returns one result per message, in order. */
@@ -312,7 +303,9 @@ export class Sender {
         ? sent
         : { sequenceNumber: sequenceNumberOf(number), ...sent };
     });
-    return stored?.mayRepeat === true ? markRepeats(results) : results;
+    return stored?.mayRepeat === true && attributes.fifo !== undefined
+      ? markRepeats(results)
+      : results;
   }
 }
 
@@ -322,6 +315,23 @@ async function rejectIfPartial(commands: readonly Promise<unknown>[]): Promise<v
     result.status === "rejected" && isNothingStored(result.reason) ? [result.reason] : [],
   );
   if (rejections.length > 0 && rejections.length < commands.length) throwAsPartial(rejections[0]);
+}
+
+/**
+ * Returns a `catch` handler for one of the commands of a batch. Its other commands may have fitted into the queue, so a
+ * full queue fails only the messages of this one.
+ */
+function failEachIfFull(
+  messages: readonly NewMessage[],
+): (error: unknown) => readonly SendResult[] {
+  return (error) => {
+    if (!KQueueyError.is(error) || error.code !== "QUEUE_FULL") throw error;
+    return messages.map(() => ({ ok: false, error }));
+  };
+}
+
+function isQueueFull(result: SendResult): boolean {
+  return !result.ok && result.error.code === "QUEUE_FULL";
 }
 
 /** A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before. */
@@ -345,20 +355,6 @@ function storedEach(messages: readonly SentMessage[]): Stored {
   return { count: messages.length, mayRepeat: true, at };
 }
 
-function validateBatch(messages: readonly NewMessage[], attributes: QueueAttributes): Validation {
-  const { fifo } = attributes;
-  const batchError = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
-  let messageErrors: Map<number, KQueueyError> | undefined;
-  messages.forEach((message, at) => {
-    const error =
-      validateMessageSize(message, attributes) ?? validateMessageDelay(message, attributes);
-    if (error === undefined) return;
-    messageErrors ??= new Map();
-    messageErrors.set(at, error);
-  });
-  return { attributes, batchError, messageErrors };
-}
-
 /**
  * Creates the error for a retry whose earlier attempt stored only part of the batch. The engine knows how many messages
  * were stored but not which, so no message can be reported as stored.
@@ -373,24 +369,4 @@ function partiallyStoredError(queue: string): KQueueyError {
 /** Returns whether the bodies can be stored as they are: the queue is not FIFO and no body is too large. */
 function isPlain(lengths: Uint32Array, { fifo, maximumMessageBytes }: QueueAttributes): boolean {
   return fifo === undefined && lengths.every((length) => length <= maximumMessageBytes);
-}
-
-function recordOf(message: NewMessage, sentAtMs: WallTimeMs, sender: string): SendMessage {
-  return {
-    sentAtMs,
-    bodyMd5: message.bodyMd5 ?? NO_MD5,
-    sender,
-    traceHeader: message.traceHeader,
-    groupId: message.groupId,
-    deduplicationId: message.deduplicationId,
-    attributes: message.attributes,
-    body: message.body,
-    delayMs: message.delayMs,
-  };
-}
-
-function sizeOf(messages: readonly SendMessage[]): number {
-  let bytes = 0;
-  for (const message of messages) bytes += message.body.length + 64;
-  return bytes;
 }

@@ -1,5 +1,6 @@
 /** Compares an existing queue with a create request, which makes queue creation idempotent. */
 import type { QueueAttributeChanges, QueueView } from "@kqueuey/queue";
+import { differingJobAttribute } from "../jobs/stored-attributes.ts";
 
 /** The attributes whose value is a single number. */
 export const NUMERIC_ATTRIBUTES = [
@@ -39,5 +40,5 @@ export function differingAttribute(
       deadLetter.maximumReceives === attributes.deadLetter.maximumReceives);
   if (!isSameDeadLetter) return "deadLetter";
   for (const [key, text] of requested.extra) if (extra.get(key) !== text) return key;
-  return undefined;
+  return differingJobAttribute(attributes.jobs, requested.changes.jobs);
 }

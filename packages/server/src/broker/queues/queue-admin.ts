@@ -4,7 +4,7 @@
  * which replies once the queue's data group has the change.
  */
 
-import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
@@ -40,6 +40,8 @@ import {
   ifAppliedToDeletedQueue,
   queueNotFound,
 } from "../engine-call.ts";
+import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
+import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
@@ -57,6 +59,7 @@ import type { QueuePauses } from "./queue-pauses.ts";
 import { allowsSource } from "./redrive-allow-policy.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];
+type Requested = Parameters<typeof differingAttribute>[1];
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
 
 /**
@@ -107,7 +110,8 @@ export class QueueAdmin {
     const { ids } = this.#calls;
     const changes = await this.#engineChanges(options.attributes, context.signal, name);
     await this.#checkRedriveAllowed(name, changes, context.signal);
-    const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes };
+    const { requested, ...jobs } = await jobAttributesOfNew(this.#calls, name, options.attributes);
+    const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: CATALOGUE, queue: name };
@@ -116,7 +120,7 @@ export class QueueAdmin {
     const partitions = await this.#partitionsOfNew(name, options.attributes, candidates);
     const reserve = { name, group: CATALOGUE, candidates, partitions, attributes, extra, tags };
     encodeReserveQueue(reserving, {
-      requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
+      requestId: ids.make(context, "reserve", name, (crc) => contentOfOptions(options, crc)),
       ...reserve,
     });
     const reserved = await this.#calls.command(context, catalogue, reserving.take());
@@ -127,18 +131,12 @@ export class QueueAdmin {
       );
     const { queueId, group, placement } = reserved;
     const location = { queueId, group };
-    const check = async (): Promise<void> => {
-      const view = await this.#calls.directory.definitionAtLeader(location, context.signal);
-      if (view === undefined) throw queueNotFound(name);
-      const { deadLetter } = view.attributes;
-      const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
-      checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
-      await this.#checkPartitions(context, name, options.attributes.partitions);
-      if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
-      const { maximumReceives } = deadLetter;
-      const known = { deadLetter: { queue: name, maximumReceives } };
-      await this.set(context, name, { attributes: known, extra: {} });
+    const wanted = {
+      changes: { ...changes, ...requested },
+      extra,
+      partitions: options.attributes.partitions,
     };
+    const check = (): Promise<void> => this.#checkExisting(context, { name, location }, wanted);
     if (reserved.state === "active") {
       await check();
       return { created: false };
@@ -148,7 +146,7 @@ export class QueueAdmin {
     }
     const creating = new ByteWriter();
     const header = {
-      requestId: ids.make(context, "create", name, (crc) => contentOfValues(options, crc)),
+      requestId: ids.make(context, "create", name, (crc) => contentOfOptions(options, crc)),
       queueId,
       placement,
     };
@@ -164,6 +162,24 @@ export class QueueAdmin {
     return { created: isOurs || reserved.created };
   }
 
+  /** Throws QUEUE_EXISTS unless an existing queue is as requested, and completes an interrupted creation. */
+  async #checkExisting(
+    context: CallContext,
+    { name, location }: { readonly name: string; readonly location: QueueLocation },
+    { changes, extra, partitions }: Requested & { readonly partitions: number | undefined },
+  ): Promise<void> {
+    const view = await this.#calls.directory.definitionAtLeader(location, context.signal);
+    if (view === undefined) throw queueNotFound(name);
+    const { deadLetter } = view.attributes;
+    const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
+    checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
+    await this.#checkPartitions(context, name, partitions);
+    if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
+    const { maximumReceives } = deadLetter;
+    const known = { deadLetter: { queue: name, maximumReceives } };
+    await this.set(context, name, { attributes: known, extra: {} });
+  }
+
   describe(
     context: CallContext,
     name: string,
@@ -172,9 +188,13 @@ export class QueueAdmin {
     return this.#calls.onQueue(context, name, async (location) => {
       if (options?.omitCounts === true && location.partitions !== undefined)
         return this.#definition(context, name);
-      const { view, depths } = await this.#calls.directory.describe(location, context.signal);
+      const { view, depths, jobCounts } = await this.#calls.directory.describe(
+        location,
+        context.signal,
+      );
       if (view === undefined) throw queueNotFound(name);
-      const description = await this.#description(view, context.signal);
+      const base = await this.#description(view, context.signal);
+      const description = jobCounts === undefined ? base : { jobs: jobCounts, ...base };
       if (depths !== undefined) {
         const attributes = {
           partitions: depths.at(-1)?.partition.count,
@@ -202,7 +222,10 @@ export class QueueAdmin {
   }
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
-    const attributes = await this.#engineChanges(options.attributes, context.signal);
+    const attributes = {
+      ...(await this.#engineChanges(options.attributes, context.signal)),
+      ...(await jobChangesOf(this.#calls, { context, queue: name }, options.attributes)),
+    };
     await this.#checkRedriveAllowed(name, attributes, context.signal);
     const extra = new Map<string, string | undefined>();
     for (const [key, text] of Object.entries(options.extra)) {
@@ -215,7 +238,7 @@ export class QueueAdmin {
       const writer = new ByteWriter();
       const header = {
         requestId: this.#calls.ids.make(context, "set", name, (crc) =>
-          contentOfValues(options, crc),
+          contentOfOptions(options, crc),
         ),
         queueId,
       };
@@ -392,7 +415,7 @@ export class QueueAdmin {
   }
 
   async #description(view: QueueView, signal: CallSignal): Promise<QueueDescription> {
-    const { deadLetter, ...numbers } = view.attributes;
+    const { deadLetter, jobs, ...numbers } = view.attributes;
     const target =
       deadLetter === undefined
         ? undefined
@@ -401,6 +424,7 @@ export class QueueAdmin {
       name: view.name,
       attributes: {
         ...numbers,
+        ...(jobs !== undefined && { jobs: fromStored(jobs) }),
         deadLetter:
           deadLetter === undefined || target === undefined
             ? undefined
@@ -420,6 +444,12 @@ export class QueueAdmin {
   }
 }
 
+/** Returns the content checksum of a create or an update. JSON alone would omit the entries of a map. */
+function contentOfOptions(options: CreateOptions | SetOptions, crc: Crc32): number {
+  const overrides = options.attributes.jobs?.groupOverrides;
+  return contentOfValues(overrides === undefined ? options : [options, ...overrides], crc);
+}
+
 /** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
 function resolveSelfReference<T extends EngineChanges>(attributes: T, location: QueueLocation): T {
   const { deadLetter } = attributes;
@@ -428,7 +458,7 @@ function resolveSelfReference<T extends EngineChanges>(attributes: T, location: 
 }
 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
-function checkEqual(view: QueueView, request: Parameters<typeof differingAttribute>[1]): void {
+function checkEqual(view: QueueView, request: Requested): void {
   const attribute = differingAttribute(view, request);
   if (attribute !== undefined) throw differenceError(view.name, attribute);
 }

@@ -10,6 +10,8 @@ import type {
   Expired,
   InspectQuery,
   InspectResult,
+  PartitionedWorkers,
+  QueueActivity,
   QueueStatsRow,
   QueueStatsSortKey,
 } from "@kqueuey/replica";
@@ -23,8 +25,12 @@ import { CATALOGUE, type DirectoryEngine, QueueDirectory } from "../queue-direct
 type StatsQuery = Extract<InspectQuery, { kind: "stats" }>;
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
 
-/** The page of one group, and all its partitions that match the filter. */
-type GroupPage = QueueStatsPage & { readonly partitions: readonly QueueStats[] };
+/** The page of one group. Its total leaves out the workers of partitions. */
+interface GroupPage extends QueueStatsPage {
+  /** All partitions that match the filter. */
+  readonly partitions: readonly QueueStats[];
+  readonly partitionWorkers: readonly PartitionedWorkers[];
+}
 
 /** The collaborators of `listQueueStats`. */
 export interface QueueStatsDeps {
@@ -55,6 +61,35 @@ export async function listQueueStats(
   query: StatsQuery,
   signal: CallSignal,
 ): Promise<QueueStatsPage> {
+  const page = await readPage(deps, query, signal);
+  const sizes = new Map(page.queues.map((stats) => [stats.queue, sizeOf(stats)]));
+  const targets = new Set(page.queues.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []));
+  if (targets.size === 0) return page;
+  // A dead-letter queue may be in any group, and may have partitions.
+  const names = [...targets].filter((name) => !sizes.has(name));
+  if (names.length > 0) {
+    const order = { sort: "name", descending: false, offset: 0, limit: names.length } as const;
+    const others = await readPage(deps, { kind: "stats", search: "", names, ...order }, signal);
+    for (const stats of others.queues) sizes.set(stats.queue, sizeOf(stats));
+  }
+  const queues = page.queues.map((stats) =>
+    stats.deadLetterQueue === undefined
+      ? stats
+      : { ...stats, deadLetters: sizes.get(stats.deadLetterQueue) ?? 0 },
+  );
+  return { ...page, queues };
+}
+
+function sizeOf({ available, inFlight, delayed }: QueueStats): number {
+  return available + inFlight + delayed;
+}
+
+/** Returns a page without the numbers of dead letters. */
+async function readPage(
+  deps: QueueStatsDeps,
+  query: StatsQuery,
+  signal: CallSignal,
+): Promise<QueueStatsPage> {
   const first = await askLeader(deps.calls.engine, CATALOGUE, query, signal);
   // The list comes from the leader, because the local replica may not know yet that a group has its first queue.
   const dataGroups = first.details?.dataGroups ?? [];
@@ -71,16 +106,30 @@ export async function listQueueStats(
   const sums = sumByQueue([...partitioned.values(), ...twice]);
   const sorted = [...whole, ...sums.values()].sort(comparatorOf(query));
   const uncounted = (first.details?.partitionedQueues ?? 0) - twice.length;
+  const summed = totalOf(pages.map(({ total }) => total));
+  const workers = summed.workers + countWorkers(pages.flatMap((page) => page.partitionWorkers));
   return {
     queues: sorted.slice(query.offset, query.offset + query.limit),
-    total: totalOf(pages.map(({ total }) => total)),
+    total: { ...summed, workers },
     found: pages.reduce((sum, { found }) => sum + found, sums.size - twice.length),
     queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, uncounted),
   };
 }
 
-function withoutPartitions({ partitions: _, ...page }: GroupPage): QueueStatsPage {
-  return page;
+function withoutPartitions({ queues, found, total, queueCount }: GroupPage): QueueStatsPage {
+  return { queues, found, total, queueCount };
+}
+
+/** Returns the total number of workers of the partitioned queues, each counted as in `sumByQueue`. */
+function countWorkers(partitions: readonly PartitionedWorkers[]): number {
+  const byQueue = new Map<QueueId, { readonly workers: number; readonly waiting: number }>();
+  for (const partition of partitions) {
+    const known = byQueue.get(partition.parent) ?? { workers: 0, waiting: 0 };
+    const waiting = known.waiting + partition.waiting;
+    const workers = Math.max(known.workers, partition.workers, waiting);
+    byQueue.set(partition.parent, { workers, waiting });
+  }
+  return [...byQueue.values()].reduce((sum, { workers }) => sum + workers, 0);
 }
 
 /** Adds up the statistics that have the same queue. */
@@ -89,10 +138,14 @@ function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats>
   for (const stats of all) {
     const { queue, isPaused, deadLetterQueue } = stats;
     const known = sums.get(queue);
-    sums.set(
-      queue,
-      known ? { ...totalOf([known, stats]), queue, isPaused, deadLetterQueue } : stats,
-    );
+    if (known === undefined) {
+      sums.set(queue, stats);
+      continue;
+    }
+    const sum = totalOf([known, stats]);
+    // One worker visits many partitions, but each waiting receive is reported to only one of them.
+    const workers = Math.max(known.workers, stats.workers, sum.receivesWaiting);
+    sums.set(queue, { ...sum, queue, isPaused, deadLetterQueue, workers });
   }
   return sums;
 }
@@ -134,7 +187,10 @@ export function totalOf(all: readonly QueueStats[]): QueueStats {
     sentPerSecond: sum(({ sentPerSecond }) => sentPerSecond),
     receivedPerSecond: sum(({ receivedPerSecond }) => receivedPerSecond),
     deletedPerSecond: sum(({ deletedPerSecond }) => deletedPerSecond),
+    failedPerSecond: sum(({ failedPerSecond }) => failedPerSecond),
     receivesWaiting: sum(({ receivesWaiting }) => receivesWaiting),
+    workers: sum(({ workers }) => workers),
+    deadLetters: 0,
     expired: sum(({ expired }) => expired),
     lastExpiredAtMs: lastExpiredAtMs === 0 ? undefined : lastExpiredAtMs,
     isPaused: false,
@@ -188,9 +244,11 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     count: expiries.reduce((sum, { count }) => sum + count, 0),
     lastAtMs: expiries[0]?.lastAtMs ?? 0,
   };
+  const activityById = new Map(result.activity?.queues.map((queue) => [queue.id, queue]));
   const statsOf = (
     seen: StatsResult["total"],
     expired: Expired | undefined,
+    activity: Pick<QueueActivity, "failed" | "workers"> | undefined,
   ): Omit<QueueStats, "queue"> => ({
     available: seen.available,
     inFlight: seen.inFlight,
@@ -199,14 +257,18 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     sentPerSecond: seen.sent / 1_000,
     receivedPerSecond: seen.received / 1_000,
     deletedPerSecond: seen.deleted / 1_000,
+    failedPerSecond: (activity?.failed ?? 0) / 1_000,
     receivesWaiting: seen.waiting,
+    workers: activity?.workers ?? 0,
+    deadLetters: 0,
     expired: expired?.count ?? 0,
     lastExpiredAtMs: expired?.count === 0 ? undefined : expired?.lastAtMs,
     isPaused: false,
   });
   const rowOf = (seen: QueueStatsRow & { readonly parent?: QueueId }): QueueStats => ({
     queue: seen.name,
-    ...statsOf(seen, expiriesById.get(seen.id)),
+    ...statsOf(seen, expiriesById.get(seen.id), activityById.get(seen.id)),
+    ...limitOf(activityById.get(seen.id)),
     isPaused: deps.isPaused(seen.parent ?? seen.id),
     deadLetterQueue:
       seen.deadLetterQueue === 0 ? undefined : directory.nameOf(seen.deadLetterQueue),
@@ -214,10 +276,15 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
   return {
     queues: result.queues.map(rowOf),
     partitions: result.details?.partitions?.map(rowOf) ?? [],
-    total: { queue: "", ...statsOf(result.total, allExpired) },
+    partitionWorkers: result.activity?.partitions ?? [],
+    total: { queue: "", ...statsOf(result.total, allExpired, result.activity) },
     found: result.found,
     queueCount: result.queueCount,
   };
+}
+
+function limitOf(activity: QueueActivity | undefined): Pick<QueueStats, "limitedBy"> {
+  return activity?.limit === undefined ? {} : { limitedBy: activity.limit };
 }
 
 /** Returns the order in which each leader sorts its own queues. Only a sort by name reverses the names. */

@@ -5,26 +5,35 @@
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import type { CallEngine } from "../call-engine.ts";
 import { callEngine } from "../engine-call.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 
 /** The lowest level at which every version that can start obeys the replicated settings. */
 const SETTINGS_LEVEL = 2;
 
-type Engine = Pick<NodeEngine, "replica" | "call" | "cancel">;
+/** The part of the engine that a check of the level uses. Edge processes have it too. */
+export type LevelEngine = Pick<CallEngine, "replica" | "call" | "cancel">;
+
+/** The wording of the error for a level that is too low. */
+interface LevelRefusal {
+  readonly action: string;
+  readonly because: string;
+  /** Defaults to UNSAFE. */
+  readonly code?: "UNSAFE" | "UNSUPPORTED";
+}
 
 /** Rejects with UNSAFE unless the feature level rules out a rollback to a version that would ignore `action`. */
-export function requireSettingsLevel(engine: Engine, action: string): Promise<void> {
+export function requireSettingsLevel(engine: LevelEngine, action: string): Promise<void> {
   const because = "a node that runs or is rolled back to release 0.1.0 would ignore it";
   return requireLevel(engine, SETTINGS_LEVEL, { action, because });
 }
 
-/** Rejects with UNSAFE unless the cluster has reached a feature level. */
+/** Rejects unless the cluster has reached a feature level. */
 export async function requireLevel(
-  engine: Engine,
+  engine: LevelEngine,
   level: number,
-  { action, because }: { readonly action: string; readonly because: string },
+  { action, because, code = "UNSAFE" }: LevelRefusal,
 ): Promise<void> {
   const replica = engine.replica(CATALOGUE);
   // Without the cluster's secret, the replica has not applied the first entries and does not know the level yet.
@@ -32,9 +41,9 @@ export async function requireLevel(
     throw new KQueueyError("UNAVAILABLE", "this node is starting: try again");
   }
   if (replica.machine.level >= level) return;
-  if (replica.isNewCluster) return raiseNewCluster(engine, level, action);
+  if (replica.isNewCluster === true) return raiseNewCluster(engine, level, action);
   throw new KQueueyError(
-    "UNSAFE",
+    code,
     `${action} requires feature level ${level}, because ${because}: upgrade all nodes, then run kqueuey cluster upgrade`,
   );
 }
@@ -43,7 +52,7 @@ export async function requireLevel(
  * The leader of a new cluster is about to raise the level, or has raised it without this node knowing yet. Requesting
  * the same change, which is idempotent, waits until it is committed.
  */
-async function raiseNewCluster(engine: Engine, level: number, action: string): Promise<void> {
+async function raiseNewCluster(engine: LevelEngine, level: number, action: string): Promise<void> {
   const writer = new ByteWriter(32);
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;

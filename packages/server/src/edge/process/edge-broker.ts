@@ -4,7 +4,7 @@
  * are recognised from state that only a replica has. The node authorizes every call.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { failureBytes, messageBytes } from "../../auth/limits/sent-bytes.ts";
+import { failureBytes, messageBytes, progressBytes } from "../../auth/limits/sent-bytes.ts";
 import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
 import { callEngine } from "../../broker/engine-call.ts";
 import { ReceiptActions } from "../../broker/messages/receipt-actions.ts";
@@ -59,7 +59,18 @@ export function createEdgeBroker(deps: EdgeBrokerDeps): Broker {
     peekMessages: proxied("peekMessages"),
     explainMessage: proxied("explainMessage"),
     listQueueStats: proxied("listQueueStats"),
+    getQueueHistory: proxied("getQueueHistory"),
     clusterStatus: proxied("clusterStatus"),
+    cancelMessage: proxied("cancelMessage"),
+    rescheduleMessage: proxied("rescheduleMessage"),
+    retryMessage: proxied("retryMessage"),
+    complete: proxied("complete"),
+    getResult: proxied("getResult"),
+    putSchedule: proxied("putSchedule"),
+    listSchedules: proxied("listSchedules"),
+    deleteSchedule: proxied("deleteSchedule"),
+    pauseSchedule: proxied("pauseSchedule"),
+    runSchedule: proxied("runSchedule"),
   };
 }
 
@@ -103,7 +114,7 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Omit<Broker, Prox
         receipts.tombstoneRuns(own, queue, runs),
       ),
     extend: (context, queue, entries, options) =>
-      run(context, { method: "extend", queue }, (own) =>
+      run(context, { method: "extend", queue, bytes: progressBytes(entries) }, (own) =>
         receipts.extend(own, queue, { entries, revives: options?.revives === true }),
       ),
     release: (context, queue, entries, options) =>

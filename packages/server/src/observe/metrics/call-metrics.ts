@@ -30,6 +30,9 @@ const OPERATIONS = [
   "pause_queue",
   "move",
   "look",
+  "change_message",
+  "get_result",
+  "schedule",
 ] as const;
 
 type CallArgs = CompletedCall["args"];
@@ -92,6 +95,21 @@ export class CallMetrics {
       tombstoneRuns: (...args) => run("tombstone", args, broker.tombstoneRuns(...args), settled),
       extend: (...args) => run("extend", args, broker.extend(...args), settled),
       release: (...args) => run("release", args, broker.release(...args), settled),
+      cancelMessage: (...args) => run("change_message", args, broker.cancelMessage(...args)),
+      rescheduleMessage: (...args) =>
+        run("change_message", args, broker.rescheduleMessage(...args)),
+      retryMessage: (...args) => run("change_message", args, broker.retryMessage(...args)),
+      getResult: (...args) => run("get_result", args, broker.getResult(...args)),
+      putSchedule: (...args) => run("schedule", args, broker.putSchedule(...args)),
+      listSchedules: (...args) => run("schedule", args, broker.listSchedules(...args)),
+      deleteSchedule: (...args) => run("schedule", args, broker.deleteSchedule(...args)),
+      pauseSchedule: (...args) => run("schedule", args, broker.pauseSchedule(...args)),
+      runSchedule: (...args) => run("schedule", args, broker.runSchedule(...args)),
+      getQueueHistory: (...args) => run("look", args, broker.getQueueHistory(...args)),
+      complete: (...args) =>
+        run("tombstone", args, broker.complete(...args), ({ outcome }) =>
+          outcome === "effective" ? 1 : 0,
+        ),
       clusterStatus: (context) => broker.clusterStatus(context),
     };
   }

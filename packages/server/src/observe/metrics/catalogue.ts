@@ -1,6 +1,6 @@
 /**
- * The catalogue of all metrics that a node exports. Label cardinality is bounded: operations, error codes and
- * conditions by fixed lists, peers and groups by the cluster size, and queues by the limit in the scrape request.
+ * The catalogue of all metrics that a node exports. Label cardinality is bounded: operations, error codes,
+ * conditions and job events by fixed lists, peers and groups by the cluster size, and queues by the scrape's limit.
  */
 
 /** All metrics. The cluster leader is the leader of group 0. */
@@ -37,7 +37,7 @@ export const METRICS = {
   },
   kqueuey_receives_waiting: {
     type: "gauge",
-    help: "Number of receives waiting for a message at this node: in the queues that it leads, and in partitioned queues.",
+    help: "Number of receives waiting for a message, and of calls waiting for a result, at this node: in the queues that it leads, and in partitioned queues.",
   },
 
   kqueuey_queues: {
@@ -84,6 +84,31 @@ export const METRICS = {
     help: "Number of messages in the queue that outlived the retention period, since the node loaded its state (reported by the queue's leader only, also for the queues with the most recent expiries).",
     labels: ["queue", "partition"],
   },
+  kqueuey_queue_failures_total: {
+    type: "counter",
+    help: "Number of deliveries that a consumer reported as failed or whose lease expired, since the node loaded its state (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
+  kqueuey_queue_job_events_total: {
+    type: "counter",
+    help: "Number of job events in the queue since the node loaded its state; absent until the event first happens (reported by the queue's leader only).",
+    labels: ["queue", "partition", "event"],
+  },
+  kqueuey_queue_priority_messages: {
+    type: "gauge",
+    help: "Number of available messages with the priority high or low; absent if 0 (reported by the queue's leader only).",
+    labels: ["queue", "partition", "priority"],
+  },
+  kqueuey_queue_waiting_message_groups: {
+    type: "gauge",
+    help: "Number of message groups that wait for their limit or hold (limited), or for the first message of a FIFO group (blocked); absent if 0 (reported by the queue's leader only).",
+    labels: ["queue", "partition", "reason"],
+  },
+  kqueuey_queue_job_records: {
+    type: "gauge",
+    help: "Number of schedules, occupied slots and stored results in the queue; absent if 0 (reported by the queue's leader only).",
+    labels: ["queue", "partition", "kind"],
+  },
   kqueuey_queue_failed_messages: {
     type: "gauge",
     help: "Number of messages in the queue for which a consumer has reported a failure (reported by the queue's leader only).",
@@ -91,7 +116,7 @@ export const METRICS = {
   },
   kqueuey_queue_dead_letters: {
     type: "gauge",
-    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only).",
+    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only, also for the largest dead-letter queues).",
     labels: ["queue", "partition"],
   },
   kqueuey_queue_paused: {

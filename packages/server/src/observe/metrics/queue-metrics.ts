@@ -10,6 +10,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
+import { addJobMetrics } from "./job-metrics.ts";
 
 /** The queues for which a scrape asks. */
 export interface QueueSelection {
@@ -25,7 +26,7 @@ export interface QueueMetricSources {
 
 /** A group that this node leads. */
 interface LedGroup {
-  readonly machine: Pick<QueueMachine, "backlog">;
+  readonly machine: Pick<QueueMachine, "backlog" | "jobs">;
   readonly nowSecond: number;
 }
 
@@ -106,6 +107,13 @@ export async function addLedQueueMetrics(
   for (const queue of expiries.flatMap((each) => each.slice(0, selection.queuesMax))) {
     if (!reportedNames.has(queue.name))
       exposition.add("kqueuey_queue_expired_total", queue.count, labelsOf(queue, remote));
+  }
+  // A few dead letters must raise their alert even if many other queues are larger.
+  const holdsDeadLetters = (load: QueueStats): boolean =>
+    sizeOf(load) > 0 && deadLetterQueues.has(load.parent ?? load.id);
+  for (const load of busiest(loads.filter(holdsDeadLetters), selection.queuesMax)) {
+    if (!reportedNames.has(load.name))
+      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
   }
   const context = { groupOf, deadLetterQueues, expired, remote };
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
@@ -194,7 +202,7 @@ function addQueueMetrics(
     const partition = remote.partitions.get(load.id);
     const suffix = partition === undefined ? "" : `,partition="${partition}"`;
     const label = `queue="${escapeLabelValue(load.name)}"${suffix}`;
-    return { load, label, nowSecond, backlog: machine.backlog(load.id) };
+    return { load, label, nowSecond, jobs: machine.jobs, backlog: machine.backlog(load.id) };
   });
   const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
     exposition.addLines(
@@ -219,6 +227,7 @@ function addQueueMetrics(
   add("kqueuey_queue_removed_total", ({ load }) => load.removed);
   add("kqueuey_queue_expired_total", ({ load }) => expired.get(load.id) ?? 0);
   add("kqueuey_queue_failed_messages", ({ backlog }) => backlog.failed);
+  addJobMetrics(exposition, queues);
 }
 
 /**

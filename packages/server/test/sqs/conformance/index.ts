@@ -4,6 +4,7 @@
  */
 import type { Behaviour } from "./behaviour.ts";
 import { FIFO } from "./fifo.ts";
+import { JOBS } from "./jobs.ts";
 import { MESSAGES } from "./messages.ts";
 import { PARTITIONS } from "./partitions.ts";
 import { PROTOCOLS } from "./protocols.ts";
@@ -17,4 +18,5 @@ export const BEHAVIOURS: readonly Behaviour[] = [
   ...FIFO,
   ...REJECTIONS,
   ...PARTITIONS,
+  ...JOBS,
 ];

@@ -227,6 +227,8 @@ const RECEIVING: readonly Behaviour[] = [
       const polls = [1, 2, 3].map(() => sqs.call("ReceiveMessage", input));
       // This replicated write gives the polls time to reach the leader.
       await sqs.createQueue("other");
+      // Over real connections the write can overtake a poll. There, time advances only once every poll is waiting.
+      sqs.clock.advance(0);
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
       for (const poll of polls) assert.equal((await poll).text, "{}");
       await assertRejected(sqs.call("ReceiveMessage", input), gone);

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEieAoVTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKLAQoWTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFZm91bmQYAiABKA0SJQoFdG90YWwYAyABKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSEwoLcXVldWVfY291bnQYBCABKA0i4wIKClF1ZXVlU3RhdHMSDQoFcXVldWUYASABKAkSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGAoQcmVjZWl2ZXNfd2FpdGluZxgJIAEoDRIRCglpc19wYXVzZWQYCiABKAgSHgoRZGVhZF9sZXR0ZXJfcXVldWUYCyABKAlIAIgBARIPCgdleHBpcmVkGAwgASgEEh8KEmxhc3RfZXhwaXJlZF9hdF9tcxgNIAEoBEgBiAEBQhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIVChNfbGFzdF9leHBpcmVkX2F0X21zMvECCg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABYgZwcm90bzM", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEieAoVTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKLAQoWTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFZm91bmQYAiABKA0SJQoFdG90YWwYAyABKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSEwoLcXVldWVfY291bnQYBCABKA0iuQMKClF1ZXVlU3RhdHMSDQoFcXVldWUYASABKAkSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGAoQcmVjZWl2ZXNfd2FpdGluZxgJIAEoDRIRCglpc19wYXVzZWQYCiABKAgSHgoRZGVhZF9sZXR0ZXJfcXVldWUYCyABKAlIAIgBARIPCgdleHBpcmVkGAwgASgEEh8KEmxhc3RfZXhwaXJlZF9hdF9tcxgNIAEoBEgBiAEBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGA4gASgBEhQKDGRlYWRfbGV0dGVycxgPIAEoDRIPCgd3b3JrZXJzGBAgASgNEhIKCmxpbWl0ZWRfYnkYESABKAlCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiJwoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCSJDChdHZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRIoCgdzYW1wbGVzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVNhbXBsZSLTAQoLUXVldWVTYW1wbGUSDQoFYXRfbXMYASABKAQSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYCSABKAEyzQMKDkluc3BlY3RTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJXCg5MaXN0UXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlEloKD1dhdGNoUXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlMAESWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZWIGcHJvdG8z", [file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -188,6 +188,37 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
    * @generated from field: optional uint64 last_expired_at_ms = 13;
    */
   lastExpiredAtMs?: bigint | undefined;
+
+  /**
+   * Deliveries per second that a worker reported as failed or whose lease expired, averaged like the other rates.
+   *
+   * @generated from field: double failed_per_second = 14;
+   */
+  failedPerSecond: number;
+
+  /**
+   * The number of messages in the queue's dead-letter queue, including those of other queues that share it. It is 0
+   * in totals, and if the caller may not see that queue.
+   *
+   * @generated from field: uint32 dead_letters = 15;
+   */
+  deadLetters: number;
+
+  /**
+   * An estimate of the number of workers: the most receives that were open at the same time in the last 30 to 60
+   * seconds. A worker that is busy with its messages has no open receive.
+   *
+   * @generated from field: uint32 workers = 16;
+   */
+  workers: number;
+
+  /**
+   * The limit that holds back available messages: `rate` or `in_flight` for the queue's own limit, `group` for the
+   * limit or hold of a message group, or empty.
+   *
+   * @generated from field: string limited_by = 17;
+   */
+  limitedBy: string;
 };
 
 /**
@@ -196,6 +227,106 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
  */
 export const QueueStatsSchema: GenMessage<QueueStats> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 2);
+
+/**
+ * @generated from message kqueuey.v1.GetQueueHistoryRequest
+ */
+export type GetQueueHistoryRequest = Message<"kqueuey.v1.GetQueueHistoryRequest"> & {
+  /**
+   * Empty for the totals of all queues.
+   *
+   * @generated from field: string queue = 1;
+   */
+  queue: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.GetQueueHistoryRequest.
+ * Use `create(GetQueueHistoryRequestSchema)` to create a new message.
+ */
+export const GetQueueHistoryRequestSchema: GenMessage<GetQueueHistoryRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 3);
+
+/**
+ * @generated from message kqueuey.v1.GetQueueHistoryResponse
+ */
+export type GetQueueHistoryResponse = Message<"kqueuey.v1.GetQueueHistoryResponse"> & {
+  /**
+   * Oldest first. The history is kept in memory, so it is shorter after a node has restarted.
+   *
+   * @generated from field: repeated kqueuey.v1.QueueSample samples = 1;
+   */
+  samples: QueueSample[];
+};
+
+/**
+ * Describes the message kqueuey.v1.GetQueueHistoryResponse.
+ * Use `create(GetQueueHistoryResponseSchema)` to create a new message.
+ */
+export const GetQueueHistoryResponseSchema: GenMessage<GetQueueHistoryResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 4);
+
+/**
+ * The statistics of a queue at one time. The fields are those of QueueStats, but the rates are averaged since the
+ * previous sample.
+ *
+ * @generated from message kqueuey.v1.QueueSample
+ */
+export type QueueSample = Message<"kqueuey.v1.QueueSample"> & {
+  /**
+   * Unix time.
+   *
+   * @generated from field: uint64 at_ms = 1;
+   */
+  atMs: bigint;
+
+  /**
+   * @generated from field: uint32 available = 2;
+   */
+  available: number;
+
+  /**
+   * @generated from field: uint32 in_flight = 3;
+   */
+  inFlight: number;
+
+  /**
+   * @generated from field: uint32 delayed = 4;
+   */
+  delayed: number;
+
+  /**
+   * @generated from field: uint64 oldest_ms = 5;
+   */
+  oldestMs: bigint;
+
+  /**
+   * @generated from field: double sent_per_second = 6;
+   */
+  sentPerSecond: number;
+
+  /**
+   * @generated from field: double received_per_second = 7;
+   */
+  receivedPerSecond: number;
+
+  /**
+   * @generated from field: double deleted_per_second = 8;
+   */
+  deletedPerSecond: number;
+
+  /**
+   * @generated from field: double failed_per_second = 9;
+   */
+  failedPerSecond: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueSample.
+ * Use `create(QueueSampleSchema)` to create a new message.
+ */
+export const QueueSampleSchema: GenMessage<QueueSample> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 5);
 
 /**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
@@ -245,6 +376,16 @@ export const InspectService: GenService<{
     methodKind: "server_streaming";
     input: typeof ListQueueStatsRequestSchema;
     output: typeof ListQueueStatsResponseSchema;
+  },
+  /**
+   * Returns the statistics of the last hour, sampled every 30 seconds. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.
+   *
+   * @generated from rpc kqueuey.v1.InspectService.GetQueueHistory
+   */
+  getQueueHistory: {
+    methodKind: "unary";
+    input: typeof GetQueueHistoryRequestSchema;
+    output: typeof GetQueueHistoryResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kqueuey_v1_inspect, 0);

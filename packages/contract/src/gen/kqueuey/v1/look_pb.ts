@@ -4,6 +4,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { JobDetails } from "./job_types_pb.ts";
+import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { MessageAttribute } from "./queue_pb.ts";
 import { file_kqueuey_v1_queue } from "./queue_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiegoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJQg0KC19uZXh0X2FmdGVyIs8ECg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJIvsBChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBAUILCglfc2VxdWVuY2VCDwoNX3JlbWFpbmluZ19tc0INCgtfYmxvY2tlZF9ieUIUChJfZGVhZF9sZXR0ZXJfcXVldWUiegoXTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QSDgoGc2VhcmNoGAEgASgJEgwKBHNvcnQYAiABKAkSEgoKZGVzY2VuZGluZxgDIAEoCBIOCgZvZmZzZXQYBCABKA0SDQoFbGltaXQYBSABKA0SDgoGcXVldWVzGAYgAygJIpEBChhMaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USKAoGcXVldWVzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSDQoFZm91bmQYAiABKA0SJwoFdG90YWwYAyABKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmlndXJlcxITCgtxdWV1ZV9jb3VudBgEIAEoDSLlAgoMUXVldWVGaWd1cmVzEg0KBXF1ZXVlGAEgASgJEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhgKEHJlY2VpdmVzX3dhaXRpbmcYCSABKA0SEQoJaXNfcGF1c2VkGAogASgIEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAsgASgJSACIAQESDwoHZXhwaXJlZBgMIAEoBBIfChJsYXN0X2V4cGlyZWRfYXRfbXMYDSABKARIAYgBAUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tczL/AgoLTG9va1NlcnZpY2USUQoMUGVla01lc3NhZ2VzEh8ua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXNwb25zZRJXCg5FeHBsYWluTWVzc2FnZRIhLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlc3BvbnNlEl0KEExpc3RRdWV1ZUZpZ3VyZXMSIy5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0GiQua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USYAoRV2F0Y2hRdWV1ZUZpZ3VyZXMSIy5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0GiQua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVzcG9uc2UwARoDiAIBYgZwcm90bzM", [file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiegoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJQg0KC19uZXh0X2FmdGVyIoEFCg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBEigKA2pvYhgTIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gIiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2IiOgoVRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkirQIKFkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSFQoIc2VxdWVuY2UYAyABKARIAIgBARIVCg1yZWNlaXZlX2NvdW50GAQgASgNEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgBiAEBEhcKCmJsb2NrZWRfYnkYBiABKAlIAogBARIeChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCUgDiAEBEigKA2pvYhgIIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gEiAEBQgsKCV9zZXF1ZW5jZUIPCg1fcmVtYWluaW5nX21zQg0KC19ibG9ja2VkX2J5QhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIGCgRfam9iInoKF0xpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKRAQoYTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEigKBnF1ZXVlcxgBIAMoCzIYLmtxdWV1ZXkudjEuUXVldWVGaWd1cmVzEg0KBWZvdW5kGAIgASgNEicKBXRvdGFsGAMgASgLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSEwoLcXVldWVfY291bnQYBCABKA0ipwMKDFF1ZXVlRmlndXJlcxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMy/wIKC0xvb2tTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJdChBMaXN0UXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEmAKEVdhdGNoUXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlMAEaA4gCAWIGcHJvdG8z", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -221,6 +223,13 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
    * @generated from field: optional string last_failure = 18;
    */
   lastFailure?: string | undefined;
+
+  /**
+   * Absent if the message has no job options and no recorded attempts.
+   *
+   * @generated from field: optional kqueuey.v1.JobDetails job = 19;
+   */
+  job?: JobDetails | undefined;
 };
 
 /**
@@ -270,6 +279,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
    * `ready`: the next receive gets it; `behind`: it is ready, but other messages come first;
    * `delayed`; `in_flight`: it is leased to a worker; `blocked`: its group waits for another message;
    * `paused`: the queue is paused; `full`: the FIFO queue has reached its in-flight limit;
+   * `limited`: a rate limit, a concurrency limit or a hold delays it; `slot`: its slot has a message in flight;
    * `moving`: it is being moved to another queue; `dead_letter`: it is in the dead-letter queue;
    * `gone`: it was deleted, expired or never existed. `text` says which, if the leader knows.
    *
@@ -311,6 +321,11 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
    * @generated from field: optional string dead_letter_queue = 7;
    */
   deadLetterQueue?: string | undefined;
+
+  /**
+   * @generated from field: optional kqueuey.v1.JobDetails job = 8;
+   */
+  job?: JobDetails | undefined;
 };
 
 /**
@@ -468,6 +483,21 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
    * @generated from field: optional uint64 last_expired_at_ms = 13;
    */
   lastExpiredAtMs?: bigint | undefined;
+
+  /**
+   * @generated from field: double failed_per_second = 14;
+   */
+  failedPerSecond: number;
+
+  /**
+   * @generated from field: uint32 dead_letters = 15;
+   */
+  deadLetters: number;
+
+  /**
+   * @generated from field: uint32 workers = 16;
+   */
+  workers: number;
 };
 
 /**

@@ -20,8 +20,13 @@ import {
   readEach,
   readEntries,
 } from "./batch.ts";
+import { performInParts } from "./batch-parts.ts";
+import { failPartialCompletions, sendCompleting } from "./completing-send.ts";
 
-/** Stores the valid entries in request order, with a single replicated command. */
+/**
+ * Stores the valid entries in request order, with a single replicated command. The entries that complete a delivery
+ * take one further command per delivery.
+ */
 export const sendMessageBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "SendMessageBatchRequestEntry", call.limits);
@@ -38,14 +43,32 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
     await checkDeduplicationIds(call, queue, entries);
   }
   if (tooLong !== undefined) throw tooLong;
-  const results = await performEach({ call, queue }, items, (outgoing) => {
-    const messages = outgoing.map(({ message }) => message);
-    return call.broker.send(call.context, queue, messages);
-  });
+  const target = { call, queue };
+  const results = items.some((item) => !(item instanceof SqsError) && item.completes !== undefined)
+    ? await performEach(target, failPartialCompletions(entries, items), (outgoing) =>
+        performInParts(outgoing, {
+          keyOf: ({ completes }) => completes && `${completes.queue} ${completes.receiptHandle}`,
+          perform: (part) => sendPart(target, part),
+          isOrdered: isFifo,
+        }),
+      )
+    : await performEach(target, items, (outgoing) => sendPart(target, outgoing));
   const json = call.protocol === "json" ? fastJsonResponse(entries, items, results) : undefined;
   if (json !== undefined) return { output: undefined, json };
-  return batchResult(entries, await outcomesOf({ call, queue }, items, results));
+  return batchResult(entries, await outcomesOf(target, items, results));
 };
+
+/** Sends messages that all complete the same delivery, or none. */
+function sendPart(
+  target: { readonly call: SqsCall; readonly queue: string },
+  part: readonly OutgoingMessage[],
+): Promise<readonly SendResult[]> {
+  const { call, queue } = target;
+  const messages = part.map(({ message }) => message);
+  const completes = part[0]?.completes;
+  if (completes !== undefined) return sendCompleting(target, completes, messages);
+  return call.broker.send(call.context, queue, messages);
+}
 
 /** The error for an entry without a body, which differs from that of SendMessage. */
 function emptyBodyError(at: number): SqsError {

@@ -16,6 +16,7 @@ import { isFifoQueueName } from "../queue-url.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "./fifo-attributes.ts";
 import { type Members, optionalInteger, optionalString, requiredString } from "./input.ts";
+import { type CompletedDelivery, readJobRequest } from "./job-options.ts";
 import {
   attributesBytes,
   isTraceHeader,
@@ -29,6 +30,8 @@ export interface OutgoingMessage {
   /** The size of the body and attributes, which counts against the queue's maximum message size. */
   readonly bytes: number;
   readonly digests: MessageDigests;
+  /** The delivery that the send acknowledges, if the message has `kqueuey.completes`. */
+  readonly completes: CompletedDelivery | undefined;
 }
 
 /** The digest members of a send response. Attribute digests are present only if the message has such attributes. */
@@ -68,8 +71,14 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
   const isDelayed = delaySeconds !== undefined && !isFifoQueueName(queue);
   const delayed = isDelayed ? { delayMs: delaySeconds * 1_000, ...plain } : plain;
   const grouped = grouping === undefined ? delayed : { ...delayed, ...grouping };
+  const traced = traceHeader === undefined ? grouped : { traceHeader, ...grouped };
+  const request = attributes.length === 0 ? undefined : readJobRequest(attributes);
   return {
-    message: traceHeader === undefined ? grouped : { traceHeader, ...grouped },
+    message:
+      request === undefined
+        ? traced
+        : { ...traced, attributes: request.attributes, job: request.job },
+    completes: request?.completes,
     bytes: body.length + attributesBytes(attributes),
     digests: writeDigests(call, bodyDigest, { attributes, trace }),
   };

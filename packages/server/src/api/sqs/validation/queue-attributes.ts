@@ -8,9 +8,15 @@ import {
   type QueueAttributes,
   type QueueDescription,
 } from "../../../broker/broker.ts";
+import { checkJobAttributes } from "../../../broker/jobs/job-attributes.ts";
 import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
-import { invalidAttributeValue, invalidParameter, SqsError, unknownAttribute } from "../errors.ts";
+import {
+  invalidAttributeValue,
+  invalidParameter,
+  invalidValueBecause,
+  unknownAttribute,
+} from "../errors.ts";
 import { isWithinRange, type SqsLimits, type SqsRange } from "../limits.ts";
 import { isFifoQueueName, queueArn } from "../queue-url.ts";
 import { reusePeriodText, withOneEncryption } from "./encryption-attributes.ts";
@@ -21,6 +27,7 @@ import {
   fifoTexts,
   readFifoAttribute,
 } from "./fifo-attributes.ts";
+import { isJobAttribute, jobAttributeText, readJobAttributes } from "./job-attributes.ts";
 import { checkPolicyCounts } from "./queue-policy.ts";
 import {
   checkRedriveAllowPolicy,
@@ -29,7 +36,10 @@ import {
 } from "./redrive-policy.ts";
 
 interface NumberAttribute {
-  readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness" | "partitions">;
+  readonly key: Exclude<
+    keyof QueueAttributes,
+    "deadLetter" | "fifo" | "fairness" | "partitions" | "jobs"
+  >;
   readonly range: (limits: SqsLimits) => SqsRange;
   /** Broker units per SQS unit: 1,000 for seconds, 1 for bytes. */
   readonly scale: number;
@@ -112,10 +122,12 @@ export function readAttributeChanges(
       extra[name] = readTextAttribute(name, text);
     } else if (kind === "fifo" && FIFO_ATTRIBUTES.includes(name)) {
       fifo[name] = readFifoAttribute(name, text);
-    } else {
+    } else if (!isJobAttribute(name)) {
       throw fifoOnly(name) ?? unknownAttribute(name);
     }
   }
+  const jobs = readJobAttributes(texts);
+  if (jobs !== undefined) attributes.jobs = jobs;
   return { attributes, extra: withOneEncryption(extra), fifo };
 }
 
@@ -176,11 +188,6 @@ function readPartitions(text: string): number {
   const count = /^\d{1,10}$/.test(text) ? Number(text) : -1;
   if (count >= min && count <= max) return count;
   throw invalidValueBecause(PARTITIONS, `It must be a whole number from ${min} to ${max}.`);
-}
-
-function invalidValueBecause(name: string, reason: string): SqsError {
-  const text = `Invalid value for the parameter ${name}. Reason: ${reason}`;
-  return new SqsError("InvalidAttributeValue", text);
 }
 
 function readNumber(name: string, text: string, range: SqsRange): number {
@@ -270,7 +277,10 @@ export function includesCounts(names: readonly string[]): boolean {
   return names.some((name) => name === "All" || name.startsWith("ApproximateNumberOf"));
 }
 
-/** Returns the attributes in `names` that have a value. "All" selects every attribute. Throws InvalidAttributeName. */
+/**
+ * Returns the attributes in `names` that have a value. "All" selects every attribute except those of job control, which
+ * SDKs and infrastructure tools do not expect. Throws InvalidAttributeName.
+ */
 export function writeAttributes(
   queue: QueueDescription,
   names: readonly string[],
@@ -281,9 +291,9 @@ export function writeAttributes(
   }
   const hasPartitions = queue.attributes.partitions !== undefined || names.includes(PARTITIONS);
   const all = hasPartitions ? [...ALL_NAMES, PARTITIONS] : ALL_NAMES;
-  const wanted = names.includes("All") ? all : names;
+  const wanted = names.includes("All") ? [...all, ...names.filter(isJobAttribute)] : names;
   const written: Record<string, string> = {};
-  for (const name of wanted) {
+  for (const name of new Set(wanted)) {
     const value = attributeText(queue, name, identity);
     if (isReturned(name, value)) written[name] = value;
   }
@@ -299,7 +309,7 @@ const ALL_NAMES: readonly string[] = [
 ];
 
 function isKnown(name: string): boolean {
-  return name === PARTITIONS || ALL_NAMES.includes(name);
+  return name === PARTITIONS || ALL_NAMES.includes(name) || isJobAttribute(name);
 }
 
 function isReturned(name: string, value: string): boolean {
@@ -313,6 +323,7 @@ function attributeText(queue: QueueDescription, name: string, identity: SqsIdent
   const number = NUMBERS[name];
   if (number !== undefined) return String(Math.floor(queue.attributes[number.key] / number.scale));
   if (name === PARTITIONS) return String(queue.attributes.partitions ?? 1);
+  if (isJobAttribute(name)) return jobAttributeText(queue.attributes.jobs, name);
   if (name === "RedrivePolicy") {
     const { deadLetter } = queue.attributes;
     return deadLetter === undefined ? "" : redrivePolicyText(identity, deadLetter);
@@ -332,9 +343,10 @@ export function differingAttribute(
   identity: SqsIdentity,
 ): string | undefined {
   const { attributes, extra } = wanted.changes;
+  const jobs = { ...queue.attributes.jobs, ...checkJobAttributes(attributes.jobs ?? {}) };
   const requested: QueueDescription = {
     ...queue,
-    attributes: { ...queue.attributes, ...definedOnly(attributes) },
+    attributes: { ...queue.attributes, ...definedOnly(attributes), jobs },
     extra: { ...queue.extra, ...extra },
   };
   const names = [...wanted.names];

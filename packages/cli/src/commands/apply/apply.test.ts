@@ -1,0 +1,139 @@
+/** Tests `kqueuey apply` against the real engine. */
+import { readFileSync } from "node:fs";
+import { KQueueyError } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import { type CommandLine, type CommandResult, setUp } from "../../testing/command-line.ts";
+
+const FILE = `queues:
+  orders:
+    deadLetter: { queue: failed, maximumReceives: 3 }
+    limit: { rate: 10/s }
+    schedules:
+      nightly: { cron: "0 3 * * *", attributes: { kind: sales }, priority: normal }
+  failed:
+`;
+
+function setUpApply(): CommandLine & {
+  readonly apply: (text: string, ...flags: string[]) => Promise<CommandResult>;
+} {
+  let content = "";
+  const line = setUp({ readFile: () => Buffer.from(content) });
+  const apply = (text: string, ...flags: string[]): Promise<CommandResult> => {
+    content = text;
+    line.spy.calls.length = 0;
+    return line.run("apply", "q.yaml", ...flags);
+  };
+  return { ...line, apply };
+}
+
+test("apply creates a dead-letter queue before its source, and a second run writes nothing", async () => {
+  const { apply, spy } = setUpApply();
+  expect(await apply(FILE)).toEqual({
+    code: 0,
+    err: "",
+    out: `created queue failed
+created queue orders
+  dead-letter queue: failed after 3
+  limit: 10/s, burst 10
+created schedule nightly of queue orders
+  timing: 0 3 * * * (UTC)
+  missed runs: once
+  overlap: allow
+  body: nightly
+  attribute kind: sales
+3 created, 0 updated, 0 unchanged
+`,
+  });
+  expect((await apply(FILE)).out).toBe("0 created, 0 updated, 3 unchanged\n");
+  expect(new Set(spy.methods)).toEqual(new Set(["describeQueue", "listSchedules"]));
+});
+
+test("a dry run prints the changes that apply then makes, and makes none itself", async () => {
+  const { apply } = setUpApply();
+  await apply(FILE);
+  const changed = FILE.replace("{ rate: 10/s }", "off\n    delay: 5s").replace("0 3", "0 4");
+  expect((await apply(changed, "--dry-run")).out).toBe(`would update queue orders
+  delay: 0s -> 5s
+  limit: 10/s, burst 10 -> none
+would update schedule nightly of queue orders
+  timing: 0 3 * * * (UTC) -> 0 4 * * * (UTC)
+dry run: 0 to create, 2 to update, 1 unchanged
+`);
+  const planned = JSON.parse((await apply(changed, "--dry-run", "--json")).out);
+  expect(JSON.parse((await apply(changed, "--json")).out)).toEqual({ ...planned, dryRun: false });
+  expect((await apply(changed)).out).toBe("0 created, 0 updated, 3 unchanged\n");
+});
+
+test("apply keeps the queues, schedules and attributes that the file leaves out, and the pause of a schedule", async () => {
+  const { apply, client } = setUpApply();
+  await apply(FILE);
+  const own = await client();
+  await own.queue("orders").pauseSchedule("nightly");
+  await own.queue("orders").putSchedule("other", { everyMs: 60_000, message: "x" });
+  const { code } = await apply(
+    "queues:\n  orders:\n    delay: 1s\n    schedules: { nightly: { every: 1h } }",
+  );
+  expect(code).toBe(0);
+  expect((await own.describeQueue("orders")).attributes).toMatchObject({
+    delayMs: 1_000,
+    deadLetter: { queue: "failed" },
+    limit: { rate: { count: 10 } },
+  });
+  expect((await own.queue("orders").listSchedules()).schedules).toMatchObject([
+    { name: "nightly", everyMs: 3_600_000, isPaused: true },
+    { name: "other" },
+  ]);
+});
+
+test.each([
+  ["b: { delay: 5 }", "q.yaml:3: queues.b.delay must have a unit"],
+  ["f.fifo: { fifo: { deduplicationScope: messageGroup } }", "q.yaml:3: queues.f.fifo exists with"],
+  ["split: { maxMessages: 5 }", "q.yaml:3: queues.split is partitioned"],
+  ["capped: { partitions: 2 }", "q.yaml:3: queues.capped cannot be partitioned while"],
+  [
+    `capped: { schedules: { s: { every: 1h, body: ${"x".repeat(1_025)} } } }`,
+    "q.yaml:3: queues.capped allows messages of 1024 bytes",
+  ],
+])("a problem in a later queue prevents every change (%#)", async (entry, expected) => {
+  const { apply, client } = setUpApply();
+  const own = await client("f.fifo");
+  await own.createQueue("split", { attributes: { partitions: 2 } });
+  await own.createQueue("capped", { attributes: { maxMessages: 5, maximumMessageBytes: 1_024 } });
+  const { code, err } = await apply(`queues:\n  a:\n  ${entry}`);
+  expect([code, err]).toEqual([2, expect.stringContaining(expected)]);
+  expect((await own.listQueues()).queues).not.toContain("a");
+});
+
+test("a file with job settings changes nothing in a cluster that does not support them yet", async () => {
+  const { apply, spy, client } = setUpApply();
+  spy.beforeCall = (method) => {
+    if (method === "listSchedules")
+      throw new KQueueyError("UNSUPPORTED", "run kqueuey cluster upgrade");
+  };
+  const { code, err } = await apply("queues:\n  plain:\n  limited: { maxMessages: 5 }");
+  expect([code, err]).toEqual([
+    5,
+    expect.stringContaining("q.yaml:3: run kqueuey cluster upgrade"),
+  ]);
+  expect((await (await client()).listQueues()).queues).toEqual([]);
+  expect((await apply("queues:\n  plain: { maxMessages: off }")).code).toBe(0);
+});
+
+test("a failure halfway names its line and shows what was already done", async () => {
+  const { apply, spy } = setUpApply();
+  spy.beforeCall = (method) => {
+    if (method === "putSchedule") throw new KQueueyError("UNAVAILABLE", "no leader");
+  };
+  const { code, out, err } = await apply(FILE);
+  expect(code).toBe(4);
+  expect(out).toContain("created queue orders\n");
+  expect(err).toContain("UNAVAILABLE: q.yaml:6: no leader");
+});
+
+test("the example of the guide can be applied, and is then unchanged", async () => {
+  const guide = new URL("../../../../../docs/guides/declared-queues.md", import.meta.url);
+  const [, example = ""] = /```yaml\n(.*?)```/s.exec(readFileSync(guide, "utf8")) ?? [];
+  const { apply } = setUpApply();
+  expect((await apply(example)).out).toContain("5 created, 0 updated, 0 unchanged");
+  expect((await apply(example)).out).toBe("0 created, 0 updated, 5 unchanged\n");
+});

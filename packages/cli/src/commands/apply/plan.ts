@@ -1,0 +1,208 @@
+/**
+ * Compares declared queues with a cluster, without changing it. The result is the list of steps that `kqueuey apply`
+ * takes, or an error with everything that the cluster would reject.
+ */
+import type {
+  JobClient,
+  QueueAttributes,
+  QueueDescription,
+  Schedule,
+  WantedQueueAttributes,
+} from "@kqueuey/client";
+import { isFifoQueueName, KQueueyError, QUEUE_ATTRIBUTE_DEFAULTS } from "@kqueuey/contract";
+import { type Declarations, type DeclaredQueue, declarationsError } from "@kqueuey/server";
+import type { Pair } from "../../render/jobs.ts";
+import { attributePairs } from "../queue/attributes.ts";
+import { definitionPairs } from "../schedule/format.ts";
+import { listSchedules } from "../schedule/list.ts";
+
+/** One setting that a step changes. A value is null while the setting is off. */
+export interface Change {
+  readonly setting: string;
+  readonly from: string | null;
+  readonly to: string | null;
+}
+
+/** What happens to a queue or schedule. */
+export type Outcome = "created" | "updated" | "unchanged";
+
+/** One declared queue or schedule. */
+export interface Step {
+  readonly queue: string;
+  readonly schedule?: string;
+  readonly line: number;
+  readonly outcome: Outcome;
+  /** For a new queue, these are the differences from the defaults. */
+  readonly changes: readonly Change[];
+  /** Makes the change. The outcome differs from the planned one if another client made a change in the meantime. */
+  run(): Promise<Outcome>;
+}
+
+/** A queue as the cluster has it. The description is undefined if the queue does not exist. */
+interface Current {
+  readonly description: QueueDescription | undefined;
+  readonly schedules: ReadonlyMap<string, Schedule>;
+}
+
+/** The number of queues that are read at a time. */
+const CONCURRENT_READS_MAX = 32;
+const FIFO_DEFAULTS = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
+const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
+
+/** Returns the steps in the order in which they must run. Throws CONFIG_INVALID or UNSUPPORTED. */
+export async function planApply(
+  client: JobClient,
+  { file, queues }: Declarations,
+  signal: AbortSignal,
+): Promise<readonly Step[]> {
+  const steps: (readonly Step[])[] = [];
+  const problems: { readonly line: number; readonly text: string }[] = [];
+  for (let from = 0; from < queues.length; from += CONCURRENT_READS_MAX) {
+    const read = queues.slice(from, from + CONCURRENT_READS_MAX).map(async (queue) => ({
+      queue,
+      current: await readCurrent(client, queue, signal).catch(namingLine(file, queue.line)),
+    }));
+    for (const { queue, current } of await Promise.all(read)) {
+      const conflicts = current.description && conflictsOf(queue, current.description);
+      for (const text of conflicts ?? []) {
+        problems.push({ line: queue.line, text: `queues.${queue.name} ${text}` });
+      }
+      steps.push(stepsOf(queue, current, { client, signal }));
+    }
+  }
+  if (problems.length > 0) throw declarationsError(file, problems);
+  return steps.flat();
+}
+
+/** Returns a rejection handler that adds a place in the file to the message of an error. */
+export function namingLine(file: string, line: number): (error: unknown) => never {
+  return (error) => {
+    if (!KQueueyError.is(error)) throw error;
+    const details = { ...error.details, file, line };
+    throw new KQueueyError(error.code, `${file}:${line}: ${error.message}`, { details });
+  };
+}
+
+async function readCurrent(
+  client: JobClient,
+  { name, attributes, schedules }: DeclaredQueue,
+  signal: AbortSignal,
+): Promise<Current> {
+  const description = await client.describeQueue(name, { signal }).catch(unlessMissing);
+  const usesJobs = Object.values(attributes.jobs).some((value) => value !== undefined);
+  if (description?.partitions !== undefined || (!usesJobs && schedules.length === 0)) {
+    return { description, schedules: new Map() };
+  }
+  // Below the feature level of job control, this call fails, even for a queue that does not exist yet.
+  const listed = (await listSchedules(client, name, signal).catch(unlessMissing)) ?? [];
+  return {
+    description,
+    schedules: new Map(listed.map(({ schedule }) => [schedule.name, schedule])),
+  };
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
+  throw error;
+}
+
+/** Returns why the existing queue cannot take the declared settings. */
+function conflictsOf(queue: DeclaredQueue, description: QueueDescription): readonly string[] {
+  const { attributes: has } = description;
+  const { fifo, partitions = 1, jobs, maximumMessageBytes } = queue.attributes;
+  const conflicts: string[] = [];
+  const isRepartitioned = partitions > 1 && partitions !== has.partitions;
+  const scope = has.fifo?.deduplicationScope;
+  const mayNarrow = fifo?.deduplicationScope === "messageGroup" && isRepartitioned;
+  if (fifo !== undefined && fifo.deduplicationScope !== scope && !mayNarrow) {
+    conflicts.push(
+      `exists with the deduplication scope ${scope}, which cannot be changed: write deduplicationScope: ${scope} under fifo`,
+    );
+  }
+  if (description.partitions !== undefined && (hasLimits(jobs) || queue.schedules.length > 0)) {
+    conflicts.push("is partitioned, so it cannot have limits, maxMessages or schedules");
+  }
+  if (isRepartitioned && (hasLimits(has) || (description.jobs?.schedules ?? 0) > 0)) {
+    conflicts.push(
+      "cannot be partitioned while it has limits, maxMessages or schedules: remove them first, in a separate step",
+    );
+  }
+  // The file's own maximum has already been compared with its schedules.
+  const bytesMax = maximumMessageBytes ?? has.maximumMessageBytes;
+  for (const { name } of queue.schedules.filter(({ messageBytes }) => messageBytes > bytesMax)) {
+    conflicts.push(`allows messages of ${bytesMax} bytes, but that of schedule ${name} is larger`);
+  }
+  return conflicts;
+}
+
+function hasLimits(
+  attributes: Partial<Record<"limit" | "groupLimit" | "groupOverrides" | "maxMessages", unknown>>,
+): boolean {
+  const { limit, groupLimit, groupOverrides, maxMessages } = attributes;
+  return (limit ?? groupLimit ?? groupOverrides ?? maxMessages) !== undefined;
+}
+
+function stepsOf(
+  { name: queue, line, attributes, schedules }: DeclaredQueue,
+  { description, schedules: existing }: Current,
+  { client, signal }: { readonly client: JobClient; readonly signal: AbortSignal },
+): readonly Step[] {
+  const { jobs, ...basic } = attributes;
+  const { groupOverrides, ...others } = jobs;
+  const overrides = "groupOverrides" in jobs && {
+    groupOverrides: groupOverrides && Object.fromEntries(groupOverrides),
+  };
+  const declared = Object.entries({ ...basic, ...others, ...overrides });
+  const before = description?.attributes ?? defaultsOf(queue);
+  const after = { ...before, ...Object.fromEntries(declared) };
+  const wanted: WantedQueueAttributes = Object.fromEntries(
+    declared.map(([name, value]) => [name, value ?? null]),
+  );
+  const own: Step = {
+    queue,
+    line,
+    ...compare(description !== undefined, settingsOf(before), settingsOf(after)),
+    run: async () => {
+      const { created, changed } = await client.ensureQueue(queue, { attributes: wanted, signal });
+      if (created) return "created";
+      return changed.length > 0 ? "updated" : "unchanged";
+    },
+  };
+  const ofSchedules = schedules.map(({ name, line: at, definition }): Step => {
+    const stored = existing.get(name);
+    const storedPairs = stored === undefined ? [] : definitionPairs(stored);
+    return {
+      queue,
+      schedule: name,
+      line: at,
+      ...compare(stored !== undefined, storedPairs, definitionPairs(definition)),
+      run: async () =>
+        (await client.queue(queue).putSchedule(name, definition, { signal })).outcome,
+    };
+  });
+  return [own, ...ofSchedules];
+}
+
+function defaultsOf(queue: string): QueueAttributes {
+  const fifo = isFifoQueueName(queue) ? FIFO_DEFAULTS : undefined;
+  return { ...QUEUE_ATTRIBUTE_DEFAULTS, deadLetter: undefined, fairness: undefined, fifo };
+}
+
+/** Returns all settings as text, including the defaults that a description leaves out. */
+function settingsOf(attributes: QueueAttributes): readonly Pair[] {
+  const { fairness = FAIRNESS_DEFAULTS, partitions = 1 } = attributes;
+  return [...attributePairs({ ...attributes, fairness }), ["partitions", String(partitions)]];
+}
+
+function compare(
+  exists: boolean,
+  before: readonly Pair[],
+  after: readonly Pair[],
+): Pick<Step, "outcome" | "changes"> {
+  const [from, to] = [new Map(before), new Map(after)];
+  const changes = [...new Set([...to.keys(), ...from.keys()])]
+    .map((setting) => ({ setting, from: from.get(setting) ?? null, to: to.get(setting) ?? null }))
+    .filter((change) => change.from !== change.to);
+  if (!exists) return { outcome: "created", changes };
+  return { outcome: changes.length > 0 ? "updated" : "unchanged", changes };
+}

@@ -1,0 +1,158 @@
+/** `kqueuey message cancel`, `reschedule` and `retry`: change one message that no worker holds. */
+import type {
+  CancelOutcome,
+  DueTime,
+  MessageTarget,
+  RescheduleOutcome,
+  RetryOutcome,
+} from "@kqueuey/client";
+import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { type Command, Option } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import { durationParser, parseTime } from "../../args/values.ts";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  CommandExit,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+
+interface Options extends ClusterOptions {
+  readonly slot?: string;
+  readonly delay?: number;
+  readonly at?: Date;
+}
+
+type Outcome = CancelOutcome | RescheduleOutcome | RetryOutcome;
+
+const ID = "the message id, as printed by send, receive and peek";
+const SLOT = "select the waiting message of this slot instead of giving an id";
+const EXAMPLE_ID = "0b5d50be-f5df-84f0-97aa-bb784e8820a1";
+const EXITS = `Exits with ${EXIT_CODE.refused} if nothing was changed.`;
+
+/** Registers `kqueuey message cancel`. */
+export function addMessageCancel(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("cancel")
+    .summary("remove a waiting message or a dead letter")
+    .description(
+      `Removes a waiting message or a dead letter. A message in flight is never interrupted. ${EXITS}`,
+    )
+    .argument("<queue>", "the queue that holds the message, or that dead-lettered it")
+    .argument("[id]", ID)
+    .option("--slot <name>", SLOT);
+  addClusterOptions(command, [
+    `kqueuey message cancel orders ${EXAMPLE_ID}`,
+    "kqueuey message cancel reminders --slot user-7",
+  ]).action(async (queue: string, id: string | undefined, options: Options) => {
+    const target = targetOf(id, options);
+    const outcome = await withClient(context, options, (client) =>
+      client.queue(queue).cancel(target, { signal: context.signal }),
+    );
+    report(context, options, { queue, target, outcome });
+  });
+}
+
+/** Registers `kqueuey message reschedule`. */
+export function addMessageReschedule(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("reschedule")
+    .summary("change when a waiting message is delivered")
+    .description(
+      `Changes when a waiting message becomes available, within its retention period. ${EXITS}`,
+    )
+    .argument("<queue>", "queue name")
+    .argument("[id]", ID)
+    .option("--slot <name>", SLOT)
+    .option(
+      "--delay <time>",
+      "the new delay from now; 0 makes the message available at once",
+      durationParser(RELAXED_LIMITS.messageDelayMs),
+    )
+    .addOption(
+      new Option("--at <timestamp>", "the new time, such as 2030-01-31T09:00+01:00")
+        .argParser(parseTime)
+        .conflicts("delay"),
+    );
+  addClusterOptions(command, [
+    `kqueuey message reschedule orders ${EXAMPLE_ID} --delay 0`,
+    "kqueuey message reschedule reminders --slot user-7 --delay 2h",
+  ]).action(async (queue: string, id: string | undefined, options: Options) => {
+    const [target, due] = [targetOf(id, options), dueTimeOf(options)];
+    const outcome = await withClient(context, options, (client) =>
+      client.queue(queue).reschedule(target, due, { signal: context.signal }),
+    );
+    report(context, options, { queue, target, outcome });
+  });
+}
+
+/** Registers `kqueuey message retry`. */
+export function addMessageRetry(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("retry")
+    .summary("return one dead letter to its source queue")
+    .description(
+      `Returns one dead letter to the queue that it came from, with its receive count reset. ${EXITS}`,
+    )
+    .argument("<queue>", "the dead-letter queue, or the queue that dead-lettered the message")
+    .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
+  addClusterOptions(command, [`kqueuey message retry orders ${EXAMPLE_ID}`]).action(
+    async (queue: string, id: string, options: Options) => {
+      const outcome = await withClient(context, options, (client) =>
+        client.queue(queue).retry(id, { signal: context.signal }),
+      );
+      report(context, options, { queue, target: id, outcome });
+    },
+  );
+}
+
+function targetOf(id: string | undefined, { slot }: Options): MessageTarget {
+  if (id !== undefined && slot === undefined) return id;
+  if (id === undefined && slot !== undefined) return { slot };
+  throw new UsageError("give either a message id or --slot");
+}
+
+function dueTimeOf({ delay, at }: Options): DueTime {
+  if (at !== undefined) return { at };
+  if (delay !== undefined) return { delayMs: delay };
+  throw new UsageError("give the new time with --delay or --at; --delay 0 means now");
+}
+
+function report(
+  context: CliContext,
+  options: Options,
+  change: { readonly queue: string; readonly target: MessageTarget; readonly outcome: Outcome },
+): void {
+  const { queue, target, outcome } = change;
+  const isById = typeof target === "string";
+  const subject = isById ? `message ${target}` : `the message in slot ${target.slot}`;
+  const why = whyUnchanged(queue, target, outcome);
+  print(context, options, {
+    json: { queue, ...(isById ? { messageId: target } : target), outcome },
+    text: why === undefined ? `${outcome} ${subject}\n` : `nothing changed: ${subject} ${why}\n`,
+  });
+  if (why !== undefined) throw new CommandExit(EXIT_CODE.refused);
+}
+
+function whyUnchanged(queue: string, target: MessageTarget, outcome: Outcome): string | undefined {
+  const words = `${queue} ${typeof target === "string" ? target : "ID"}`;
+  switch (outcome) {
+    case "cancelled":
+    case "rescheduled":
+    case "retried":
+      return undefined;
+    case "in_flight":
+      return "is in flight, and a worker is never interrupted";
+    case "moving":
+      return "is on its way to another queue; try again in a moment";
+    case "gone":
+      return `is not in ${queue}; it may have been acknowledged, cancelled or replaced`;
+    case "dead_letter":
+      return `is a dead letter\nnext: kqueuey message retry ${words}`;
+    case "not_dead_letter":
+      return `is not a dead letter\nnext: kqueuey message explain ${words}`;
+  }
+}

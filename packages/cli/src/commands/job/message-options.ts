@@ -1,0 +1,46 @@
+/** The job control options of a new message, which `send` and `schedule put` share. */
+import type { JobOptions, Priority } from "@kqueuey/client";
+import { JOB_LIMITS } from "@kqueuey/contract";
+import { type Command, Option } from "commander";
+import { PRIORITIES } from "../../args/input/json-message.ts";
+import { durationParser } from "../../args/values.ts";
+
+/** The parsed options. */
+export interface MessageJobOptions {
+  readonly priority?: Priority;
+  readonly ttl?: number;
+  readonly slot?: string;
+  readonly maxDelay?: number;
+  readonly keepResult?: number;
+}
+
+/** Adds the options, except for `--max-delay`, which makes sense only for a message with a delay. */
+export function addMessageJobOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option("--priority <level>", "higher priorities are delivered first").choices(PRIORITIES),
+    )
+    .option(
+      "--ttl <time>",
+      "time to live: no delivery starts later than this after the message is due",
+      durationParser(JOB_LIMITS.ttlMs),
+    )
+    .option(
+      "--keep-result <time>",
+      "keep the result for `kqueuey message result`: up to 1d",
+      durationParser(JOB_LIMITS.keepResultMs),
+    )
+    .option("--slot <name>", "replace the waiting message that has this slot");
+}
+
+/** Converts the options to those of the client, leaving out those that were not given. */
+export function jobOptionsOf(options: MessageJobOptions): JobOptions {
+  const { priority, ttl, slot, maxDelay, keepResult } = options;
+  return {
+    ...(priority === undefined ? {} : { priority }),
+    ...(ttl === undefined ? {} : { ttlMs: ttl }),
+    ...(slot === undefined ? {} : { slot }),
+    ...(maxDelay === undefined ? {} : { maxDelayMs: maxDelay }),
+    ...(keepResult === undefined ? {} : { keepResultMs: keepResult }),
+  };
+}

@@ -1,0 +1,91 @@
+/**
+ * `kqueuey message result`: shows or waits for the result of a message. Standard output holds only the result, so that
+ * a script can capture it.
+ */
+import type { JobResult, JobStatus } from "@kqueuey/client";
+import { JOB_LIMITS } from "@kqueuey/contract";
+import type { Command } from "commander";
+import { durationParser } from "../../args/values.ts";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  CommandExit,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE, type ExitCode } from "../../errors/exit-code.ts";
+import { renderJson } from "../../render/json.ts";
+import { escapeControls } from "../../render/table.ts";
+
+interface Options extends ClusterOptions {
+  readonly wait?: number;
+}
+
+/** Parses how long to wait for a result. */
+export const parseResultWait: (text: string) => number = durationParser({
+  min: 0,
+  max: JOB_LIMITS.keepResultMs.max,
+});
+
+const STATUSES: Readonly<Record<JobStatus, readonly [text: string, code: ExitCode]>> = {
+  done: ["is done and has no result", EXIT_CODE.done],
+  waiting: ["is still waiting for a worker", EXIT_CODE.empty],
+  running: ["is still running", EXIT_CODE.empty],
+  dead: ["was dead-lettered", EXIT_CODE.refused],
+  cancelled: ["was cancelled, or replaced in its slot", EXIT_CODE.refused],
+  expired: ["expired before a worker finished it", EXIT_CODE.refused],
+  unknown: [
+    "has no known result: it was sent without --keep-result, it was purged, or its result is no longer kept",
+    EXIT_CODE.refused,
+  ],
+};
+
+/** Registers `kqueuey message result`. */
+export function addMessageResult(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("result")
+    .summary("show or wait for the result of a message")
+    .description(
+      "Prints the result of a message that was sent with --keep-result. Without a result, it reports " +
+        `the status and exits with ${EXIT_CODE.empty} if the message is still waiting or running, and with ` +
+        `${EXIT_CODE.refused} if it did not succeed.`,
+    )
+    .argument("<queue>", "the queue that the message was sent to")
+    .argument("<id>", "the message id, as printed by send")
+    .option(
+      "-w, --wait <time>",
+      "wait this long for the message to end: up to 1d",
+      parseResultWait,
+    );
+  addClusterOptions(command, [
+    "kqueuey message result reports 0b5d50be-f5df-84f0-97aa-bb784e8820a1",
+    "kqueuey message result reports 0b5d50be-f5df-84f0-97aa-bb784e8820a1 --wait 5m > report.json",
+  ]).action(async (queue: string, id: string, options: Options) => {
+    const result = await withClient(context, options, (client) =>
+      client.queue(queue).result(id, { waitMs: options.wait, signal: context.signal }),
+    );
+    printResult(context, options, result);
+  });
+}
+
+/** Prints a result or the status of its message, and exits with the code of that status. */
+export function printResult(context: CliContext, options: ClusterOptions, result: JobResult): void {
+  const { messageId, status, text, body, progress, lastError } = result;
+  const [description, exitCode] = STATUSES[status];
+  const isBinary = text === undefined && body.length > 0;
+  const resultBase64 = isBinary ? Buffer.from(body).toString("base64") : undefined;
+  if (options.json === true) {
+    context.out(renderJson({ messageId, status, result: text, resultBase64, progress, lastError }));
+  } else if (resultBase64 !== undefined) {
+    context.err("the result is not UTF-8, so it is printed in Base64\n");
+    context.out(`${resultBase64}\n`);
+  } else if (text !== undefined && text !== "") {
+    const shown = context.outIsTerminal ? text.split("\n").map(escapeControls).join("\n") : text;
+    context.out(shown.endsWith("\n") ? shown : `${shown}\n`);
+  } else {
+    context.err(`message ${messageId} ${description}\n`);
+    if (progress !== undefined) context.err(`progress: ${escapeControls(progress)}\n`);
+    if (lastError !== undefined) context.err(`last error: ${escapeControls(lastError)}\n`);
+  }
+  if (exitCode !== EXIT_CODE.done) throw new CommandExit(exitCode);
+}

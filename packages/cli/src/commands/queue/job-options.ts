@@ -1,0 +1,235 @@
+/**
+ * The job control attributes as options of `queue create` and `queue set`. The API replaces a limit or a retry policy
+ * as a whole, while an option changes one part of it, so the options are merged into the queue's current attributes.
+ */
+import type { JobAttributeChanges, JobAttributes, Limit, RetryPolicy } from "@kqueuey/client";
+import { type CountPerPeriod, JOB_LIMITS, parseRateText } from "@kqueuey/contract";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import { countParser, optionValueOf, parseDuration } from "../../args/values.ts";
+
+const OFF = "off";
+type OrOff<T> = T | typeof OFF;
+
+/** The parsed job control options. */
+export interface JobAttributeOptions {
+  readonly rate?: OrOff<CountPerPeriod>;
+  readonly burst?: number;
+  readonly maxInFlight?: OrOff<number>;
+  readonly groupRate?: OrOff<CountPerPeriod>;
+  readonly groupBurst?: number;
+  readonly groupMaxInFlight?: OrOff<number>;
+  readonly forGroup?: readonly string[];
+  readonly removeOverride?: readonly string[];
+  readonly removeAllOverrides?: boolean;
+  readonly retryDelay?: OrOff<number>;
+  readonly retryMaxDelay?: number;
+  readonly retryFactor?: number;
+  readonly retryJitter?: number;
+  readonly maxMessages?: OrOff<number>;
+  readonly deadLetterExpired?: boolean;
+  readonly strictPriority?: boolean;
+}
+
+/** The options of one limit. `prefix` is the part that their flags share. */
+interface LimitOptions {
+  readonly prefix: string;
+  readonly rate: OrOff<CountPerPeriod> | undefined;
+  readonly burst: number | undefined;
+  readonly inFlight: OrOff<number> | undefined;
+}
+
+const parseRate = orOff((text) => optionValueOf(parseRateText(text)));
+const parseBurst = countParser(JOB_LIMITS.rateBurst.min, JOB_LIMITS.rateBurst.max);
+// A limit of 0 reads like "deliver nothing", but means "no limit" in the API, so it must be written as off.
+const parseInFlight = orOff(countParser(1, JOB_LIMITS.inFlight.max));
+
+/** Adds the options. Those that only undo a setting are added if `isExisting` says that the queue already exists. */
+export function addJobAttributeOptions(command: Command, isExisting: boolean): Command {
+  const undoing = (flags: string, description: string): Option =>
+    new Option(flags, description).hideHelp(!isExisting);
+  return command
+    .optionsGroup("Limits across all workers (off removes a limit):")
+    .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
+    .option("--burst <count>", "deliveries at once (default: one second's worth)", parseBurst)
+    .option("--max-in-flight <count>", "messages being processed at a time", parseInFlight)
+    .option("--group-rate <rate>", "like --rate, for each message group", parseRate)
+    .option("--group-burst <count>", "like --burst, for each message group", parseBurst)
+    .option(
+      "--group-max-in-flight <count>",
+      "like --max-in-flight, for each message group",
+      parseInFlight,
+    )
+    .option(
+      "--for-group <id>",
+      "apply the --group-* options to this group alone, as an override; may be repeated",
+      collect,
+    )
+    .addOption(
+      undoing("--remove-override <id>", "remove a group's override; may be repeated").argParser(
+        collect,
+      ),
+    )
+    .addOption(undoing("--remove-all-overrides", "remove the overrides of all groups"))
+    .option(
+      "--max-messages <count>",
+      "refuse sends while the queue holds this many messages",
+      orOff(countParser(1, JOB_LIMITS.maxMessages.max)),
+    )
+    .optionsGroup("Retries, expiry and priorities:")
+    .option(
+      "--retry-delay <time>",
+      "delay after the first failed attempt: up to 30d, or off for no retry policy",
+      orOff(parseRetryDelay),
+    )
+    .option("--retry-max-delay <time>", "longest delay: up to 30d (default: 1h)", parseRetryDelay)
+    .option("--retry-factor <number>", "growth of the delay: 1 to 100 (default: 2)", parseFactor)
+    .option(
+      "--retry-jitter <percent>",
+      "shorten each delay by up to this percentage (default: 20)",
+      countParser(JOB_LIMITS.retryJitterPercent.min, JOB_LIMITS.retryJitterPercent.max),
+    )
+    .option("--dead-letter-expired", "dead-letter messages whose --ttl has ended")
+    .addOption(undoing("--no-dead-letter-expired", "delete them instead"))
+    .option("--strict-priority", "always deliver higher priorities first")
+    .addOption(undoing("--no-strict-priority", "give every tenth delivery to the oldest message"))
+    .optionsGroup("Options:");
+}
+
+/** Returns whether the changes that the options ask for depend on the queue's current attributes. */
+export function needsCurrentAttributes(options: JobAttributeOptions): boolean {
+  const hasLimit = [queueLimitOf(options), groupLimitOf(options)].some(isGiven);
+  return hasLimit || hasRetryOptions(options) || options.removeOverride !== undefined;
+}
+
+/** Returns the attributes that the options change, given the current ones. Throws if the options contradict. */
+export function jobChangesOf(
+  options: JobAttributeOptions,
+  current: JobAttributes,
+): JobAttributeChanges {
+  const { maxMessages, deadLetterExpired, strictPriority, forGroup } = options;
+  const [queue, group] = [queueLimitOf(options), groupLimitOf(options)];
+  if (forGroup !== undefined && !isGiven(group)) {
+    throw new UsageError(
+      "--for-group requires --group-rate, --group-burst or --group-max-in-flight",
+    );
+  }
+  const changesOverrides =
+    (forGroup ?? options.removeOverride ?? options.removeAllOverrides) !== undefined;
+  return {
+    ...(hasRetryOptions(options) ? { retry: mergeRetry(options, current.retry) } : {}),
+    ...(isGiven(queue) ? { limit: nullIfEmpty(mergeLimit(queue, current.limit)) } : {}),
+    ...(isGiven(group) && forGroup === undefined
+      ? { groupLimit: nullIfEmpty(mergeLimit(group, current.groupLimit)) }
+      : {}),
+    ...(changesOverrides ? { groupOverrides: nullIfEmpty(mergeOverrides(options, current)) } : {}),
+    ...(maxMessages === undefined ? {} : { maxMessages: maxMessages === OFF ? null : maxMessages }),
+    ...(deadLetterExpired === undefined ? {} : { deadLetterExpired }),
+    ...(strictPriority === undefined ? {} : { strictPriority }),
+  };
+}
+
+/** Returns the attributes that the options give a new queue. */
+export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes {
+  const changes = Object.entries(jobChangesOf(options, {}));
+  return Object.fromEntries(changes.filter(([, value]) => value !== null && value !== false));
+}
+
+function queueLimitOf({ rate, burst, maxInFlight }: JobAttributeOptions): LimitOptions {
+  return { prefix: "--", rate, burst, inFlight: maxInFlight };
+}
+
+function groupLimitOf(options: JobAttributeOptions): LimitOptions {
+  const { groupRate: rate, groupBurst: burst, groupMaxInFlight: inFlight } = options;
+  return { prefix: "--group-", rate, burst, inFlight };
+}
+
+function isGiven({ rate, burst, inFlight }: LimitOptions): boolean {
+  return (rate ?? burst ?? inFlight) !== undefined;
+}
+
+function hasRetryOptions(options: JobAttributeOptions): boolean {
+  const { retryDelay, retryMaxDelay, retryFactor, retryJitter } = options;
+  return (retryDelay ?? retryMaxDelay ?? retryFactor ?? retryJitter) !== undefined;
+}
+
+/** A new rate does not keep the old burst, which could be far too large for it. */
+function mergeLimit(options: LimitOptions, current: Limit = {}): Limit {
+  const { prefix, burst, rate = current.rate ?? OFF, inFlight = current.inFlight ?? OFF } = options;
+  if (burst !== undefined && rate === OFF) {
+    throw new UsageError(`${prefix}burst requires a rate, such as ${prefix}rate 10/s`);
+  }
+  return {
+    ...(inFlight === OFF ? {} : { inFlight }),
+    ...(rate === OFF ? {} : { rate: burst === undefined ? rate : { ...rate, burst } }),
+  };
+}
+
+function mergeRetry(
+  options: JobAttributeOptions,
+  current: RetryPolicy | undefined,
+): RetryPolicy | null {
+  const { retryMaxDelay, retryFactor, retryJitter } = options;
+  const initialMs = options.retryDelay ?? current?.initialMs ?? OFF;
+  if (initialMs === OFF) {
+    if ((retryMaxDelay ?? retryFactor ?? retryJitter) === undefined) return null;
+    throw new UsageError("a retry policy requires a first delay, such as --retry-delay 10s");
+  }
+  if (retryMaxDelay !== undefined && retryMaxDelay < initialMs) {
+    throw new UsageError("--retry-max-delay must not be shorter than --retry-delay");
+  }
+  const keptMaxMs = current?.maxMs === undefined ? undefined : Math.max(current.maxMs, initialMs);
+  return {
+    initialMs,
+    maxMs: retryMaxDelay ?? keptMaxMs,
+    factor: retryFactor ?? current?.factor,
+    jitterPercent: retryJitter ?? current?.jitterPercent,
+  };
+}
+
+/** A new override starts as a copy of the group limit, so that changing its rate does not lift its other limit. */
+function mergeOverrides(
+  options: JobAttributeOptions,
+  current: JobAttributes,
+): Readonly<Record<string, Limit>> {
+  const kept = options.removeAllOverrides === true ? {} : (current.groupOverrides ?? {});
+  const overrides = new Map(Object.entries(kept));
+  for (const group of options.removeOverride ?? []) overrides.delete(group);
+  for (const group of options.forGroup ?? []) {
+    const before = overrides.get(group) ?? current.groupLimit;
+    overrides.set(group, mergeLimit(groupLimitOf(options), before));
+  }
+  return Object.fromEntries(overrides);
+}
+
+function nullIfEmpty<T extends object>(value: T): T | null {
+  return Object.keys(value).length === 0 ? null : value;
+}
+
+function orOff<T>(parse: (text: string) => T): (text: string) => OrOff<T> {
+  return (text) => {
+    try {
+      return text === OFF ? OFF : parse(text);
+    } catch (error) {
+      if (!(error instanceof InvalidArgumentError)) throw error;
+      throw new InvalidArgumentError(error.message.replace(/\.$/, ", or be off."));
+    }
+  };
+}
+
+function collect(text: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, text];
+}
+
+function parseRetryDelay(text: string): number {
+  const ms = parseDuration(text);
+  if (ms >= 1 && ms <= JOB_LIMITS.retryDelayMs.max) return ms;
+  throw new InvalidArgumentError("It must be from 1ms to 30d.");
+}
+
+function parseFactor(text: string): number {
+  const { min, max } = JOB_LIMITS.retryFactor;
+  const factor = /^\d+(\.\d\d?)?$/.test(text.trim()) ? Number(text) : Number.NaN;
+  if (factor >= min && factor <= max) return factor;
+  throw new InvalidArgumentError(`It must be from ${min} to ${max}, with at most two decimals.`);
+}

@@ -1,0 +1,39 @@
+/** Converts the public options of `release` and `extend` to the arguments of receipt operations. */
+import { JOBS_LEVEL } from "@kqueuey/contract";
+import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
+import { warnOnce } from "../validation/unknown-options.ts";
+import type { OperationArguments } from "./receipts.ts";
+
+/** Returns the arguments of a release. */
+export function releaseArguments(options: ReleaseOptions): OperationArguments {
+  const { delayMs: ms = 0, holdGroupMs, useRetryPolicy: usesRetryPolicy } = options;
+  return { ms, holdGroupMs, usesRetryPolicy, failure: textOf("error", options.error) };
+}
+
+/** Returns the arguments of an extension. */
+export function extendArguments(
+  ms: number,
+  options: ExtendOptions,
+  featureLevel: number,
+): OperationArguments {
+  const progress = textOf("progress", options.progress);
+  // The level is 0 until the client has connected.
+  if (progress !== undefined && featureLevel > 0 && featureLevel < JOBS_LEVEL)
+    warnProgressUnsupported();
+  return { ms, progress };
+}
+
+/** Progress causes a warning and no error below feature level 5, because an error would cost the caller its lease. */
+export function warnProgressUnsupported(): void {
+  warnOnce(
+    `progress needs feature level ${JOBS_LEVEL} and is not stored`,
+    () => "upgrade all nodes, then run kqueuey cluster upgrade",
+  );
+}
+
+/** Releases before 0.5.0 ignored these options with a warning, so a value that is not a string is still ignored. */
+function textOf(name: string, value: unknown): string | undefined {
+  if (value === undefined || typeof value === "string") return value;
+  warnOnce(`the option ${name} is ignored`, () => "it must be a string");
+  return undefined;
+}

@@ -1,0 +1,120 @@
+/** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
+import {
+  isFifoQueueName,
+  JOB_LIMITS,
+  JobService,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { NewMessage } from "../api/new-message.ts";
+import type { CallOptions } from "../api/types.ts";
+import { noop } from "../async/noop.ts";
+import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
+import { checkQueueName } from "../validation/arguments.ts";
+import { jsonOf } from "../validation/data-schema.ts";
+import { type JobCalls, knownOutcome } from "./job-calls.ts";
+import { textOrData, toProtobufMessage } from "./protobuf-message.ts";
+
+/** A validated message and the name of its queue. */
+interface FollowUp {
+  readonly queue: string;
+  readonly message: OutgoingMessage;
+}
+
+/** What a `Complete` call does for one delivery. */
+export interface CompletionRequest {
+  readonly receiptHandle: string;
+  /** The value to store, or undefined for none. */
+  readonly result: unknown;
+  readonly followUps: FollowUps | undefined;
+}
+
+/** The result of a `Complete` call, as for other operations on a receipt. */
+export type CompletionOutcome = "effective" | "gone" | "stale";
+
+/** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
+export class FollowUps {
+  readonly #all: Promise<FollowUp>[] = [];
+  #bytes = 0;
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /**
+   * Adds a message. It throws if the message is invalid. If the message is a promise, because its schema is
+   * asynchronous, `all` rejects instead.
+   */
+  add(name: string, message: NewMessage | Promise<NewMessage>): void {
+    if (message instanceof Promise) message.catch(noop);
+    const queue = checkQueueName(name);
+    const { max } = JOB_LIMITS.followUpMessages;
+    if (this.#all.length === max) {
+      const text = `an acknowledgement can have at most ${max} follow-up messages: send the others with sendBatch`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    const followUp =
+      message instanceof Promise
+        ? message.then((validated) => this.#convert(queue, validated))
+        : Promise.resolve(this.#convert(queue, message));
+    // Nothing reads the promise if the handler throws.
+    followUp.catch(noop);
+    this.#all.push(followUp);
+  }
+
+  all(): Promise<FollowUp[]> {
+    return Promise.all(this.#all);
+  }
+
+  #convert(queue: string, input: NewMessage): FollowUp {
+    const isFifo = isFifoQueueName(queue);
+    const message = toOutgoingMessage(input, { name: queue, isFifo });
+    if (!isFifo && message.deduplicationId !== undefined) {
+      const text = `a follow-up message for the standard queue ${queue} cannot have a key: it is sent exactly once without one`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    if (message.job?.keepResultMs !== undefined) {
+      const text = "a follow-up message cannot have keepResultMs, because its id is not returned";
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    const bytes = this.#bytes + message.bytes;
+    const { max } = RELAXED_LIMITS.batchBytes;
+    if (bytes > max) {
+      const text = `the follow-up messages have ${bytes} bytes in total; the limit is ${max}`;
+      throw new KQueueyError("MESSAGE_TOO_LARGE", text);
+    }
+    this.#bytes = bytes;
+    // The caller may reuse its buffers before the call is sent.
+    const body = typeof message.body === "string" ? message.body : new Uint8Array(message.body);
+    const attributes = message.attributes?.map((each) => ({
+      ...each,
+      value: new Uint8Array(each.value),
+    }));
+    return { queue, message: { ...message, body, attributes } };
+  }
+}
+
+/** Makes the `Complete` call. Rejects without an acknowledgement if the result or a message is invalid. */
+export async function complete(
+  calls: JobCalls,
+  { receiptHandle, result, followUps }: CompletionRequest,
+  options: CallOptions,
+): Promise<CompletionOutcome> {
+  const stored = result === undefined ? {} : { result: textOrData(encodeResult(result)) };
+  const messages = ((await followUps?.all()) ?? []).map(({ queue, message }) => ({
+    queue,
+    message: toProtobufMessage(message),
+  }));
+  const request = { receiptHandle, messages, ...stored, ...calls.head() };
+  const { outcome } = await calls.execute("complete", JobService.method.complete, request, options);
+  return knownOutcome(outcome, ["effective", "gone", "stale"]);
+}
+
+function encodeResult(result: unknown): string | Uint8Array {
+  const encoded = result instanceof Uint8Array ? result : jsonOf(result, "the result");
+  const bytes = Buffer.byteLength(encoded);
+  const { max } = JOB_LIMITS.resultBytes;
+  if (bytes <= max) return encoded;
+  const text = `the result has ${bytes} bytes; the limit is ${max}: store it elsewhere and return a reference`;
+  throw new KQueueyError("MESSAGE_TOO_LARGE", text);
+}

@@ -1,0 +1,84 @@
+/** Cancels, reschedules and retries single messages. */
+import { isRecord, JobService, RELAXED_LIMITS } from "@kqueuey/contract";
+import type {
+  CancelOutcome,
+  DueTime,
+  MessageTarget,
+  RescheduleOutcome,
+  RetryOutcome,
+} from "../api/job-queue-types.ts";
+import type { CallOptions } from "../api/types.ts";
+import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
+import {
+  CALL_RULES,
+  checkMessageId,
+  checkOptions,
+  invalidValue,
+  isId,
+} from "../validation/arguments.ts";
+import { type JobCalls, knownOutcome } from "./job-calls.ts";
+
+const UNCHANGED = ["in_flight", "moving", "gone"] as const;
+const { method: rpc } = JobService;
+
+/** Implements `JobQueue.cancel`. */
+export async function cancelMessage(
+  calls: JobCalls,
+  target: MessageTarget,
+  given: CallOptions,
+): Promise<CancelOutcome> {
+  const options = checkOptions("cancel", given, CALL_RULES);
+  const request = { target: targetOf(target), ...calls.head() };
+  const { outcome } = await calls.execute("cancelMessage", rpc.cancelMessage, request, options);
+  return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
+}
+
+/** Implements `JobQueue.reschedule`. */
+export async function rescheduleMessage(
+  calls: JobCalls,
+  target: MessageTarget,
+  to: DueTime,
+  given: CallOptions,
+): Promise<RescheduleOutcome> {
+  const options = checkOptions("reschedule", given, CALL_RULES);
+  const request = { target: targetOf(target), delayMs: delayUntil(to), ...calls.head() };
+  const response = await calls.execute(
+    "rescheduleMessage",
+    rpc.rescheduleMessage,
+    request,
+    options,
+  );
+  return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
+}
+
+/** Implements `JobQueue.retry`. */
+export async function retryMessage(
+  calls: JobCalls,
+  messageId: string,
+  given: CallOptions,
+): Promise<RetryOutcome> {
+  const options = checkOptions("retry", given, CALL_RULES);
+  const request = { messageId: checkMessageId(messageId), ...calls.head() };
+  const { outcome } = await calls.execute("retryMessage", rpc.retryMessage, request, options);
+  return knownOutcome(outcome, ["retried", "not_dead_letter", ...UNCHANGED]);
+}
+
+function targetOf(target: MessageTarget): { case: "messageId" | "slot"; value: string } {
+  if (typeof target === "string") return { case: "messageId", value: target };
+  if (!isRecord(target) || target.slot === undefined) {
+    throw invalidValue("the target", target, 'a message id, or a slot such as { slot: "user-7" }');
+  }
+  const expected = isId(target.slot);
+  if (expected !== undefined) throw invalidValue("slot", target.slot, expected);
+  return { case: "slot", value: target.slot };
+}
+
+function delayUntil(to: DueTime): number {
+  if (isRecord(to)) {
+    checkMessageOptions(to);
+    const delayMs = delayOf(to);
+    if (delayMs !== undefined) return delayMs;
+  }
+  const expected = `{ delayMs } with at most ${RELAXED_LIMITS.messageDelayMs.max}, or { at } with a Date`;
+  throw invalidValue("the new time", to, expected);
+}

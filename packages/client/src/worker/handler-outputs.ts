@@ -1,0 +1,94 @@
+/** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
+import { isRecord, JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
+import type { NewMessage } from "../api/new-message.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { warnProgressUnsupported } from "../consumer/receipt-options.ts";
+import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.ts";
+import type { JobCalls } from "../jobs/job-calls.ts";
+import { JobMethods } from "../jobs/job-methods.ts";
+import type { LeaseManager } from "../leases/lease-manager.ts";
+import type { Tracing } from "../tracing.ts";
+import { invalidValue } from "../validation/arguments.ts";
+import { truncateFailure } from "./failure-text.ts";
+
+/** The collaborators of `HandlerOutputs`. */
+export interface HandlerOutputsDeps {
+  readonly calls: JobCalls;
+  readonly tracing: Tracing | undefined;
+  /** Returns the feature level that all nodes of the cluster support. */
+  featureLevel(): number;
+}
+
+/** One run of a handler, as `HandlerOutputs` sees it. */
+interface HandlerRun {
+  readonly message: DeliveredMessage;
+  /** Undefined until the handler adds a follow-up message. */
+  followUps: FollowUps | undefined;
+  /** Whether the handler has returned or thrown. */
+  readonly hasEnded: boolean;
+}
+
+/** Implements `context.send`, `context.progress` and the `Complete` call for one worker. */
+export class HandlerOutputs {
+  readonly #deps: HandlerOutputsDeps;
+  readonly #leases: LeaseManager;
+
+  constructor(deps: HandlerOutputsDeps, leases: LeaseManager) {
+    this.#deps = deps;
+    this.#leases = leases;
+  }
+
+  /** Adds a follow-up message for a queue handle or a queue name. */
+  send(run: HandlerRun, queue: string | { readonly name: string }, message: NewMessage): void {
+    if (run.hasEnded) {
+      const text =
+        "context.send was called after the handler had ended: await the work that calls it";
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    if (typeof queue !== "string" && !isRecord(queue)) {
+      throw invalidValue("the first argument of context.send", queue, "a queue or its name");
+    }
+    const traced = this.#deps.tracing?.inActiveTrace(message) ?? message;
+    run.followUps ??= new FollowUps();
+    run.followUps.add(
+      typeof queue === "string" ? queue : queue.name,
+      queue instanceof JobMethods ? queue.serialise(traced) : traced,
+    );
+  }
+
+  /** Records progress for the next lease renewal. */
+  progress({ message }: HandlerRun, text: string): void {
+    if (typeof text !== "string") throw invalidValue("the progress", text, "a string");
+    if (this.#deps.featureLevel() >= JOBS_LEVEL) {
+      // Progress has the same size limit as a failure reason.
+      this.#leases.setProgress(message, truncateFailure(text));
+      return;
+    }
+    warnProgressUnsupported();
+  }
+
+  /** Acknowledges the message of a handler that returned `value`, together with its outputs. */
+  complete({ message, followUps }: HandlerRun, value: unknown): Promise<CompletionOutcome> {
+    const result = message.keepsResult ? value : undefined;
+    return complete(
+      this.#deps.calls,
+      { receiptHandle: message.receiptHandle, result, followUps },
+      {},
+    );
+  }
+}
+
+/** Whether a handler that returned `value` needs a `Complete` call. Any other message is acknowledged in a batch. */
+export function hasOutputs({ message, followUps }: HandlerRun, value: unknown): boolean {
+  return (
+    (followUps !== undefined && followUps.size > 0) || (value !== undefined && message.keepsResult)
+  );
+}
+
+/** Creates the error for outputs that are discarded, because the handler settled its message itself. */
+export function discardedOutputsError({ id: messageId }: DeliveredMessage): KQueueyError {
+  const text =
+    "the handler acknowledged or released the message itself, so its result and follow-up messages were " +
+    "discarded: let the handler return instead";
+  return new KQueueyError("INVALID_ARGUMENT", text, { details: { messageId } });
+}

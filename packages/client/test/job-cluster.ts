@@ -1,0 +1,46 @@
+/** The fixture of the job control tests: a test cluster with one queue. */
+import { onTestFinished } from "vitest";
+import type { JobClient, JobQueue, NewQueueAttributes, StandardSchema } from "../src/index.ts";
+import {
+  type LocalCluster,
+  type StartTestClusterOptions,
+  startTestCluster,
+} from "../src/testing/index.ts";
+
+/** A running cluster with the queue `q` and the empty queue `other`. */
+export interface JobCluster {
+  readonly kq: LocalCluster;
+  readonly client: JobClient;
+  readonly queue: JobQueue;
+}
+
+/** An asynchronous schema that accepts positive numbers. */
+export const POSITIVE: StandardSchema<number> = {
+  "~standard": {
+    version: 1,
+    vendor: "test",
+    validate: async (value) =>
+      typeof value === "number" && value > 0
+        ? { value }
+        : { issues: [{ message: "expected a positive number" }] },
+  },
+};
+
+/** Starts a cluster that stops when the test ends. */
+export async function startJobCluster(
+  attributes: NewQueueAttributes = {},
+  options: StartTestClusterOptions = {},
+): Promise<JobCluster> {
+  const kq = await startTestCluster(options);
+  onTestFinished(() => kq.stop());
+  const client = kq.client();
+  await client.createQueue("other");
+  await client.createQueue("q", { attributes });
+  return { kq, client, queue: client.queue("q") };
+}
+
+/** Returns the bodies of all messages in a queue, oldest first. */
+export async function textsIn(client: JobClient, name: string): Promise<(string | undefined)[]> {
+  const { messages } = await client.peekMessages(name, { state: "all", limit: 100 });
+  return messages.map(({ text }) => text);
+}

@@ -1,0 +1,62 @@
+/** The limits of job control, which are the same in every API. */
+import type { Range } from "./limits.ts";
+
+/** The feature level from which a cluster offers job control. */
+export const JOBS_LEVEL = 5;
+
+/** The first protocol version with job control. An older node would silently ignore the job options of a message. */
+export const JOBS_PROTOCOL_VERSION = 16;
+
+type JobLimit =
+  | "retryDelayMs"
+  | "retryFactor"
+  | "retryJitterPercent"
+  | "inFlight"
+  | "rateCount"
+  | "ratePerMs"
+  | "ratePerSecond"
+  | "rateBurst"
+  | "groupOverrides"
+  | "holdGroupMs"
+  | "maxMessages"
+  | "ttlMs"
+  | "slotLength"
+  | "maxDelayMs"
+  | "keepResultMs"
+  | "resultBytes"
+  | "resultWaitMs"
+  | "progressBytes"
+  | "followUpMessages"
+  | "scheduleNameLength"
+  | "scheduleEveryMs"
+  | "scheduleMessageBytes"
+  | "scheduleAttributes"
+  | "scheduleListLimit";
+
+/** The valid range of each job control parameter. Times are in ms and sizes in bytes. */
+export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
+  retryDelayMs: { min: 0, max: 2_592_000_000 },
+  retryFactor: { min: 1, max: 100 },
+  retryJitterPercent: { min: 0, max: 100 },
+  inFlight: { min: 0, max: 1_000_000 },
+  rateCount: { min: 1, max: 1_000_000 },
+  ratePerMs: { min: 1, max: 86_400_000 },
+  ratePerSecond: { min: 0, max: 100_000 },
+  rateBurst: { min: 1, max: 1_000_000 },
+  groupOverrides: { min: 0, max: 1_000 },
+  holdGroupMs: { min: 0, max: 86_400_000 },
+  maxMessages: { min: 0, max: 4_294_967_295 },
+  ttlMs: { min: 1, max: 4_294_967_295 },
+  slotLength: { min: 1, max: 128 },
+  maxDelayMs: { min: 0, max: 4_294_967_295 },
+  keepResultMs: { min: 1, max: 86_400_000 },
+  resultBytes: { min: 0, max: 65_536 },
+  resultWaitMs: { min: 0, max: 20_000 },
+  progressBytes: { min: 0, max: 256 },
+  followUpMessages: { min: 0, max: 100 },
+  scheduleNameLength: { min: 1, max: 80 },
+  scheduleEveryMs: { min: 1_000, max: 4_294_967_295 },
+  scheduleMessageBytes: { min: 1, max: 65_536 },
+  scheduleAttributes: { min: 0, max: 8 },
+  scheduleListLimit: { min: 1, max: 100 },
+};

@@ -1,0 +1,82 @@
+/** Durations, sizes and rates as people write them in flags and files: `30s`, `256KiB`, `10/s`. */
+import type { Parsed } from "./ids.ts";
+import { JOB_LIMITS } from "./job-limits.ts";
+import type { Range } from "./limits.ts";
+
+/** At most `count` events per `perMs` milliseconds. */
+export interface CountPerPeriod {
+  readonly count: number;
+  readonly perMs: number;
+}
+
+const DURATION_UNITS_MS: Readonly<Record<string, number>> = {
+  d: 86_400_000,
+  h: 3_600_000,
+  m: 60_000,
+  s: 1_000,
+  ms: 1,
+};
+const SIZE_UNITS: Readonly<Record<string, number>> = {
+  B: 1,
+  KiB: 1_024,
+  MiB: 1_048_576,
+  GiB: 1_073_741_824,
+};
+
+/** Parses a duration into milliseconds: 500ms, 30s, 5m, 2h, 4d or 0. The reason for a failure starts with "must". */
+export function parseDurationText(text: string): Parsed<number> {
+  if (text.trim() === "0") return { ok: true, value: 0 };
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
+  if (match === null) {
+    return { ok: false, reason: "must have a unit, such as 500ms, 30s, 5m, 2h or 4d" };
+  }
+  const product = Number(match[1]) * (DURATION_UNITS_MS[match[2] ?? ""] ?? 1);
+  // Round away floating-point error: 1.1 hours would otherwise be 3,960,000.0000000005 ms.
+  const value = Number(product.toPrecision(15));
+  if (Number.isSafeInteger(value)) return { ok: true, value };
+  return { ok: false, reason: "must be a whole number of milliseconds" };
+}
+
+/** Parses a size into bytes: 1024, 256KiB or 1MiB. The reason for a failure starts with "must". */
+export function parseSizeText(text: string): Parsed<number> {
+  const match = /^(\d+)(B|KiB|MiB|GiB)?$/.exec(text.trim());
+  const value = Number(match?.[1]) * (SIZE_UNITS[match?.[2] ?? "B"] ?? 1);
+  if (Number.isSafeInteger(value)) return { ok: true, value };
+  return { ok: false, reason: "must be a size, such as 1024, 256KiB or 1MiB" };
+}
+
+/** Parses a rate limit: 10/s, 600/m or 5/30s. The reason for a failure starts with "must". */
+export function parseRateText(text: string): Parsed<CountPerPeriod> {
+  const [, digits = "", period = ""] = /^(\d{1,15}) ?\/ ?(\S+)$/.exec(text.trim()) ?? [];
+  const count = Number(digits);
+  const perMs = parseDurationText(/^\d/.test(period) ? period : `1${period}`);
+  if (count === 0 || !perMs.ok || perMs.value === 0) {
+    return { ok: false, reason: "must be a whole number per period, such as 10/s, 600/m or 1/30s" };
+  }
+  const { rateCount, ratePerMs, ratePerSecond } = JOB_LIMITS;
+  const perSecond = (count * 1_000) / perMs.value;
+  if (count <= rateCount.max && perMs.value <= ratePerMs.max && perSecond <= ratePerSecond.max) {
+    return { ok: true, value: { count, perMs: perMs.value } };
+  }
+  const reason = `must be at most ${ratePerSecond.max}/s, with at most ${rateCount.max} per period and a period of at most 1d`;
+  return { ok: false, reason };
+}
+
+/** Formats a duration in the largest unit that divides it: 90s, 4d, 1500ms. */
+export function formatDurationText(ms: number): string {
+  if (ms === 0) return "0s";
+  const [name, unit] = Object.entries(DURATION_UNITS_MS).find(([, each]) => ms % each === 0) ?? [];
+  return unit === undefined ? `${ms}ms` : `${ms / unit}${name}`;
+}
+
+/** Describes a range of durations, such as "from 1s to 49d". A maximum above a day is rounded down to days. */
+export function formatDurationRange({ min, max }: Range): string {
+  const dayMs = 86_400_000;
+  const longest = max > dayMs ? max - (max % dayMs) : max;
+  return `from ${formatDurationText(min)} to ${formatDurationText(longest)}`;
+}
+
+/** Formats a rate as `parseRateText` reads it. */
+export function formatRateText({ count, perMs }: CountPerPeriod): string {
+  return `${count}/${formatDurationText(perMs).replace(/^1(?=[a-z])/, "")}`;
+}

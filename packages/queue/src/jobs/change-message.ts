@@ -1,0 +1,84 @@
+/** Applies `changeMessage`, which cancels, reschedules or retries one message that is not in flight. */
+import { type MessageChange, readChangeMessage } from "../commands/job-commands.ts";
+import type { JobResult } from "../commands/outcome.ts";
+import type { Core } from "../core.ts";
+import { canTakeFrom, moveAsNew } from "../moves/move.ts";
+import { type Call, finishJob, queueOf } from "../operations/call.ts";
+import { STATE } from "../pages/page.ts";
+import { detach, putDue } from "../pages/state-transitions.ts";
+import type { QueueState } from "../queue.ts";
+import { putOutbox } from "../transfer/outbox.ts";
+import { PLAIN_JOB } from "./job.ts";
+import { countEvent } from "./job-events.ts";
+import { hasExpired, isSuccessor, type Located, locate, startTimeToLive } from "./job-index.ts";
+import { outlivesRetention } from "./retry.ts";
+import { removeWaiting } from "./store-message.ts";
+
+/** Applies `changeMessage`. */
+export function applyChangeMessage(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue !== undefined)
+    finishJob(core, call, change(core, queue, readChangeMessage(call.reader())));
+}
+
+function change(
+  core: Core,
+  queue: QueueState,
+  { action, message, delayMs }: MessageChange,
+): JobResult {
+  const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
+  const found = sequence === undefined ? undefined : locate(queue, sequence);
+  const state = found?.page.state(found.slot) ?? STATE.dead;
+  if (found === undefined || state === STATE.dead) return "gone";
+  if (state === STATE.leased) return "in-flight";
+  if (state === STATE.outbox) return "moving";
+  core.touch(queue);
+  core.chain.number(found.page.firstSequence + found.slot);
+  switch (action) {
+    case "cancel":
+      countEvent(queue, "cancelled");
+      removeWaiting(core, found);
+      return "cancelled";
+    case "reschedule":
+      return reschedule(core, found, core.now + (delayMs ?? 0));
+    case "retry":
+      return retry(core, found);
+  }
+}
+
+function reschedule(core: Core, message: Located, dueAt: number): JobResult {
+  const { page, slot } = message;
+  // Many messages can expire at once, and this one may be waiting for its turn to be removed.
+  if (hasExpired(core, page, slot)) return "gone";
+  if (dueAt > core.now && outlivesRetention(page, slot, dueAt)) return "too-late";
+  core.touch(page);
+  core.chain.number(dueAt);
+  if (isSuccessor(page, slot)) {
+    page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), dueAt });
+    return "rescheduled";
+  }
+  detach(core, page, slot);
+  if (page.receivesHere(slot) === 0) startTimeToLive(core, message, dueAt);
+  putDue(core, page, slot, dueAt);
+  return "rescheduled";
+}
+
+/** Returns a dead letter to its source. Unlike a move task, it may exceed the source's maximum length. */
+function retry(core: Core, message: Located): JobResult {
+  const { page, slot } = message;
+  const source = page.sourceQueue(slot);
+  if (source === 0) return "not-dead-letter";
+  const here = core.queues.get(source);
+  const target = here?.sealedAtMs === undefined ? here : undefined;
+  if (
+    target === undefined
+      ? core.deletedQueues.some((id) => id === source)
+      : !canTakeFrom(target, page.queue)
+  )
+    return "source-gone";
+  core.touch(page);
+  detach(core, page, slot);
+  if (target === undefined) putOutbox(core, message, source, "retry");
+  else moveAsNew(core, message, target);
+  return "retried";
+}

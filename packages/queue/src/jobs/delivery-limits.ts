@@ -1,0 +1,238 @@
+/**
+ * Enforces the rate and concurrency limits of a queue and of its message groups.
+ *
+ * A receive that finds a group at its limit *parks* it: the group leaves the order in which groups are served, and its
+ * messages are not touched. A timer, or the end of one of its leases, brings it back. In a standard queue the parked
+ * groups may differ between replicas, which is safe because every receive checks the limit of the group that it takes
+ * from. In a FIFO queue a parked group has a ready head but no ticket, which is replicated state.
+ */
+import { must } from "@kqueuey/base";
+import type { Limit } from "../commands/job-attributes.ts";
+import type { Core } from "../core.ts";
+import { BUCKETS_MAX } from "../limits.ts";
+import { joinRoundIfReady } from "../order/fifo.ts";
+import type { GroupTable } from "../order/group-table.ts";
+import { jobsOf, type QueueState } from "../queue.ts";
+import { countEvent } from "./job-events.ts";
+import type { QueueJobs } from "./queue-jobs.ts";
+import { nextTokenAt, takeTokens, tokensIn } from "./rate-bucket.ts";
+import { GroupBucket, keyText } from "./records.ts";
+import { NOT_SET } from "./timer-heap.ts";
+
+/** Takes the place of a group number in the timer of the queue's own limit. */
+const WHOLE_QUEUE = 0;
+const HEADROOM_FACTOR = 10;
+/** The most messages that one receive of a worker requests. */
+const PREFETCH_MAX = 1_000;
+
+/** The limit that keeps a ready message from being leased. */
+export interface Restriction {
+  readonly reason: (typeof RESTRICTIONS)[number];
+  /** The cluster time at which it ends. Undefined if it ends with a lease. */
+  readonly untilMs: number | undefined;
+}
+
+/** The reasons of a `Restriction`. */
+export const RESTRICTIONS = [
+  "queue-rate",
+  "queue-in-flight",
+  "group-rate",
+  "group-in-flight",
+  "group-held",
+] as const;
+
+/** Returns how many leases the queue's own limit allows now. */
+export function queueAllowance(core: Core, queue: QueueState): number {
+  const limit = queue.attributes.jobs?.limit;
+  if (limit === undefined || queue.jobs === undefined) return Number.POSITIVE_INFINITY;
+  const free = limit.inFlight === 0 ? Number.POSITIVE_INFINITY : limit.inFlight - queue.inFlight;
+  const tokens = limit.rate && tokensIn(queue.jobs.bucket, limit.rate, core.now);
+  return Math.max(0, Math.min(free, tokens ?? free));
+}
+
+/**
+ * Whether workers must not prefetch, because a limit could soon take effect. A queue's own limit is far away while it
+ * allows ten times as many leases as are in flight, and ten receives of the largest size. Prefetched messages then take
+ * no capacity that another worker needs, and can add at most a tenth to a burst of handlers.
+ */
+export function isNearLimit(core: Core, queue: QueueState): boolean {
+  const { groupLimit, groupOverrides } = queue.attributes.jobs ?? {};
+  if ((groupLimit ?? groupOverrides) !== undefined) return true;
+  return queueAllowance(core, queue) < HEADROOM_FACTOR * Math.max(queue.inFlight, PREFETCH_MAX);
+}
+
+/** Takes the tokens for the leases of one receive from the queue's bucket. The caller must have touched the queue. */
+export function chargeQueue(core: Core, queue: QueueState, leases: number): void {
+  const rate = queue.attributes.jobs?.limit?.rate;
+  if (rate !== undefined) takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases);
+  if (queueAllowance(core, queue) === 0 && queue.available > 0) countEvent(queue, "limited");
+  wakeAtNextToken(core, queue);
+}
+
+/** Sets the timer that wakes the long polls when the queue's empty bucket has a token again. */
+export function wakeAtNextToken(core: Core, queue: QueueState): void {
+  const rate = queue.attributes.jobs?.limit?.rate;
+  if (rate === undefined || queue.jobs === undefined) return;
+  const time = nextTokenAt(queue.jobs.bucket, rate);
+  if (time > core.now) setWakeup(queue.jobs, WHOLE_QUEUE, time);
+}
+
+/** Whether any message group of the queue may be limited or held. */
+export function limitsGroups({ jobs, attributes }: QueueState): boolean {
+  if (jobs === undefined) return false;
+  const limits = attributes.jobs?.groupLimit ?? attributes.jobs?.groupOverrides;
+  return limits !== undefined || jobs.buckets.size > 0;
+}
+
+/** Returns the limit of a message group, if it has one. */
+export function limitOfGroup(queue: QueueState, group: number): Limit | undefined {
+  return limitOfKey(queue, keyOf(queue, group));
+}
+
+function limitOfKey({ jobs, attributes }: QueueState, key: string): Limit | undefined {
+  const overrides = attributes.jobs?.groupOverrides;
+  return (overrides && jobs?.overrideOf(overrides, key)) ?? attributes.jobs?.groupLimit;
+}
+
+function keyOf(queue: QueueState, group: number): string {
+  return keyText(groupsOf(queue).keyOf(group));
+}
+
+function groupsOf({ fifo, fair }: QueueState): GroupTable {
+  return must(fifo?.groups ?? fair?.tenants, "the message groups of the queue");
+}
+
+/** Returns what keeps a message group from getting a lease now. A FIFO receive counts its in-flight messages itself. */
+function groupRestriction(core: Core, queue: QueueState, group: number): Restriction | undefined {
+  const key = keyOf(queue, group);
+  const limit = limitOfKey(queue, key);
+  const bucket = queue.jobs?.buckets.get(key);
+  if (bucket !== undefined) {
+    const tokenAt = limit?.rate === undefined ? 0 : nextTokenAt(bucket, limit.rate);
+    const untilMs = Math.max(tokenAt, bucket.heldUntil);
+    const reason = untilMs === bucket.heldUntil ? "group-held" : "group-rate";
+    if (untilMs > core.now) return { reason, untilMs };
+  }
+  const most = limit?.inFlight ?? 0;
+  const isBusy = most > 0 && (queue.fair?.inFlight(group) ?? 0) >= most;
+  return isBusy ? { reason: "group-in-flight", untilMs: undefined } : undefined;
+}
+
+/** Returns what keeps a ready message of this group, or of none (0), from being leased now. */
+export function restrictionOf(
+  core: Core,
+  queue: QueueState,
+  group: number,
+): Restriction | undefined {
+  if (queue.jobs === undefined) return undefined;
+  const ofGroup = group === 0 ? undefined : groupRestriction(core, queue, group);
+  if (ofGroup !== undefined || queueAllowance(core, queue) > 0) return ofGroup;
+  const rate = queue.attributes.jobs?.limit?.rate;
+  const untilMs = rate === undefined ? 0 : nextTokenAt(queue.jobs.bucket, rate);
+  if (untilMs > core.now) return { reason: "queue-rate", untilMs };
+  return { reason: "queue-in-flight", untilMs: undefined };
+}
+
+/** Parks a message group if it may not have a lease now, and returns whether it did. */
+export function parkIfLimited(core: Core, queue: QueueState, group: number): boolean {
+  const restriction = groupRestriction(core, queue, group);
+  if (restriction === undefined) return false;
+  const { untilMs } = restriction;
+  if (untilMs !== undefined) setWakeup(jobsOf(core, queue), group, untilMs);
+  queue.fair?.park(group);
+  if (queue.fifo !== undefined && queue.fifo.groups.ticket(group) > 0)
+    queue.fifo.groups.leaveRound(group);
+  countEvent(queue, "limited");
+  return true;
+}
+
+/** Takes the token for one lease from the bucket of a message group. */
+export function chargeGroup(core: Core, queue: QueueState, group: number): void {
+  if (!limitsGroups(queue)) return;
+  const key = keyOf(queue, group);
+  const rate = limitOfKey(queue, key)?.rate;
+  if (rate === undefined) return;
+  const jobs = jobsOf(core, queue);
+  const bucket = openBucket(jobs, key);
+  if (bucket === undefined) return;
+  takeTokens(bucket, rate, core.now, 1);
+  jobs.bucketTimers.set(bucket, bucket.idleAt);
+}
+
+/** Suspends the leases of a message group until `time`. A longer hold stays in force. */
+export function holdGroup(core: Core, queue: QueueState, group: number, time: number): void {
+  const jobs = jobsOf(core, queue);
+  const bucket = openBucket(jobs, keyOf(queue, group));
+  if (bucket === undefined) return;
+  bucket.heldUntil = Math.max(bucket.heldUntil, time);
+  jobs.bucketTimers.set(bucket, bucket.idleAt);
+  // The timer of a parked group must be the one that a replica would derive from a checkpoint.
+  const wakeup = jobs.wakeupOf.get(group);
+  if (wakeup !== undefined) jobs.wakeups.set(wakeup, Math.max(wakeup.dueAt, time));
+}
+
+/** Returns a group's bucket, ready to be changed. Returns undefined if the queue has too many. */
+function openBucket(jobs: QueueJobs, key: string): GroupBucket | undefined {
+  const known = jobs.buckets.get(key);
+  if (known !== undefined) {
+    jobs.buckets.touch(known);
+    return known;
+  }
+  if (jobs.buckets.size >= BUCKETS_MAX) return undefined;
+  const bucket = new GroupBucket(key);
+  jobs.buckets.add(bucket);
+  return bucket;
+}
+
+function setWakeup(jobs: QueueJobs, group: number, time: number): void {
+  const wakeup = jobs.wakeupOf.get(group) ?? { key: group, dueAt: time, position: NOT_SET };
+  jobs.wakeupOf.set(group, wakeup);
+  jobs.wakeups.set(wakeup, time);
+}
+
+/** Reacts to the end of a lease in a message group, or in none (0), which may allow another lease. */
+export function afterLeaseEnded(core: Core, queue: QueueState, group: number): void {
+  if ((queue.attributes.jobs?.limit?.inFlight ?? 0) > 0) core.wake(queue);
+  if (queue.fair?.parked.has(group) !== true) return;
+  const restriction = groupRestriction(core, queue, group);
+  if (restriction === undefined) unpark(core, queue, group);
+  else if (restriction.untilMs !== undefined)
+    setWakeup(jobsOf(core, queue), group, restriction.untilMs);
+}
+
+/** Brings back the groups whose timers are due at `time`, in the order of their numbers. */
+export function wakeGroups(core: Core, queue: QueueState, time: number): void {
+  const { jobs } = queue;
+  if (jobs === undefined) return;
+  const groups: number[] = [];
+  for (let due = jobs.wakeups.first; due && due.dueAt <= time; due = jobs.wakeups.first) {
+    jobs.wakeups.remove(due);
+    jobs.wakeupOf.delete(due.key);
+    groups.push(due.key);
+  }
+  for (const group of groups.sort((a, b) => a - b)) unpark(core, queue, group);
+}
+
+/** A timer may outlive its group, or its group may be back already. This function then changes nothing. */
+function unpark(core: Core, queue: QueueState, group: number): void {
+  core.wake(queue);
+  if (group === WHOLE_QUEUE) return;
+  queue.fair?.unpark(group);
+  if (queue.fifo?.groups.has(group) !== true) return;
+  core.touch(queue);
+  joinRoundIfReady(core, queue, group);
+}
+
+/** Brings back every parked group after the limits have changed. Receives park them again if necessary. */
+export function afterLimitsChanged(core: Core, queue: QueueState): void {
+  wakeGroups(core, queue, Number.POSITIVE_INFINITY);
+  for (const group of queue.fair?.parked ?? []) queue.fair?.unpark(group);
+  core.wake(queue);
+  wakeAtNextToken(core, queue);
+}
+
+/** Sets the timer of a FIFO group that was parked when the checkpoint was taken. */
+export function restoreParkedGroup(core: Core, queue: QueueState, group: number): void {
+  const untilMs = groupRestriction(core, queue, group)?.untilMs;
+  if (untilMs !== undefined) setWakeup(jobsOf(core, queue), group, untilMs);
+}

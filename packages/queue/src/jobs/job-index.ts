@@ -1,0 +1,170 @@
+/**
+ * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots, and its
+ * result. It changes no message's state, so pages/state-transitions.ts can call it.
+ */
+import { must } from "@kqueuey/base";
+import type { Core } from "../core.ts";
+import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX, RESULTS_BYTES_MAX } from "../limits.ts";
+import { FairState } from "../order/fair-state.ts";
+import { jobsOf, type QueuePage, type QueueState } from "../queue.ts";
+import { carriedJob, type Job, PLAIN_JOB } from "./job.ts";
+import type { QueueJobs } from "./queue-jobs.ts";
+import { type Ending, ResultRecord } from "./records.ts";
+import { NOT_SET } from "./timer-heap.ts";
+
+const NO_VALUE = new Uint8Array(0);
+
+/** The location of a message. */
+export interface Located {
+  readonly page: QueuePage;
+  readonly slot: number;
+}
+
+/** Returns the location of a sequence number whose page exists. The message may have been deleted. */
+export function locate(queue: QueueState, sequence: number): Located | undefined {
+  const page = queue.find(sequence);
+  return page && { page, slot: sequence - page.firstSequence };
+}
+
+/** Gives a detached message its job record, and adds it to the indexes. */
+export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
+  const { queue } = page;
+  const jobs = jobsOf(core, queue);
+  const dropsAttempts = job.attempts.length > 0 && jobs.histories >= ATTEMPT_HISTORIES_MAX;
+  // Only a message from another queue can arrive with attempts.
+  page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
+  if (job.attempts.length > 0 && !dropsAttempts) jobs.histories += 1;
+  if (job.priority !== "normal") {
+    jobs.isPrioritized = true;
+    queue.fair ??= new FairState(core, queue.id);
+  }
+  if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
+  if (job.expiresAt > 0) setExpiryTimer(jobs, { page, slot }, job.expiresAt);
+  if (job.slot === "") return;
+  jobs.slots.set(job.slot, [...(jobs.slots.get(job.slot) ?? []), page.firstSequence + slot]);
+}
+
+/** Starts a message's time to live, if it has one, from the time at which the message becomes available. */
+export function startTimeToLive(core: Core, { page, slot }: Located, availableAt: number): void {
+  const job = page.job(slot);
+  if (job === undefined || job.ttlMs === 0) return;
+  const expiresAt = availableAt + job.ttlMs;
+  page.setJob(slot, { ...job, expiresAt });
+  setExpiryTimer(jobsOf(core, page.queue), { page, slot }, expiresAt);
+}
+
+function setExpiryTimer(jobs: QueueJobs, { page, slot }: Located, dueAt: number): void {
+  page.expiryTimers ??= Array.from({ length: page.size }, () => undefined);
+  const key = page.firstSequence + slot;
+  const timer = page.expiryTimers[slot] ?? { key, dueAt, position: NOT_SET };
+  page.expiryTimers[slot] = timer;
+  jobs.expiries.set(timer, dueAt);
+}
+
+/** Whether the message's time to live has ended. */
+export function hasExpired(core: Core, page: QueuePage, slot: number): boolean {
+  const expiresAt = page.job(slot)?.expiresAt ?? 0;
+  return expiresAt > 0 && expiresAt <= core.now;
+}
+
+/** Takes the job record from a message. Returns the message that was waiting for it in its slot, if there is one. */
+export function detachJob(core: Core, page: QueuePage, slot: number): Located | undefined {
+  const job = page.job(slot);
+  if (job === undefined) return undefined;
+  const { queue, expiryTimers } = page;
+  const jobs = jobsOf(core, queue);
+  const successor = successorOf(page, slot);
+  page.setJob(slot, undefined);
+  if (job.attempts.length > 0) jobs.histories -= 1;
+  if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
+  if (job.keepResultMs > 0)
+    core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(page, slot) });
+  if (expiryTimers?.[slot] !== undefined) {
+    jobs.expiries.remove(expiryTimers[slot]);
+    expiryTimers[slot] = undefined;
+  }
+  if (job.slot === "") return undefined;
+  const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + slot);
+  if (others === undefined || others.length === 0) jobs.slots.delete(job.slot);
+  else jobs.slots.set(job.slot, others);
+  return successor;
+}
+
+/** Returns the messages of the slot that a message belongs to. */
+function slotMates(page: QueuePage, slot: number): readonly number[] | undefined {
+  const name = page.job(slot)?.slot ?? "";
+  return name === "" ? undefined : page.queue.jobs?.slots.get(name);
+}
+
+/** Returns the message that waits for this one in its slot. */
+export function successorOf(page: QueuePage, slot: number): Located | undefined {
+  const [first, second] = slotMates(page, slot) ?? [];
+  const isFirst = first === page.firstSequence + slot;
+  return isFirst && second !== undefined ? locate(page.queue, second) : undefined;
+}
+
+/** Whether the message waits for the in-flight message of its slot. */
+export function isSuccessor(page: QueuePage, slot: number): boolean {
+  return slotMates(page, slot)?.[1] === page.firstSequence + slot;
+}
+
+/** Returns the sequence number with which a message was sent to this queue, or 0 if it was sent to another. */
+function firstSequenceOf(page: QueuePage, slot: number): number {
+  const origin = page.originQueue(slot);
+  if (origin === 0) return page.firstSequence + slot;
+  return origin === page.queue.id ? page.originSequence(slot) : 0;
+}
+
+/** Adds a failed attempt to the record of a message whose page the caller has touched. */
+export function recordFailedAttempt(core: Core, { page, slot }: Located, failure: string): void {
+  const job = page.job(slot) ?? PLAIN_JOB;
+  const jobs = jobsOf(core, page.queue);
+  const last = job.attempts.at(-1);
+  if (last === undefined && jobs.histories >= ATTEMPT_HISTORIES_MAX) return;
+  if (last === undefined) jobs.histories += 1;
+  // A message usually fails for the same reason again, and its attempts then share one string.
+  const text = last?.failure === failure ? last.failure : failure;
+  const attempt = { number: page.receiveCount(slot), failedAtMs: core.wall, failure: text };
+  page.setJob(slot, { ...job, attempts: [...job.attempts.slice(1 - ATTEMPTS_MAX), attempt] });
+}
+
+/** Stores the result of a message that is about to leave the queue to which it was sent, if its sender wants one. */
+export function storeResult(
+  core: Core,
+  { page, slot }: Located,
+  status: Ending,
+  value: Uint8Array = NO_VALUE,
+): void {
+  const job = page.job(slot);
+  if (job === undefined || job.keepResultMs === 0) return;
+  const sequence = firstSequenceOf(page, slot);
+  if (sequence === 0) return;
+  const jobs = jobsOf(core, page.queue);
+  // A dead letter that was retried has a result already.
+  const earlier = jobs.results.get(sequence);
+  if (earlier !== undefined) dropResult(jobs, earlier);
+  const failure = status === "done" ? "" : page.failure(slot);
+  const result = { status, value: new Uint8Array(value), progress: job.progress, failure };
+  const record = new ResultRecord(sequence, result);
+  while (core.jobs.results.bytes + record.bytes > RESULTS_BYTES_MAX && jobs.results.size > 0)
+    dropResult(jobs, must(jobs.resultTimers.first, "a result"));
+  jobs.results.add(record);
+  jobs.resultTimers.set(record, core.now + job.keepResultMs);
+}
+
+/** Removes a result. */
+export function dropResult(jobs: QueueJobs, record: ResultRecord): void {
+  jobs.resultTimers.remove(record);
+  jobs.results.remove(record);
+}
+
+/** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */
+export function clearJobIndexes(core: Core, queue: QueueState): void {
+  const { jobs } = queue;
+  if (jobs === undefined) return;
+  jobs.expiries.clear();
+  jobs.slots = new Map();
+  jobs.waitingFollowUps = 0;
+  jobs.histories = 0;
+  core.jobs.ended.push({ queueId: queue.id, sequence: 0 });
+}

@@ -1,0 +1,213 @@
+/** The read-only views of job control: counts, results and schedules. */
+import { hasLimits } from "../commands/job-attributes.ts";
+import { definitionOf, type ScheduleDefinition } from "../commands/schedule-commands.ts";
+import type { Core } from "../core.ts";
+import type { QueueId } from "../ids.ts";
+import { findById, ownSequence } from "../operations/explain-view.ts";
+import { STATE } from "../pages/page.ts";
+import { NO_REFERENCE } from "../pages/page-pool.ts";
+import type { QueueState } from "../queue.ts";
+import { isNearLimit } from "./delivery-limits.ts";
+import type { JobEventCounts } from "./job-events.ts";
+import type { EndedMessage } from "./queue-jobs.ts";
+import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
+
+/** The states in which a lookup can find a message. */
+export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
+  "unknown",
+  "waiting",
+  "running",
+  ...ENDINGS,
+];
+
+/** The state or the result of one message. */
+export interface ResultView {
+  readonly status: (typeof RESULT_STATUSES)[number];
+  /** The sequence number under which `drainEnded` reports the message, or 0 if it was not sent to this queue. */
+  readonly sequence: number;
+  /** False if the message's end will not be reported, because it was sent without the option to keep its result. */
+  readonly keepsResult: boolean;
+  readonly value: Uint8Array;
+  readonly progress: string;
+  readonly failure: string;
+}
+
+/** What the job features currently hold in a queue. */
+export interface JobCounts {
+  readonly availableHigh: number;
+  readonly availableLow: number;
+  /** The message groups that a receive has passed over because of their limit, and that are still waiting. */
+  readonly limitedGroups: number;
+  /** The FIFO groups whose first message is in flight or delayed. */
+  readonly blockedGroups: number;
+  readonly schedules: number;
+  readonly slots: number;
+  readonly results: number;
+}
+
+/** A schedule and its progress. */
+export interface ScheduleView extends ScheduleProgress {
+  readonly queueId: QueueId;
+  readonly name: string;
+  /** The encoded definition, which `definitionOf` decodes. The caller must not change it. */
+  readonly encodedDefinition: Uint8Array;
+  readonly definition: ScheduleDefinition;
+}
+
+/** A page of schedules: at most `limit` whose names follow `after`. */
+export interface SchedulePage {
+  readonly after: string;
+  readonly limit: number;
+}
+
+const UNKNOWN: ResultView = {
+  status: "unknown",
+  sequence: 0,
+  keepsResult: false,
+  value: new Uint8Array(0),
+  progress: "",
+  failure: "",
+};
+const NONE_ENDED: readonly EndedMessage[] = [];
+
+/** The job control state of one state machine. */
+export class JobsView {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** Whether a limit may keep a new message of the queue from being leased at once. */
+  isLimited(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if (queue?.jobs === undefined) return false;
+    return hasLimits(queue.attributes.jobs) || queue.jobs.buckets.size > 0;
+  }
+
+  /** Whether workers must not prefetch from the queue, because a limit could soon take effect. */
+  isNearLimit(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    return queue !== undefined && isNearLimit(this.#core, queue);
+  }
+
+  /** Returns the counts of a queue, or undefined if it does not exist. */
+  counts(queueId: QueueId): JobCounts | undefined {
+    const queue = this.#core.queues.get(queueId);
+    if (queue === undefined) return undefined;
+    const { fair, fifo, jobs } = queue;
+    const limitedGroups = fair?.parked.size ?? parkedFifoGroups(queue);
+    return {
+      availableHigh: fair?.readyWith("high") ?? 0,
+      availableLow: fair?.readyWith("low") ?? 0,
+      limitedGroups,
+      blockedGroups: fifo ? fifo.groups.count - fifo.groups.inRound - limitedGroups : 0,
+      schedules: jobs?.schedules.size ?? 0,
+      slots: jobs?.slots.size ?? 0,
+      results: jobs?.results.size ?? 0,
+    };
+  }
+
+  /** Returns the events that this replica has counted in a queue, or undefined if there were none. */
+  events(queueId: QueueId): Readonly<JobEventCounts> | undefined {
+    return this.#core.queues.get(queueId)?.events;
+  }
+
+  /** Looks up the message with this 16-byte id. Returns undefined if the queue does not exist. */
+  result(queueId: QueueId, id: Uint8Array): ResultView | undefined {
+    const core = this.#core;
+    const queue = core.queues.get(queueId);
+    if (queue === undefined) return undefined;
+    const own = ownSequence(core, queue, id);
+    if (own === undefined) return UNKNOWN;
+    const record = queue.jobs?.results.get(own);
+    const kept = record && { sequence: own, keepsResult: true, ...record.result };
+    // A message with any other result may have become a dead letter, which can come back.
+    if (kept?.status === "done" || kept?.status === "cancelled") return kept;
+    const found = findById(core, queue, { id, own });
+    const state = found?.page.state(found.slot);
+    if (found === undefined || state === STATE.outbox) return kept ?? { ...UNKNOWN, sequence: own };
+    const job = found.page.job(found.slot);
+    return {
+      status: state === STATE.leased ? "running" : "waiting",
+      sequence: own,
+      keepsResult: (job?.keepResultMs ?? 0) > 0,
+      value: UNKNOWN.value,
+      progress: job?.progress ?? "",
+      failure: found.page.failure(found.slot),
+    };
+  }
+
+  /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */
+  drainEnded(): readonly EndedMessage[] {
+    const { jobs } = this.#core;
+    const { ended } = jobs;
+    if (ended.length === 0) return NONE_ENDED;
+    jobs.ended = [];
+    return ended;
+  }
+
+  schedule(queueId: QueueId, name: string): ScheduleView | undefined {
+    const record = this.#core.queues.get(queueId)?.jobs?.schedules.get(name);
+    return record && viewSchedule(queueId, record);
+  }
+
+  /** Lists schedules by name. Returns undefined if the queue does not exist. */
+  schedules(queueId: QueueId, { after, limit }: SchedulePage): readonly ScheduleView[] | undefined {
+    const queue = this.#core.queues.get(queueId);
+    if (queue === undefined) return undefined;
+    let page: ScheduleRecord[] = [];
+    let last: string | undefined;
+    for (const record of queue.jobs?.schedules.values() ?? []) {
+      if (record.key <= after || (last !== undefined && record.key > last)) continue;
+      if (page.push(record) < 2 * limit) continue;
+      page = firstByName(page, limit);
+      last = page.at(-1)?.key;
+    }
+    return firstByName(page, limit).map((record) => viewSchedule(queueId, record));
+  }
+
+  /** A lower bound of the wall-clock time at which a schedule is due or has to be planned, or infinity. */
+  get nextTickMs(): number {
+    return this.#core.jobs.ticks.dueAt;
+  }
+
+  /** Returns up to `limit` schedules that have not been planned or whose next tick is due, earliest first. */
+  dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
+    const { jobs, queues } = this.#core;
+    if (wallMs < jobs.ticks.dueAt) return [];
+    let due: { readonly id: QueueId; readonly record: ScheduleRecord }[] = [];
+    let until = wallMs;
+    jobs.ticks.dueAt = Number.POSITIVE_INFINITY;
+    for (const { id, jobs: own } of queues.values()) {
+      if (own === undefined) continue;
+      jobs.ticks.dueAt = Math.min(jobs.ticks.dueAt, own.ticks.dueAt);
+      if (own.ticks.dueAt > until) continue;
+      for (const record of own.ticks.dueBy(until, limit)) due.push({ id, record });
+      if (due.length < limit) continue;
+      due = due.sort((a, b) => a.record.dueAt - b.record.dueAt).slice(0, limit);
+      until = (due.at(-1)?.record.dueAt ?? until) - 1;
+    }
+    due.sort((a, b) => a.record.dueAt - b.record.dueAt);
+    return due.map(({ id, record }) => viewSchedule(id, record));
+  }
+}
+
+function firstByName(records: ScheduleRecord[], limit: number): ScheduleRecord[] {
+  return records.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
+}
+
+function viewSchedule(queueId: QueueId, record: ScheduleRecord): ScheduleView {
+  const { key: name, definition: encodedDefinition, progress } = record;
+  const definition = definitionOf(encodedDefinition);
+  return { queueId, name, encodedDefinition, definition, ...progress };
+}
+
+function parkedFifoGroups({ fifo, jobs }: QueueState): number {
+  let count = 0;
+  for (const group of jobs?.wakeupOf.keys() ?? []) {
+    if (group === 0 || fifo?.groups.has(group) !== true) continue;
+    if (fifo.groups.ticket(group) === 0 && fifo.groups.first(group) !== NO_REFERENCE) count += 1;
+  }
+  return count;
+}

@@ -1,0 +1,173 @@
+/**
+ * The job record of a message: what job control knows about it beyond the message index. Most messages have none. A
+ * record is immutable, so all messages that have only a priority share one.
+ */
+import { type ByteReader, type ByteWriter, decodeUtf8 } from "@kqueuey/base";
+import { decodeFlag } from "../commands/job-attributes.ts";
+import {
+  copyOptions,
+  decodeOptions,
+  encodeOptions,
+  type JobOptions,
+  type MessageOptions,
+  PRIORITIES,
+  type Priority,
+} from "../commands/message-options.ts";
+import {
+  ATTEMPTS_MAX,
+  CLUSTER_TIME_END,
+  DELAY_MS_MAX,
+  FAILURE_BYTES_MAX,
+  KEEP_RESULT_MS_MAX,
+} from "../limits.ts";
+
+/** One failed attempt. */
+export interface Attempt {
+  /** The receive count of the attempt. */
+  readonly number: number;
+  /** In wall-clock ms. */
+  readonly failedAtMs: number;
+  readonly failure: string;
+}
+
+/** A message that was sent with an acknowledgement, and has yet to reach its queue. */
+export interface FollowUp {
+  readonly isFifo: boolean;
+  readonly options: MessageOptions;
+}
+
+/** Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
+export interface Job {
+  readonly priority: Priority;
+  readonly ttlMs: number;
+  /** It is 0 while the message waits for the in-flight message of its slot. */
+  readonly expiresAt: number;
+  readonly keepResultMs: number;
+  readonly slot: string;
+  /** When the first of the sends that this message has replaced was applied. */
+  readonly firstSentAt: number;
+  /** When a message that waits for the in-flight message of its slot is due. */
+  readonly dueAt: number;
+  readonly progress: string;
+  /** The most recent failed attempts, oldest first. */
+  readonly attempts: readonly Attempt[];
+  readonly followUp: FollowUp | undefined;
+}
+
+/** The record that a message without one is treated as having. */
+export const PLAIN_JOB: Job = {
+  priority: "normal",
+  ttlMs: 0,
+  expiresAt: 0,
+  keepResultMs: 0,
+  slot: "",
+  firstSentAt: 0,
+  dueAt: 0,
+  progress: "",
+  attempts: [],
+  followUp: undefined,
+};
+
+const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
+  high: { ...PLAIN_JOB, priority: "high" },
+  normal: undefined,
+  low: { ...PLAIN_JOB, priority: "low" },
+};
+/** Added to the priority's index if the other fields follow. */
+const HAS_FIELDS = 4;
+
+/** Returns the record of a new message, or undefined if it needs none. */
+export function jobFor(options: JobOptions): Job | undefined {
+  const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "" } = options;
+  if (ttlMs === 0 && keepResultMs === 0 && slot === "") return PRIORITY_ONLY[priority];
+  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, slot };
+}
+
+/** Returns what a message keeps when it moves to another queue. Its slot and its time to live stay behind. */
+export function carriedJob(job: Job | undefined): Job | undefined {
+  if (job === undefined) return undefined;
+  const { priority, keepResultMs, attempts } = job;
+  if (keepResultMs === 0 && attempts.length === 0) return PRIORITY_ONLY[priority];
+  return { ...PLAIN_JOB, priority, keepResultMs, attempts };
+}
+
+/** Appends a byte that says whether a job record follows, and then that record. */
+export function encodeOptionalJob(writer: ByteWriter, job: Job | undefined): void {
+  writer.u8(job === undefined ? 0 : 1);
+  if (job !== undefined) encodeJob(writer, job);
+}
+
+/** Appends a job record. */
+export function encodeJob(writer: ByteWriter, job: Job): void {
+  const isShared = job === PRIORITY_ONLY[job.priority];
+  writer.u8(PRIORITIES.indexOf(job.priority) + (isShared ? 0 : HAS_FIELDS));
+  if (isShared) return;
+  writer.u32(job.ttlMs);
+  writer.u48(job.expiresAt);
+  writer.u32(job.keepResultMs);
+  writer.text(job.slot);
+  writer.u48(job.firstSentAt);
+  writer.u48(job.dueAt);
+  writer.text(job.progress);
+  encodeAttempts(writer, job.attempts);
+  writer.u8(job.followUp === undefined ? 0 : 1);
+  if (job.followUp === undefined) return;
+  writer.u8(Number(job.followUp.isFifo));
+  encodeOptions(writer, job.followUp.options);
+}
+
+function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
+  writer.u8(attempts.length);
+  for (const { number, failedAtMs, failure } of attempts) {
+    writer.u32(number);
+    writer.u48(failedAtMs);
+    writer.text(failure);
+  }
+}
+
+/** Reads a job record. Invalid fields fail the reader. */
+export function decodeJob(reader: ByteReader): Job {
+  const first = reader.u8();
+  const priority = PRIORITIES[first < HAS_FIELDS ? first : first - HAS_FIELDS];
+  const shared = priority && PRIORITY_ONLY[priority];
+  if (first < HAS_FIELDS && shared !== undefined) return shared;
+  if (first < HAS_FIELDS || priority === undefined) reader.fail();
+  const job: Job = {
+    priority: priority ?? "normal",
+    ttlMs: reader.u32(),
+    expiresAt: reader.u48(),
+    keepResultMs: reader.u32(),
+    slot: reader.text(),
+    firstSentAt: reader.u48(),
+    dueAt: reader.u48(),
+    progress: decodeShortText(reader),
+    attempts: decodeAttempts(reader),
+    followUp: decodeFlag(reader) ? decodeFollowUp(reader) : undefined,
+  };
+  if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
+  if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
+  return job;
+}
+
+function decodeAttempts(reader: ByteReader): Attempt[] {
+  const count = reader.u8();
+  if (count > ATTEMPTS_MAX) reader.fail();
+  return Array.from({ length: reader.ok ? count : 0 }, () => ({
+    number: reader.u32(),
+    failedAtMs: reader.u48(),
+    failure: decodeShortText(reader),
+  }));
+}
+
+function decodeFollowUp(reader: ByteReader): FollowUp {
+  const isFifo = decodeFlag(reader);
+  return { isFifo, options: copyOptions(decodeOptions(reader)) };
+}
+
+/** Reads a failure reason or a progress report, which have at most 256 bytes. */
+export function decodeShortText(reader: ByteReader): string {
+  const bytes = reader.blob();
+  const text = bytes.length <= FAILURE_BYTES_MAX ? decodeUtf8(bytes) : undefined;
+  if (text === undefined) reader.fail();
+  return text ?? "";
+}

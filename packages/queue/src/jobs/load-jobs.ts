@@ -1,0 +1,32 @@
+/** Rebuilds the job control state of a queue from a checkpoint. */
+import { ByteReader } from "@kqueuey/base";
+import type { Core } from "../core.ts";
+import { hasReadyHead } from "../order/fifo.ts";
+import { jobsOf, type QueueState } from "../queue.ts";
+import { restoreParkedGroup, wakeAtNextToken } from "./delivery-limits.ts";
+
+/** Adds a chunk of a record table to its queue. Returns false if it is malformed. */
+export function loadRecordUnit(
+  core: Core,
+  queues: ReadonlyMap<number, QueueState>,
+  number: number,
+  bytes: Uint8Array,
+): boolean {
+  const reader = new ByteReader(bytes, 1);
+  const content = reader.u8();
+  const queue = queues.get(reader.u48());
+  return queue !== undefined && jobsOf(core, queue).load(number, content, reader);
+}
+
+/** Sets the timers of a queue whose messages and groups have been linked. */
+export function restoreJobTimers(core: Core, queue: QueueState): void {
+  const { jobs, fifo } = queue;
+  if (jobs === undefined) return;
+  jobs.startTimers();
+  wakeAtNextToken(core, queue);
+  if (fifo === undefined || jobs.buckets.size === 0) return;
+  for (const group of fifo.groups.all()) {
+    if (fifo.groups.ticket(group) === 0 && hasReadyHead(core.pool, fifo, group))
+      restoreParkedGroup(core, queue, group);
+  }
+}

@@ -1,0 +1,174 @@
+/** The records that job control keeps in a queue's tables: the buckets of message groups, results and schedules. */
+import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
+import { decodeFlag } from "../commands/job-attributes.ts";
+import { decodeChoice } from "../commands/message-options.ts";
+import { decodeScheduleDefinition, decodeScheduleName } from "../commands/schedule-commands.ts";
+import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
+import { RESULT_BYTES_MAX } from "../limits.ts";
+import { decodeShortText } from "./job.ts";
+import type { Bucket } from "./rate-bucket.ts";
+import type { RecordChunk, TableRecord } from "./record-table.ts";
+import { NOT_SET, type Timer } from "./timer-heap.ts";
+
+/** The estimated memory of a record, apart from its texts and bytes. */
+const RECORD_BYTES = 256;
+
+/** The fields that the table and the timer heap of a record own. */
+abstract class TimedRecord implements Timer {
+  dueAt = 0;
+  position: number = NOT_SET;
+  chunk: RecordChunk | undefined = undefined;
+}
+
+/** Packs a group key into a string, for use as the key of a map. */
+export function keyText(key: Key): string {
+  const [a, b, c, d] = [key[0] ?? 0, key[1] ?? 0, key[2] ?? 0, key[3] ?? 0];
+  // Each argument is truncated to its low 16 bits.
+  return String.fromCharCode(a, a >>> 16, b, b >>> 16, c, c >>> 16, d, d >>> 16);
+}
+
+/** The token bucket and the hold of a message group. It outlives the group's messages until it has no effect. */
+export class GroupBucket extends TimedRecord implements TableRecord<string>, Bucket {
+  readonly key: string;
+  readonly bytes: number = RECORD_BYTES;
+  fullAtUs = 0;
+  takenAt = 0;
+  /** The group gets no lease before this cluster time. */
+  heldUntil = 0;
+
+  /** `key` is the `keyText` of the group. */
+  constructor(key: string) {
+    super();
+    this.key = key;
+  }
+
+  /** The cluster time from which the record has no effect. */
+  get idleAt(): number {
+    return Math.max(Math.ceil(this.fullAtUs / 1_000), this.heldUntil);
+  }
+
+  encode(writer: ByteWriter): void {
+    for (let at = 0; at < this.key.length; at++) writer.u16(this.key.charCodeAt(at));
+    writer.u53(this.fullAtUs);
+    writer.u48(this.takenAt);
+    writer.u48(this.heldUntil);
+  }
+}
+
+/** Reads a `GroupBucket`. */
+export function decodeGroupBucket(reader: ByteReader): GroupBucket {
+  const codes = Array.from({ length: KEY_BYTES / 2 }, () => reader.u16());
+  const bucket = new GroupBucket(String.fromCharCode(...codes));
+  bucket.fullAtUs = reader.u53();
+  bucket.takenAt = reader.u48();
+  bucket.heldUntil = reader.u48();
+  return bucket;
+}
+
+/** How a message can end. The order must not change, because the index is persisted. */
+export const ENDINGS = ["done", "dead", "cancelled", "expired"] as const;
+/** One of `ENDINGS`. */
+export type Ending = (typeof ENDINGS)[number];
+
+/** What is kept of a message that has ended. */
+export interface Result {
+  readonly status: Ending;
+  readonly value: Uint8Array;
+  readonly progress: string;
+  readonly failure: string;
+}
+
+/** The result of the message that was sent to this queue with the sequence number `key`. It is kept until `dueAt`. */
+export class ResultRecord extends TimedRecord implements TableRecord<number> {
+  readonly key: number;
+  readonly bytes: number;
+  readonly result: Result;
+
+  constructor(sequence: number, result: Result) {
+    super();
+    this.key = sequence;
+    this.result = result;
+    const texts = encodeUtf8(result.progress + result.failure).length;
+    this.bytes = RECORD_BYTES + result.value.length + texts;
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.u48(this.key);
+    writer.u8(ENDINGS.indexOf(this.result.status));
+    writer.blob(this.result.value);
+    writer.text(this.result.progress);
+    writer.text(this.result.failure);
+    writer.u48(this.dueAt);
+  }
+}
+
+/** Reads a `ResultRecord`. */
+export function decodeResultRecord(reader: ByteReader): ResultRecord {
+  const record = new ResultRecord(reader.u48(), {
+    status: decodeChoice(reader, ENDINGS),
+    value: new Uint8Array(reader.blob()),
+    progress: decodeShortText(reader),
+    failure: decodeShortText(reader),
+  });
+  record.dueAt = reader.u48();
+  if (record.result.value.length > RESULT_BYTES_MAX) reader.fail();
+  return record;
+}
+
+/** How far a schedule has run. Times are in wall-clock ms. */
+export interface ScheduleProgress {
+  /** Changes with the definition and with a pause, so that a tick that the leader proposed before is rejected. */
+  readonly version: number;
+  readonly isPaused: boolean;
+  /** When the timing was set or the schedule was resumed. The first tick is the first one after this time. */
+  readonly fromMs: number;
+  /** 0 until the leader has planned the first tick. */
+  readonly nextTickMs: number;
+  /** The last tick that sent a message, or 0. */
+  readonly lastTickMs: number;
+  /** The sequence number of the last message, or 0. */
+  readonly lastSequence: number;
+}
+
+/** A schedule, whose `key` is its name. */
+export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
+  readonly key: string;
+  readonly bytes: number;
+  /** The encoded `ScheduleDefinition`. */
+  readonly definition: Uint8Array;
+  progress: ScheduleProgress;
+
+  constructor(name: string, definition: Uint8Array, progress: ScheduleProgress) {
+    super();
+    this.key = name;
+    this.definition = new Uint8Array(definition);
+    this.bytes = RECORD_BYTES + definition.length;
+    this.progress = progress;
+  }
+
+  encode(writer: ByteWriter): void {
+    const { progress } = this;
+    writer.text(this.key);
+    writer.blob(this.definition);
+    writer.u48(progress.version);
+    writer.u8(Number(progress.isPaused));
+    writer.u48(progress.fromMs);
+    writer.u48(progress.nextTickMs);
+    writer.u48(progress.lastTickMs);
+    writer.u48(progress.lastSequence);
+  }
+}
+
+/** Reads a `ScheduleRecord`. */
+export function decodeScheduleRecord(reader: ByteReader): ScheduleRecord {
+  const record = new ScheduleRecord(decodeScheduleName(reader), reader.blob(), {
+    version: reader.u48(),
+    isPaused: decodeFlag(reader),
+    fromMs: reader.u48(),
+    nextTickMs: reader.u48(),
+    lastTickMs: reader.u48(),
+    lastSequence: reader.u48(),
+  });
+  if (decodeScheduleDefinition(record.definition) === undefined) reader.fail();
+  return record;
+}

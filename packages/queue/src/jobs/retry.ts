@@ -1,0 +1,61 @@
+/** Decides when a message is delivered again after a failed attempt. */
+import type { RetryPolicy } from "../commands/job-attributes.ts";
+import type { Core } from "../core.ts";
+import {
+  dropIfObsolete,
+  hasDeadLetterQueue,
+  isExhausted,
+  moveToDeadLetterQueue,
+  requeue,
+} from "../operations/dead-letter.ts";
+import { putDelayed } from "../pages/state-transitions.ts";
+import type { QueuePage } from "../queue.ts";
+import { recordFailedAttempt } from "./job-index.ts";
+
+const LEASE_EXPIRED = "lease expired";
+
+/** Returns the delay after the given attempt, from 1. `seed` selects the jitter. */
+export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): number {
+  const { maxMs, factorPercent, jitterPercent } = policy;
+  let ms = policy.initialMs;
+  // Unlike exponentiation, multiplication and division give the same result on every platform.
+  for (let n = 1; n < attempt && ms < maxMs && factorPercent > 100; n++)
+    ms = (ms * factorPercent) / 100;
+  let hash = Math.imul(seed ^ Math.imul(attempt, 0x9e37_79b1), 0x85eb_ca6b);
+  hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2_ae35);
+  const share = ((hash >>> 16) / 0x1_0000) * (jitterPercent / 100);
+  return Math.ceil(Math.min(ms, maxMs) * (1 - share));
+}
+
+/** Returns the delay that the queue's retry policy gives a message now, or undefined if the queue has no policy. */
+export function policyDelayMs(page: QueuePage, slot: number): number | undefined {
+  const policy = page.queue.attributes.jobs?.retry;
+  return policy && backoffMs(policy, page.receivesHere(slot), page.firstSequence + slot);
+}
+
+/** Handles a detached message whose lease has expired, in a queue that uses job control. */
+export function retryExpiredLease(core: Core, page: QueuePage, slot: number): void {
+  const delayMs = policyDelayMs(page, slot);
+  if (delayMs !== undefined || page.job(slot) !== undefined)
+    recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
+  retryAfter(core, page, slot, delayMs ?? 0);
+}
+
+/** Makes a detached message available again after a delay, unless it has no further attempt. */
+export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): void {
+  if (delayMs === 0 || isExhausted(core, page, slot)) {
+    requeue(core, page, slot);
+    return;
+  }
+  if (dropIfObsolete(core, page, slot)) return;
+  core.chain.number(delayMs);
+  // Retention would delete the message before its next attempt.
+  if (outlivesRetention(page, slot, core.now + delayMs) && hasDeadLetterQueue(core, page.queue))
+    moveToDeadLetterQueue(core, page, slot);
+  else putDelayed(core, page, slot, core.now + delayMs);
+}
+
+/** Whether the message's retention period ends by the cluster time `time`. */
+export function outlivesRetention(page: QueuePage, slot: number, time: number): boolean {
+  return time >= (page.enqueuedSecond(slot) + page.queue.retentionSeconds) * 1_000;
+}

@@ -1,0 +1,81 @@
+/** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options. */
+import { DEAD_LETTER_NOW } from "../commands/command.ts";
+import { type JobRelease, readExtendJobs, readReleaseJobs } from "../commands/job-commands.ts";
+import { SETTLED } from "../commands/outcome.ts";
+import { type Core, STEP } from "../core.ts";
+import { type Call, queueOf } from "../operations/call.ts";
+import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../operations/dead-letter.ts";
+import { checkLease, completeSettle, hasLeaseEnded, settle } from "../operations/settle.ts";
+import { STATE } from "../pages/page.ts";
+import { detach } from "../pages/state-transitions.ts";
+import type { QueueState } from "../queue.ts";
+import { holdGroup } from "./delivery-limits.ts";
+import { PLAIN_JOB } from "./job.ts";
+import { countEvent } from "./job-events.ts";
+import { locate, recordFailedAttempt } from "./job-index.ts";
+import { policyDelayMs, retryAfter } from "./retry.ts";
+
+/** Applies `extendJobs`. */
+export function applyExtendJobs(core: Core, call: Call): void {
+  settleEach(core, call, readExtendJobs(call.reader()), (queue, { progress, ...lease }) => {
+    const result = settle(core, queue, { kind: "extend", failure: "", ...lease });
+    const found = locate(queue, lease.sequence);
+    if (result !== SETTLED.ok || found === undefined || progress === "") return result;
+    const { page, slot } = found;
+    // An extension of 0 ms ends the lease.
+    if (page.state(slot) === STATE.leased)
+      page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), progress });
+    return result;
+  });
+}
+
+/** Applies `releaseJobs`. */
+export function applyReleaseJobs(core: Core, call: Call): void {
+  settleEach(core, call, readReleaseJobs(call.reader()), (queue, lease) =>
+    release(core, queue, lease),
+  );
+}
+
+function settleEach<Lease extends { readonly sequence: number }>(
+  core: Core,
+  call: Call,
+  leases: readonly Lease[],
+  act: (queue: QueueState, lease: Lease) => number,
+): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  core.touch(queue);
+  core.chain.mix(STEP.settle);
+  core.chain.number(queue.id);
+  const results = leases.map((lease) => act(queue, lease));
+  for (const result of results) core.chain.mix(result);
+  call.results.set(results);
+  const allOk = results.every((result) => result === SETTLED.ok);
+  completeSettle(call, queue, results.length, allOk);
+}
+
+function release(core: Core, queue: QueueState, lease: JobRelease): number {
+  const found = locate(queue, lease.sequence);
+  if (found === undefined) return SETTLED.gone;
+  const { page, slot } = found;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
+  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
+  core.touch(page);
+  page.setFailure(slot, failure);
+  if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
+    countEvent(queue, "failed");
+    recordFailedAttempt(core, found, failure);
+  }
+  const group = page.group(slot);
+  if (holdGroupMs > 0 && group > 0) holdGroup(core, queue, group, core.now + holdGroupMs);
+  detach(core, page, slot);
+  if (ms === DEAD_LETTER_NOW && hasDeadLetterQueue(core, queue)) {
+    moveToDeadLetterQueue(core, page, slot);
+    return SETTLED.ok;
+  }
+  const byPolicy = usesRetryPolicy ? policyDelayMs(page, slot) : undefined;
+  retryAfter(core, page, slot, byPolicy ?? (ms === DEAD_LETTER_NOW ? 0 : ms));
+  return SETTLED.ok;
+}

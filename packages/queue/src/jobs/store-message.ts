@@ -1,0 +1,220 @@
+/** Stores one new message with job options, whether a client, a schedule or an acknowledgement sends it. */
+import { must } from "@kqueuey/base";
+import type { MessageOptions } from "../commands/message-options.ts";
+import type { Core } from "../core.ts";
+import { KEY_WORDS, type Key, readKey, sameKey } from "../dedup/key-index.ts";
+import { DEDUPLICATION_BYTES_MAX, DELAY_MS_MAX, FIFO_GROUPS_MAX, SLOTS_MAX } from "../limits.ts";
+import { lookUpDuplicate, recordDeduplication } from "../operations/send-fifo.ts";
+import { joinTenant } from "../order/fair.ts";
+import { joinGroup } from "../order/fifo.ts";
+import { type Origin, STATE } from "../pages/page.ts";
+import { sizeClassOf } from "../pages/size-class.ts";
+import {
+  appendMessage,
+  deleteMessage,
+  detach,
+  openPage,
+  putDelayed,
+  putDue,
+  releaseJob,
+} from "../pages/state-transitions.ts";
+import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";
+import type { QueueState } from "../queue.ts";
+import { type Job, jobFor } from "./job.ts";
+import { countEvent } from "./job-events.ts";
+import {
+  attachJob,
+  isSuccessor,
+  type Located,
+  locate,
+  startTimeToLive,
+  storeResult,
+} from "./job-index.ts";
+
+/** A message to store, and the location of its body record in the entry that is being applied. */
+export interface NewMessage {
+  readonly options: MessageOptions;
+  readonly offset: number;
+  readonly length: number;
+  /** The queue and the sequence number from which the id of a follow-up message from another queue is derived. */
+  readonly origin?: Pick<Origin, "queue" | "sequence">;
+}
+
+const groupKey: Key = new Uint32Array(KEY_WORDS);
+const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
+const keys = { group: groupKey, deduplication: deduplicationKey };
+
+/** Whether storing these messages could exceed a hard limit of the state machine. */
+export function exceedsHardLimits(
+  { fifo, jobs }: QueueState,
+  messages: readonly Pick<NewMessage, "options">[],
+): boolean {
+  if (fifo === undefined) {
+    const free = SLOTS_MAX - (jobs?.slots.size ?? 0);
+    if (messages.length <= free) return false;
+    return messages.filter(({ options: { slot } }) => slot && !jobs?.slots.has(slot)).length > free;
+  }
+  return (
+    fifo.groups.count + messages.length > FIFO_GROUPS_MAX ||
+    fifo.deduplications.bytes > DEDUPLICATION_BYTES_MAX
+  );
+}
+
+/**
+ * Whether storing these messages would exceed the queue's maximum length, if `freed` messages leave it in the same
+ * step. Duplicates and replacements need no room.
+ */
+export function exceedsLength(
+  core: Core,
+  queue: QueueState,
+  messages: readonly Pick<NewMessage, "options">[],
+  freed = 0,
+): boolean {
+  const room = queue.room + freed;
+  if (messages.length <= room) return false;
+  const added = new Set<unknown>();
+  for (const [position, { options }] of messages.entries()) {
+    const { slot } = options;
+    if (queue.fifo !== undefined) {
+      if (findDuplicate(core, queue, options) === undefined) added.add(position);
+    } else if (slot === undefined) added.add(position);
+    else if (waitingInSlot(queue, slot) === undefined) added.add(slot);
+  }
+  return added.size > Math.max(0, room);
+}
+
+/**
+ * Stores a message in a queue that the caller has touched. Returns its sequence number, that of the message that it
+ * duplicates or has replaced in place, or `MOVED_SEQUENCE`. `expected` is the number of messages that the command has
+ * left.
+ */
+export function storeMessage(
+  core: Core,
+  queue: QueueState,
+  message: NewMessage,
+  expected = 1,
+): number {
+  if (queue.fifo !== undefined) return storeInFifo(core, queue, message, expected);
+  const { options } = message;
+  let job = jobFor(options);
+  let dueAt = core.now + (options.delayMs ?? queue.attributes.delayMs);
+  if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
+  if (job !== undefined && job.slot !== "") {
+    const waiting = waitingInSlot(queue, job.slot);
+    // A message that waits for a retry has already been delivered, so the maximum delay counts from this send.
+    const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.slot) === 0;
+    const firstSentAt =
+      (isUntried ? waiting.page.job(waiting.slot)?.firstSentAt : undefined) ?? core.now;
+    dueAt = Math.min(dueAt, firstSentAt + (options.maxDelayMs ?? Number.POSITIVE_INFINITY));
+    dueAt = Math.max(dueAt, core.now);
+    job = { ...job, firstSentAt, dueAt };
+    if (waiting !== undefined) {
+      countEvent(queue, "replaced");
+      if (dueAt === core.now && keepsPlace(waiting, message))
+        return replaceInPlace(core, waiting, message, job);
+      removeWaiting(core, waiting);
+    }
+  }
+  const stored = append(core, queue, message, expected);
+  if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.slot, groupKey);
+  enqueue(core, stored, job, dueAt);
+  return stored.page.firstSequence + stored.slot;
+}
+
+/** Returns the message of a slot that is not in flight. */
+export function waitingInSlot(queue: QueueState, name: string): Located | undefined {
+  const last = queue.jobs?.slots.get(name)?.at(-1);
+  const found = last === undefined ? undefined : locate(queue, last);
+  return found?.page.state(found.slot) === STATE.leased ? undefined : found;
+}
+
+/** Deletes a ready or delayed message, whose result is then "cancelled". */
+export function removeWaiting(core: Core, message: Located): void {
+  const { page, slot } = message;
+  core.touch(page);
+  detach(core, page, slot);
+  storeResult(core, message, "cancelled");
+  deleteMessage(core, page, slot);
+}
+
+/**
+ * Whether a new message takes the id and the position of the one that it replaces. Otherwise a slot that is updated
+ * more often than the backlog turns over would never reach the front of the queue.
+ */
+function keepsPlace({ page, slot }: Located, { options, origin }: NewMessage): boolean {
+  if (page.state(slot) !== STATE.fresh || origin !== undefined) return false;
+  if (page.originQueue(slot) !== 0) return false;
+  const group = page.group(slot);
+  if (group === 0 || options.groupKey === undefined)
+    return group === 0 && options.groupKey === undefined;
+  return sameKey(must(page.queue.fair, "the queue's groups").tenants.keyOf(group), groupKey);
+}
+
+function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: Job): number {
+  const { page, slot } = waiting;
+  // The sender of the replaced message has the same id, and may be waiting for its result.
+  const keepResultMs = Math.max(job.keepResultMs, page.job(slot)?.keepResultMs ?? 0);
+  core.touch(page);
+  detach(core, page, slot);
+  releaseJob(core, page, slot);
+  core.releasedBodies.add(page.entry(slot), 1);
+  core.addedBodies.add(core.appliedIndex, 1);
+  page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));
+  enqueue(core, waiting, { ...job, keepResultMs }, core.now);
+  return page.firstSequence + slot;
+}
+
+function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expected: number): number {
+  const { options } = message;
+  const original = findDuplicate(core, queue, options);
+  if (original !== undefined) return original;
+  // A schedule that was created while its queue was being partitioned stays in the sealed partition.
+  if (options.deduplicationKey !== undefined && turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
+  const stored = append(core, queue, message, expected);
+  const sequence = stored.page.firstSequence + stored.slot;
+  joinGroup(core.pool, stored.page, stored.slot, groupKey);
+  const job = jobFor({ ttlMs: options.ttlMs, keepResultMs: options.keepResultMs });
+  enqueue(core, stored, job, core.now + queue.attributes.delayMs);
+  if (options.deduplicationKey !== undefined) recordDeduplication(core, queue, keys, sequence);
+  return sequence;
+}
+
+/** Reads the keys of a FIFO message into `keys`, and returns the sequence number of the message that it duplicates. */
+function findDuplicate(core: Core, queue: QueueState, options: MessageOptions): number | undefined {
+  if (options.groupKey === undefined) groupKey.fill(0);
+  else readKey(options.groupKey, 0, groupKey);
+  if (options.deduplicationKey === undefined) return undefined;
+  readKey(options.deduplicationKey, 0, deduplicationKey);
+  return lookUpDuplicate(core, queue, keys);
+}
+
+/** Appends a detached message whose body is in the entry that is being applied. */
+export function append(
+  core: Core,
+  queue: QueueState,
+  { offset, length, origin }: NewMessage,
+  expected: number,
+): Located {
+  const enqueuedSecond = Math.floor(core.now / 1_000);
+  const page = openPage(core, queue, expected, enqueuedSecond);
+  const entry = core.appliedIndex;
+  const slot = appendMessage(core, page, { entry, offset, sizeClass: sizeClassOf(length) });
+  core.addedBodies.add(entry, 1);
+  if (origin !== undefined)
+    page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
+  return { page, slot };
+}
+
+function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: number): void {
+  const { page, slot } = message;
+  core.chain.number(page.firstSequence + slot);
+  core.chain.number(dueAt);
+  if (job !== undefined) attachJob(core, page, slot, job);
+  if (job !== undefined && isSuccessor(page, slot)) {
+    // No lease lasts this long, so the end of the slot's in-flight message always comes first.
+    putDelayed(core, page, slot, core.now + DELAY_MS_MAX);
+    return;
+  }
+  startTimeToLive(core, message, dueAt);
+  putDue(core, page, slot, dueAt);
+}

@@ -1,0 +1,179 @@
+/**
+ * Sends, leases and acknowledges a run of consecutive messages of one page in a single step. The first message of a run
+ * takes the general path in state-transitions.ts. The functions here handle the messages after it: they copy its rows,
+ * and update the counters and the timing wheel once. A run ends at the first message that needs different treatment.
+ *
+ * The resulting state and chain hash are exactly those of the general path, so runs appear in no stored format, and
+ * replicas need not agree on them. page.ts and lease-plane.ts describe the words of a row.
+ */
+import { assert } from "@kqueuey/base";
+import { BODY_RECORD_PREFIX_BYTES } from "../commands/body-record.ts";
+import type { Core } from "../core.ts";
+import { ID_END } from "../ids.ts";
+import type { Call } from "../operations/call.ts";
+import type { QueuePage, QueueState } from "../queue.ts";
+import { FIRST_RECEIVED_WORD, isNear, LEASE_WORDS, NEXT_WORD, TOKEN_WORD } from "./lease-plane.ts";
+import { BASE_WORDS, FLAG_LEASE, PAGE_SLOTS_MAX, STATE, STATE_MASK } from "./page.ts";
+import { referenceTo } from "./page-pool.ts";
+import { sizeClassOf, sizeOfClass } from "./size-class.ts";
+
+/** The flags of a leased message that was neither moved here nor has a failure reason. */
+const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
+/** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
+const VISIBLE_AT_HIGH = 0xff_0000;
+const DELAY_BYTES = 4;
+/** The size of a sequence number and a fencing token in a `tombstone` command. */
+const RECEIPT_BYTES = 12;
+
+/**
+ * Appends up to `max` further messages of a `send` command while they have `delayWord` and fit into the page. The last
+ * message of the page must be the command's previous one, and ready. Returns the number of messages appended.
+ */
+export function appendRun(
+  core: Core,
+  call: Call,
+  page: QueuePage,
+  { max, delayWord }: { readonly max: number; readonly delayWord: number },
+): number {
+  if (!core.usesRuns) return 0;
+  const { base, ready, queue, used: start } = page;
+  const { view } = call;
+  const first = (start - 1) * BASE_WORDS;
+  const end = Math.min(page.size, start + max);
+  let { at } = call;
+  let slot = start;
+  for (; slot < end && view.getUint32(at, true) === delayWord; slot++) {
+    const offset = at + DELAY_BYTES;
+    const length = view.getUint32(offset, true) + BODY_RECORD_PREFIX_BYTES;
+    const row = slot * BASE_WORDS;
+    base[row] = base[first] ?? 0;
+    base[row + 1] = (offset << 8) | STATE.fresh;
+    base[row + 2] = 0;
+    base[row + 3] = sizeClassOf(length);
+    base[row + 4] = 0;
+    base[row + 5] = base[first + 5] ?? 0;
+    ready[slot >>> 5] = (ready[slot >>> 5] ?? 0) | (1 << (slot & 31));
+    at = offset + length;
+  }
+  const count = slot - start;
+  call.at = at;
+  page.used = slot;
+  page.live += count;
+  page.freshCount += count;
+  queue.available += count;
+  queue.nextSequence += count;
+  assert(queue.nextSequence < ID_END, "the queue has run out of sequence numbers");
+  return count;
+}
+
+/**
+ * Leases the never-received messages that follow `first`, which the current receive has just leased, and adds them to
+ * the call. Reduces `budget` accordingly.
+ */
+export function leaseRun(
+  core: Core,
+  call: Call,
+  { page, first }: { readonly page: QueuePage; readonly first: number },
+  budget: { messages: number; bytes: number },
+): void {
+  const { base, ready, queue, lease, firstSequence } = page;
+  if (lease === undefined || !startsRun(core, page, first) || page.receiveCount(first) !== 1)
+    return;
+  const token = lease[first * LEASE_WORDS + TOKEN_WORD] ?? 0;
+  if (!isNear(token + PAGE_SLOTS_MAX)) return;
+  const durationAndCount = lease[first * LEASE_WORDS + 1] ?? 0;
+  const firstReceived = lease[first * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
+  const visibleAtLow = base[first * BASE_WORDS + 2] ?? 0;
+  const visibleAtHigh = (base[first * BASE_WORDS + 5] ?? 0) & VISIBLE_AT_HIGH;
+  const end = Math.min(page.used, first + 1 + budget.messages);
+  let slot = first + 1;
+  for (; slot < end; slot++) {
+    const row = slot * BASE_WORDS;
+    const offsetAndFlags = base[row + 1] ?? 0;
+    const bytes = sizeOfClass((base[row + 3] ?? 0) & 0xff);
+    if ((offsetAndFlags & 0xff) !== STATE.fresh || bytes > budget.bytes) break;
+    budget.bytes -= bytes;
+    base[row + 1] = (offsetAndFlags & ~0xff) | PLAIN_LEASE;
+    base[row + 2] = visibleAtLow;
+    base[row + 5] = ((base[row + 5] ?? 0) & ~VISIBLE_AT_HIGH) | visibleAtHigh;
+    lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
+    lease[slot * LEASE_WORDS + 1] = durationAndCount;
+    lease[slot * LEASE_WORDS + FIRST_RECEIVED_WORD] = firstReceived;
+    ready[slot >>> 5] = (ready[slot >>> 5] ?? 0) & ~(1 << (slot & 31));
+    call.pages.push(page);
+    call.slots.push(slot);
+  }
+  const count = slot - first - 1;
+  if (count === 0) return;
+  core.chain.mixSeries(firstSequence + first + 1, 1, count);
+  core.wheel.insertRun(page, first, count);
+  budget.messages -= count;
+  page.freshCount -= count;
+  if (page.freshCount === 0) queue.pages.setReady(page, false, false);
+  queue.available -= count;
+  queue.inFlight += count;
+  queue.nextToken += count;
+  assert(queue.nextToken < ID_END, "the queue has run out of fencing tokens");
+}
+
+/**
+ * Deletes the messages of up to `max` further receipts of a `tombstone` command while they continue the run that
+ * `receipt` starts. Returns their number. The caller must then acknowledge `receipt` itself, which frees the page if
+ * that leaves it empty.
+ */
+export function deleteRun(
+  core: Core,
+  call: Call,
+  queue: QueueState,
+  receipt: { readonly sequence: number; readonly token: number; readonly max: number },
+): number {
+  const page = queue.find(receipt.sequence);
+  if (page?.lease === undefined) return 0;
+  const { base, lease, firstSequence, tokenBase } = page;
+  const first = receipt.sequence - firstSequence;
+  if (!startsRun(core, page, first) || page.token(first) !== receipt.token) return 0;
+  core.touch(page);
+  const start = call.at;
+  const pageReference = referenceTo(page, 0);
+  const end = Math.min(page.used, first + 1 + receipt.max);
+  let slot = first + 1;
+  for (; slot < end; slot++) {
+    const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
+    if ((offsetAndFlags & 0xff) !== PLAIN_LEASE) break;
+    if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
+    if (call.u48() !== firstSequence + slot) break;
+    const token = lease[slot * LEASE_WORDS + TOKEN_WORD] ?? 0;
+    if (token === 0 || call.u48() !== tokenBase + token) break;
+    base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
+  }
+  const count = slot - first - 1;
+  call.at = start + count * RECEIPT_BYTES;
+  if (count === 0) return 0;
+  releaseBodies(core, page, first + 1, slot);
+  core.wheel.removeRun(page, first, count);
+  page.live -= count;
+  queue.inFlight -= count;
+  core.stored -= count;
+  return count;
+}
+
+/** Releases the bodies of the slots from `start` up to `end`, with one count for each log entry. */
+function releaseBodies(core: Core, page: QueuePage, start: number, end: number): void {
+  for (let from = start, slot = start; from < end; from = slot) {
+    const entry = page.entry(from);
+    while (slot < end && page.entry(slot) === entry) slot += 1;
+    core.releasedBodies.add(entry, slot - from);
+  }
+}
+
+/** Whether the slot is leased, and neither its queue nor its page keeps state outside the two planes' rows. */
+function startsRun(core: Core, page: QueuePage, slot: number): boolean {
+  const { queue } = page;
+  return (
+    core.usesRuns &&
+    (queue.fifo ?? queue.fair ?? queue.jobs) === undefined &&
+    queue.countsInTable.size === 0 &&
+    (page.rows ?? page.jobs ?? page.tokenHighs ?? page.firstReceivedHighs) === undefined &&
+    page.flags(slot) === PLAIN_LEASE
+  );
+}

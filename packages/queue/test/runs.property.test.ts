@@ -1,0 +1,107 @@
+/**
+ * Tests that processing consecutive messages as runs has no effect on outcomes, state or hashes. Earlier versions
+ * process each message separately, and share a cluster with this one during an upgrade.
+ */
+import { groupId, Prng } from "@kqueuey/base";
+import fc from "fast-check";
+import { afterEach, expect, it, vi } from "vitest";
+import { TimingWheel } from "../src/order/timing-wheel.ts";
+import type { TestCommand, TestLease } from "./commands.ts";
+import { checkpoint, Driver, observableState, restored, type UnitStore } from "./driver.ts";
+import { filled, HOUR, leasesIn, leasesOf } from "./fixtures.ts";
+import { histories, runs, Scenario } from "./scenario.ts";
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Applies each entry with and without runs, and requires the same result. */
+class Pair {
+  readonly #separate = new Driver(groupId(0), { usesRuns: false });
+  readonly withRuns = new Driver();
+
+  run(...entry: Parameters<Driver["run"]>): ReturnType<Driver["run"]> {
+    const outcomes = this.#separate.run(...entry);
+    const actual = observableState(this.withRuns, this.withRuns.run(...entry));
+    expect(actual).toEqual(observableState(this.#separate, outcomes));
+    return outcomes;
+  }
+}
+
+it("a batch is leased and acknowledged with one run for each page", () => {
+  const inserts = vi.spyOn(TimingWheel.prototype, "insert");
+  const removals = vi.spyOn(TimingWheel.prototype, "remove");
+  const driver = filled(1_000);
+  driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 1_000, HOUR) }]);
+  expect(driver.bodies.size).toBe(0);
+  expect([inserts.mock.calls.length, removals.mock.calls.length]).toEqual([2, 2]);
+});
+
+it("runs change nothing in histories of all commands", () => {
+  fc.assert(
+    fc.property(histories(60), (history) => {
+      const scenario = new Scenario();
+      const pair = new Pair();
+      pair.run(scenario.begin(), scenario.timeMs);
+      for (const entry of history) {
+        const commands = scenario.read(entry);
+        scenario.learn(pair.run(commands, scenario.timeMs, scenario.wallMs(entry)));
+      }
+    }),
+    { numRuns: runs(40) },
+  );
+});
+
+it("runs change nothing when large batches are split by delays, expiry and wrong receipts", () => {
+  fc.assert(
+    fc.property(fc.nat(), (seed) => {
+      const random = new Prng(seed);
+      const pair = new Pair();
+      const store: UnitStore = new Map();
+      const grants: TestLease[][] = [];
+      // In some histories, the deadlines cross 2^32.
+      let timeMs = random.pick([1_000, 2 ** 32 - 3_000]);
+      pair.run([{ op: "create", queue: 1, attributes: {} }], timeMs);
+      for (let step = 0; step < 50; step++) {
+        timeMs += random.pick([0, 1, 1, 700]);
+        const [outcome] = pair.run([drawCommand(random, grants.slice(-3))], timeMs);
+        if (outcome?.["kind"] === "granted" && outcome["count"] !== 0)
+          grants.push(leasesIn(outcome));
+        checkpoint(pair.withRuns.machine, store, { mode: "changed" });
+      }
+      expect(restored(store).stateHash()).toBe(pair.withRuns.machine.stateHash());
+      // Every remaining lease must still be in the timing wheel.
+      for (let step = 0; step < 5; step++) pair.run([], timeMs + 2 * HOUR);
+    }),
+    { numRuns: runs(30) },
+  );
+});
+
+function drawCommand(random: Prng, grants: readonly TestLease[][]): TestCommand {
+  const count = random.pick([1, 2, 17, 100, 600]);
+  const isRare = (): boolean => random.chance(1, 40);
+  const kind = random.between(0, grants.length === 0 ? 1 : 3);
+  if (kind === 0) {
+    const messages = Array.from({ length: count }, () => ({
+      size: random.between(0, 100),
+      delayMs: isRare() ? random.pick([0, 500]) : undefined,
+    }));
+    return { op: "send", queue: 1, messages };
+  }
+  if (kind === 1) {
+    const visibilityMs = random.pick([0, 300, 2_000, HOUR, HOUR]);
+    const maxBytes = random.chance(1, 3) ? 3_000 : undefined;
+    return { op: "receive", queue: 1, limit: count, visibilityMs, maxBytes };
+  }
+  const grant = random.pick(grants);
+  const from = random.pick([0, random.between(0, grant.length - 1)]);
+  const leases = grant
+    .slice(from, from + count)
+    .map(
+      ([sequence, token]): TestLease => [
+        sequence + Number(isRare()),
+        token + Number(isRare()),
+        400,
+      ],
+    );
+  const other = random.pick(["extend", "release", "undelivered", "fail"] as const);
+  return { op: kind === 2 ? "tombstone" : other, queue: 1, leases };
+}

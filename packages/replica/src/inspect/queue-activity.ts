@@ -1,0 +1,65 @@
+/** Reports the failures, the workers and the limits that accompany a page of queue statistics from feature level 5. */
+import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import type {
+  ActiveLimit,
+  GroupActivity,
+  PartitionedWorkers,
+  QueueActivity,
+} from "../api/inspect-query.ts";
+import type { QueueCounters } from "./queue-rates.ts";
+
+/** The data from which the activity is built. */
+export interface ActivitySources {
+  readonly machine: QueueMachine;
+  readonly all: readonly QueueCounters[];
+  /** Returns the combined rate of a counter over the last 5 to 10 seconds, in thousandths per second. */
+  rateOf(counter: "failures" | "limitHits", queues: readonly QueueCounters[]): number;
+  waiting(queue: QueueId): number;
+  peakReceives(queue: QueueId): number;
+}
+
+/** A rate limit with more time between deliveries may not have been reached in the period that the rates cover. */
+const SLOW_RATE_INTERVAL_MS = 2_500;
+
+/** Returns the totals of a Raft group, and the activity of those `listed` queues and partitions that have any. */
+export function groupActivity(
+  sources: ActivitySources,
+  listed: readonly { readonly id: QueueId }[],
+): GroupActivity {
+  const ids = new Set(listed.map(({ id }) => id));
+  const queues: QueueActivity[] = [];
+  const partitions: PartitionedWorkers[] = [];
+  let totalWorkers = 0;
+  for (const queue of sources.all) {
+    const { id, parent } = queue;
+    const waiting = sources.waiting(id);
+    const workers = Math.max(waiting, sources.peakReceives(id));
+    if (parent === undefined) totalWorkers += workers;
+    else if (workers > 0) partitions.push({ parent, workers, waiting });
+    if (!ids.has(id)) continue;
+    const failed = sources.rateOf("failures", [queue]);
+    const limit = activeLimitOf(queue, sources);
+    if (failed + workers > 0 || limit !== undefined) queues.push({ id, failed, workers, limit });
+  }
+  const failed = sources.rateOf("failures", sources.all);
+  return { queues, failed, workers: totalWorkers, partitions };
+}
+
+/**
+ * Returns the limit that holds back a queue's available messages. A queue at its limit falls below it for a moment with
+ * every acknowledgement or new token, so a limit that a receive has reached recently counts as well.
+ */
+function activeLimitOf(queue: QueueCounters, sources: ActivitySources): ActiveLimit | undefined {
+  const { machine } = sources;
+  const { id, available, inFlight } = queue;
+  if (available === 0 || !machine.jobs.isLimited(id)) return undefined;
+  const { inFlight: inFlightMax = 0, rate } = machine.attributes(id)?.jobs?.limit ?? {};
+  if (inFlightMax > 0 && inFlight >= inFlightMax) return "in_flight";
+  if ((machine.jobs.counts(id)?.limitedGroups ?? 0) > 0) return "group";
+  if (sources.rateOf("limitHits", [queue]) > 0) {
+    if (rate !== undefined) return "rate";
+    return inFlightMax > 0 ? "in_flight" : "group";
+  }
+  const isSlow = rate !== undefined && rate.perMs / rate.count > SLOW_RATE_INTERVAL_MS;
+  return isSlow && machine.receivable(id) === 0 ? "rate" : undefined;
+}

@@ -1,0 +1,212 @@
+/**
+ * Keeps the last hour of the statistics of a Raft group's queues. Every replica samples its own state machine, so the
+ * history needs no requests and survives a change of leader. Rates are differences of cumulative counters, so a burst
+ * between two samples is not missed. A sample for which no entry was applied visits no queue.
+ */
+import type { MonotonicMs } from "@kqueuey/base";
+import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import { type GroupHistory, HISTORY_INTERVAL_MS } from "../api/inspect-query.ts";
+import { increase, type QueueCounters, toRate, withEvents } from "./queue-rates.ts";
+import {
+  areEqual,
+  EMPTY_VALUES,
+  SAMPLES_MAX,
+  SampleSeries,
+  type SampleValues,
+} from "./sample-series.ts";
+
+/** The maximum number of queues and partitions with a history. Those that were empty and idle for an hour need none. */
+export const HISTORY_QUEUES_MAX = 10_000;
+/** A sample of many queues is spread over several ticks, so that it does not delay calls. */
+export const QUEUES_PER_TICK = 250;
+/** Counting starts this long after the replica has caught up, so that a replayed log does not appear as traffic. */
+const SETTLE_MS = 1_000;
+
+/** The replica that a {@link QueueHistory} samples. */
+export interface QueueHistoryDeps {
+  readonly machine: QueueMachine;
+  readonly raft: { status(): Readonly<Record<"leader" | "commit" | "applied", number>> };
+  clusterNow(nowMs: MonotonicMs): number;
+}
+
+/** A sample that is being taken, or the most recent complete one. */
+interface Pass {
+  /** The monotonic time in units of the interval, so that the replicas of one node sample together. */
+  readonly number: number;
+  readonly clusterMs: number;
+  readonly appliedIndex: number;
+  /** The id of the last queue that has been visited. */
+  after: QueueId | 0;
+  total: SampleValues;
+}
+
+/** What is known about one queue. */
+interface Tracked {
+  counters: QueueCounters;
+  /** The number of the last pass that found the queue. */
+  seenIn: number;
+  series: SampleSeries | undefined;
+}
+
+/** The history of one replica. */
+export class QueueHistory {
+  readonly #deps: QueueHistoryDeps;
+  readonly #queues = new Map<QueueId, Tracked>();
+  #seriesCount = 0;
+  #total = new SampleSeries();
+  #caughtUpAtMs: number | undefined;
+  /** The number of the first pass, which only reads the counters and yields no sample. */
+  #baseline = 0;
+  #last: Pass | undefined;
+  #current: Pass | undefined;
+
+  constructor(deps: QueueHistoryDeps) {
+    this.#deps = deps;
+  }
+
+  /** Starts or continues a sample if one is due. */
+  tick(nowMs: MonotonicMs): void {
+    if (this.#current === undefined) {
+      const last = this.#last;
+      if (last === undefined ? !this.#isSettled(nowMs) : numberAt(nowMs) <= last.number) return;
+      const pass = this.#newPass(nowMs);
+      if (last === undefined) this.#baseline = pass.number;
+      else if (pass.appliedIndex === last.appliedIndex && this.#isIdle(last)) {
+        this.#last = pass;
+        return;
+      }
+      this.#current = pass;
+    }
+    this.#continue(this.#current);
+  }
+
+  /** Discards the history, because the state machine was replaced. */
+  restart(): void {
+    this.#queues.clear();
+    this.#seriesCount = 0;
+    this.#total = new SampleSeries();
+    this.#caughtUpAtMs = undefined;
+    this.#last = undefined;
+    this.#current = undefined;
+  }
+
+  /** Returns the samples of a queue or partition, or those of the whole group if `queue` is 0. */
+  read(queue: QueueId | 0, nowMs: MonotonicMs): GroupHistory {
+    const last = this.#last;
+    const series = queue === 0 ? this.#total : this.#queues.get(queue)?.series;
+    const isLeftOut = series === undefined && this.#seriesCount >= HISTORY_QUEUES_MAX;
+    if (last === undefined || isLeftOut) return { ageMs: 0, samples: [] };
+    const length = Math.min(SAMPLES_MAX, last.number - this.#baseline);
+    const samples = Array.from({ length }, (_, at) => {
+      const back = length - 1 - at;
+      const { oldest, ...values } = series?.valuesOf(last.number - back) ?? EMPTY_VALUES;
+      const ageMs = last.clusterMs - back * HISTORY_INTERVAL_MS - (oldest - 1) * 1_000;
+      return { oldestMs: oldest === 0 ? 0 : Math.max(0, Math.round(ageMs)), ...values };
+    });
+    return { ageMs: Math.max(0, Math.round(nowMs - last.number * HISTORY_INTERVAL_MS)), samples };
+  }
+
+  #isSettled(nowMs: MonotonicMs): boolean {
+    if (this.#caughtUpAtMs === undefined) {
+      const { leader, commit, applied } = this.#deps.raft.status();
+      if (leader === 0 || applied < commit) return false;
+      this.#caughtUpAtMs = nowMs;
+    }
+    return nowMs >= this.#caughtUpAtMs + SETTLE_MS;
+  }
+
+  /** Whether a pass recorded a sample in which all rates were zero. */
+  #isIdle({ number, total }: Pass): boolean {
+    const rates = total.sent + total.received + total.deleted + total.failed;
+    return number > this.#baseline && rates === 0;
+  }
+
+  #newPass(nowMs: MonotonicMs): Pass {
+    const number = numberAt(nowMs);
+    const clusterMs = this.#deps.clusterNow(nowMs) - (nowMs - number * HISTORY_INTERVAL_MS);
+    const { appliedIndex } = this.#deps.machine;
+    return { number, clusterMs, appliedIndex, after: 0, total: EMPTY_VALUES };
+  }
+
+  /** Visits the next queues, and completes the pass if they are the last. */
+  #continue(pass: Pass): void {
+    const { machine } = this.#deps;
+    const loads = machine.loads({ after: pass.after, max: QUEUES_PER_TICK });
+    for (const load of loads) this.#visit(pass, withEvents(machine, load));
+    if (loads.length === QUEUES_PER_TICK) return;
+    for (const [id, { seenIn, series }] of this.#queues) {
+      if (seenIn === pass.number) continue;
+      this.#queues.delete(id);
+      if (series !== undefined) this.#seriesCount -= 1;
+    }
+    if (this.#last !== undefined) this.#total.record(this.#last.number + 1, pass.total);
+    this.#last = pass;
+    this.#current = undefined;
+  }
+
+  #visit(pass: Pass, counters: QueueCounters): void {
+    const known = this.#queues.get(counters.id);
+    const before = known?.counters;
+    const tracked = known ?? { counters, seenIn: pass.number, series: undefined };
+    if (known === undefined) this.#queues.set(counters.id, tracked);
+    tracked.counters = counters;
+    tracked.seenIn = pass.number;
+    pass.after = counters.id;
+    const last = this.#last;
+    if (last === undefined) return;
+    // Dividing by whole intervals keeps the area under a chart equal to the count, even if a sample is taken late.
+    const elapsedMs = (pass.number - last.number) * HISTORY_INTERVAL_MS;
+    const values = valuesOf(this.#deps.machine, counters, before, elapsedMs);
+    pass.total = add(pass.total, values);
+    if (tracked.series?.isEmptySince(last.number - SAMPLES_MAX + 1) === true) {
+      tracked.series = undefined;
+      this.#seriesCount -= 1;
+    }
+    if (tracked.series === undefined) {
+      if (this.#seriesCount >= HISTORY_QUEUES_MAX || areEqual(values, EMPTY_VALUES)) return;
+      tracked.series = new SampleSeries();
+      this.#seriesCount += 1;
+    }
+    // If the process was suspended, the values also stand for the samples that it missed.
+    tracked.series.record(last.number + 1, values);
+  }
+}
+
+function numberAt(nowMs: MonotonicMs): number {
+  return Math.floor(nowMs / HISTORY_INTERVAL_MS);
+}
+
+function valuesOf(
+  machine: QueueMachine,
+  queue: QueueCounters,
+  before: QueueCounters | undefined,
+  elapsedMs: number,
+): SampleValues {
+  const { id, available, inFlight, delayed } = queue;
+  const oldestSecond = machine.oldestSecond(id);
+  return {
+    available,
+    inFlight,
+    delayed,
+    // The time is negative for a message that was moved here from before this group's time began.
+    oldest: oldestSecond === undefined ? 0 : Math.max(0, oldestSecond) + 1,
+    sent: toRate(increase(before?.taken, queue.taken), elapsedMs),
+    received: toRate(increase(before?.granted, queue.granted), elapsedMs),
+    deleted: toRate(increase(before?.removed, queue.removed), elapsedMs),
+    failed: toRate(increase(before?.failures, queue.failures), elapsedMs),
+  };
+}
+
+function add(a: SampleValues, b: SampleValues): SampleValues {
+  const haveMessages = a.oldest > 0 && b.oldest > 0;
+  return {
+    available: a.available + b.available,
+    inFlight: a.inFlight + b.inFlight,
+    delayed: a.delayed + b.delayed,
+    oldest: haveMessages ? Math.min(a.oldest, b.oldest) : a.oldest + b.oldest,
+    sent: a.sent + b.sent,
+    received: a.received + b.received,
+    deleted: a.deleted + b.deleted,
+    failed: a.failed + b.failed,
+  };
+}

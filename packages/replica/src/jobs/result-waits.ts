@@ -1,0 +1,145 @@
+/**
+ * The long polls for results at a leader. A result is state and not an event: a wait begins with a linearizable read,
+ * and every reply comes from a new lookup. A message that ends before the call arrives is therefore not missed.
+ */
+import type { NodeId } from "@kqueuey/base";
+import type { QueueMachine, ResultView } from "@kqueuey/queue";
+import { failure, type ResultRequest } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+
+/** The state machine does not report the end of a message that keeps no result, so its wait looks it up this often. */
+export const LOOKUP_EVERY_MS = 1_000;
+/** The maximum number of lookups per tick. */
+export const TICK_LOOKUPS_MAX = 256;
+/** The waits are searched for due lookups at most this often, unless the last search left some undone. */
+const SEARCH_EVERY_MS = 50;
+
+/** The collaborators of {@link ResultWaits}. */
+export interface ResultWaitsDeps {
+  machine(): Pick<QueueMachine, "jobs">;
+  /** Returns true if the node has as many long polls as it allows. */
+  isFull(): boolean;
+}
+
+interface Wait {
+  readonly ticket: Ticket;
+  readonly request: ResultRequest;
+  readonly sequence: number;
+  readonly untilMs: number;
+  lookupAtMs: number;
+}
+
+/** The waits of one period of leadership. */
+export class ResultWaits {
+  readonly #deps: ResultWaitsDeps;
+  readonly #byTicket = new Map<Ticket, Wait>();
+  /** The waits by queue and sequence number. */
+  readonly #byMessage = new Map<number, Map<number, Set<Wait>>>();
+  #nextSearchMs = 0;
+  #nowMs = 0;
+
+  constructor(deps: ResultWaitsDeps) {
+    this.#deps = deps;
+  }
+
+  get size(): number {
+    return this.#byTicket.size;
+  }
+
+  /** Replies once the message has ended, or at `untilMs`. The caller must have confirmed the leadership. */
+  submit(ticket: Ticket, request: ResultRequest, untilMs: number): void {
+    if (ticket.cancelled) return;
+    const result = this.#lookUp(request);
+    if (!isPending(result) || request.waitMs === 0) {
+      ticket.reply({ kind: "result", result });
+      return;
+    }
+    if (this.#deps.isFull()) {
+      ticket.reply(failure("THROTTLED", "too many calls are waiting: retry shortly"));
+      return;
+    }
+    const { sequence } = result;
+    const lookupAtMs = this.#nextLookupMs(result, untilMs);
+    const wait: Wait = { ticket, request, sequence, untilMs, lookupAtMs };
+    const ofQueue = this.#byMessage.get(request.queueId) ?? new Map<number, Set<Wait>>();
+    this.#byMessage.set(request.queueId, ofQueue);
+    ofQueue.set(sequence, (ofQueue.get(sequence) ?? new Set<Wait>()).add(wait));
+    this.#byTicket.set(ticket, wait);
+  }
+
+  /** Reports a message that may have ended. The sequence number 0 stands for all messages of the queue. */
+  ended(queueId: number, sequence: number): void {
+    const ofQueue = this.#byMessage.get(queueId);
+    if (ofQueue === undefined) return;
+    if (sequence !== 0) {
+      for (const wait of [...(ofQueue.get(sequence) ?? [])]) this.#check(wait);
+      return;
+    }
+    for (const waits of ofQueue.values()) for (const wait of waits) wait.lookupAtMs = 0;
+    this.#nextSearchMs = 0;
+  }
+
+  /** Makes the lookups that are due, and ends the waits that have expired. */
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.size === 0 || nowMs < this.#nextSearchMs) return;
+    const due: Wait[] = [];
+    for (const wait of this.#byTicket.values()) {
+      if (wait.lookupAtMs <= nowMs && due.push(wait) === TICK_LOOKUPS_MAX) break;
+    }
+    if (due.length < TICK_LOOKUPS_MAX) this.#nextSearchMs = nowMs + SEARCH_EVERY_MS;
+    for (const wait of due) this.#check(wait);
+  }
+
+  /** Drops the wait of a caller that has gone. */
+  cancel(ticket: Ticket): void {
+    const wait = this.#byTicket.get(ticket);
+    if (wait !== undefined) this.#remove(wait);
+  }
+
+  /** Ends every wait with the current status of its message. */
+  endAll(): void {
+    for (const wait of [...this.#byTicket.values()]) {
+      if (this.#remove(wait))
+        wait.ticket.reply({ kind: "result", result: this.#lookUp(wait.request) });
+    }
+  }
+
+  /** Redirects all waits to the next leader after a step-down. */
+  loseAll(leader: NodeId | 0): void {
+    for (const wait of [...this.#byTicket.values()]) {
+      if (this.#remove(wait)) wait.ticket.reply({ kind: "not-leader", leader });
+    }
+  }
+
+  #check(wait: Wait): void {
+    const result = this.#lookUp(wait.request);
+    if (isPending(result) && this.#nowMs < wait.untilMs)
+      wait.lookupAtMs = this.#nextLookupMs(result, wait.untilMs);
+    else if (this.#remove(wait)) wait.ticket.reply({ kind: "result", result });
+  }
+
+  #lookUp({ queueId, id }: ResultRequest): ResultView | undefined {
+    return this.#deps.machine().jobs.result(queueId, id);
+  }
+
+  #nextLookupMs({ keepsResult }: ResultView, untilMs: number): number {
+    return keepsResult ? untilMs : Math.min(untilMs, this.#nowMs + LOOKUP_EVERY_MS);
+  }
+
+  /** Returns false if the wait was already removed, which the reply to another wait can cause. */
+  #remove(wait: Wait): boolean {
+    if (!this.#byTicket.delete(wait.ticket)) return false;
+    const { queueId } = wait.request;
+    const ofQueue = this.#byMessage.get(queueId);
+    const waits = ofQueue?.get(wait.sequence);
+    waits?.delete(wait);
+    if (waits?.size === 0) ofQueue?.delete(wait.sequence);
+    if (ofQueue?.size === 0) this.#byMessage.delete(queueId);
+    return true;
+  }
+}
+
+function isPending(result: ResultView | undefined): result is ResultView {
+  return result?.status === "waiting" || result?.status === "running";
+}

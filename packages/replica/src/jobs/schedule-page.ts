@@ -1,0 +1,31 @@
+/** Reads a page of a queue's schedules for a response of limited size. */
+import type { QueueMachine, ScheduleView } from "@kqueuey/queue";
+import type { EngineReply, SchedulesRequest } from "../api/engine-request.ts";
+
+/** The maximum number of schedules in a page. */
+export const PAGE_SCHEDULES_MAX = 100;
+/** The maximum size of the definitions in a page. It exceeds that of any single definition. */
+export const PAGE_BYTES_MAX: number = 1024 * 1024;
+
+/** Returns the reply to a `schedules` request. */
+export function readSchedules(
+  machine: Pick<QueueMachine, "jobs" | "nextSequence">,
+  { queueId, name, after, limit }: SchedulesRequest,
+): EngineReply {
+  if (machine.nextSequence(queueId) === undefined)
+    return { kind: "schedules", schedules: undefined, hasMore: false };
+  if (name !== "") {
+    const schedule = machine.jobs.schedule(queueId, name);
+    return { kind: "schedules", schedules: schedule ? [schedule] : [], hasMore: false };
+  }
+  const count = Math.max(1, Math.min(limit, PAGE_SCHEDULES_MAX));
+  const found = machine.jobs.schedules(queueId, { after, limit: count + 1 }) ?? [];
+  const schedules: ScheduleView[] = [];
+  let bytes = 0;
+  for (const schedule of found.slice(0, count)) {
+    bytes += schedule.encodedDefinition.length;
+    if (bytes > PAGE_BYTES_MAX) break;
+    schedules.push(schedule);
+  }
+  return { kind: "schedules", schedules, hasMore: schedules.length < found.length };
+}

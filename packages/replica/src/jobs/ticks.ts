@@ -1,0 +1,70 @@
+/**
+ * Decides the next step of a due schedule. A tick that is less than a minute late is sent. Older ticks are missed: they
+ * collapse into one message or none, as the schedule specifies.
+ *
+ * A calendar can fail on one node only, for example if its time zone data lacks a zone. The schedule must then neither
+ * end nor stay due and block the others. The leader therefore stores a *retry time* in place of the next tick. Cron
+ * ticks are whole seconds and retry times are not, so any later leader can tell them apart.
+ */
+import { NEVER, type ScheduleView } from "@kqueuey/queue";
+
+/** A tick that is at least this late counts as missed. */
+export const MISSED_AFTER_MS = 60_000;
+/** The pause before a calendar that has failed is asked again. */
+export const CALENDAR_RETRY_MS = 60_000;
+const SECOND_MS = 1_000;
+
+/** The parts of a schedule that determine its ticks. */
+export type ScheduleTimes = Pick<ScheduleView, "fromMs" | "nextTickMs" | "lastTickMs"> & {
+  readonly definition: Pick<ScheduleView["definition"], "everyMs" | "missed">;
+};
+
+/** Returns the first tick of a schedule's cron expression after a time, or undefined if the calendar fails. */
+export type NextCronTick = (afterMs: number) => number | undefined;
+
+/** The fields of the `fireSchedule` command for a schedule's stored tick. */
+export interface ScheduleStep {
+  readonly mode: "advance" | "send";
+  readonly nextMs: number;
+}
+
+/** Returns the step for a schedule that has not been planned, or whose stored tick is not after `wallMs`. */
+export function stepOf(schedule: ScheduleTimes, wallMs: number, next: NextCronTick): ScheduleStep {
+  const { definition, fromMs, nextTickMs: tickMs } = schedule;
+  const after = (afterMs: number): number =>
+    tickAfter(schedule, afterMs, next) ?? retryTime(Math.max(wallMs, afterMs));
+  if (tickMs === 0) return { mode: "advance", nextMs: after(fromMs) };
+  const missedUpToMs = wallMs - MISSED_AFTER_MS;
+  const sendsMissed = definition.missed === "once";
+  if (isRetryTime(definition, tickMs)) {
+    const sinceMs = Math.max(fromMs, schedule.lastTickMs, sendsMissed ? 0 : missedUpToMs);
+    const isDue = (tickAfter(schedule, sinceMs, next) ?? NEVER) <= wallMs;
+    return { mode: isDue ? "send" : "advance", nextMs: after(wallMs) };
+  }
+  const mode = tickMs > missedUpToMs || sendsMissed ? "send" : "advance";
+  return { mode, nextMs: after(Math.max(tickMs, missedUpToMs)) };
+}
+
+/** Returns true if a schedule's `nextTickMs` is no tick, but the time at which the leader asks its calendar again. */
+export function isRetryTime({ everyMs }: { readonly everyMs: number }, timeMs: number): boolean {
+  return everyMs === 0 && timeMs !== NEVER && timeMs % SECOND_MS !== 0;
+}
+
+function tickAfter(
+  { definition: { everyMs }, fromMs, nextTickMs }: ScheduleTimes,
+  afterMs: number,
+  next: NextCronTick,
+): number | undefined {
+  if (everyMs > 0) {
+    // An interval counts from the stored tick and not from the current time, so that it does not drift.
+    const baseMs = nextTickMs === 0 ? fromMs : nextTickMs;
+    return Math.min(NEVER, baseMs + (Math.floor((afterMs - baseMs) / everyMs) + 1) * everyMs);
+  }
+  const tickMs = next(afterMs) ?? Number.NaN;
+  const isValid = tickMs > afterMs && tickMs < NEVER && tickMs % SECOND_MS === 0;
+  return isValid ? tickMs : undefined;
+}
+
+function retryTime(nowMs: number): number {
+  return Math.floor((nowMs + CALENDAR_RETRY_MS) / SECOND_MS) * SECOND_MS + 1;
+}

@@ -1,0 +1,67 @@
+/** Tests the wire format of the activity and the history of queue statistics. */
+import { ByteReader, ByteWriter } from "@kqueuey/base";
+import { queueId } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { ACTIVE_LIMITS, type InspectResult } from "../api/inspect-query.ts";
+import {
+  decodeInspectQuery,
+  decodeInspectResult,
+  encodeInspectQuery,
+  encodeInspectResult,
+} from "./inspect.ts";
+
+const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
+const PLAIN = {
+  kind: "stats",
+  queues: [],
+  found: 0,
+  total: { oldestSecond: 7, waiting: 8, ...COUNTS },
+  queueCount: 0,
+} as const;
+const ACTIVE: InspectResult = {
+  activity: {
+    queues: [undefined, ...ACTIVE_LIMITS].map((limit, at) => ({
+      id: queueId(at + 1),
+      failed: 1_500,
+      workers: 3,
+      limit,
+    })),
+    failed: 6_000,
+    workers: 12,
+    partitions: [{ parent: queueId(9), workers: 2, waiting: 1 }],
+  },
+  ...PLAIN,
+};
+const HISTORY: InspectResult = {
+  kind: "history",
+  ageMs: 12_345,
+  samples: [{ oldestMs: 2 ** 33, failed: 9, ...COUNTS }],
+};
+
+function bytesOf(result: InspectResult): Uint8Array {
+  const writer = new ByteWriter();
+  encodeInspectResult(writer, result);
+  return writer.take();
+}
+
+test.each([ACTIVE, HISTORY])("a $kind result is decoded, and no prefix of it is", (result) => {
+  const bytes = bytesOf(result);
+  expect(decodeInspectResult(new ByteReader(bytes))).toEqual(result);
+  for (let length = 1; length < bytes.length; length++) {
+    const reader = new ByteReader(bytes.subarray(0, length));
+    expect(decodeInspectResult(reader) !== undefined && reader.ok).toBe(false);
+  }
+});
+
+test("the activity precedes the unchanged bytes of the statistics", () => {
+  const plain = bytesOf(PLAIN);
+  expect(plain[0]).toBe(3);
+  expect(bytesOf(ACTIVE).slice(-plain.length)).toEqual(plain);
+});
+
+test.each([0, queueId(7)] as const)("a history query for queue %d is decoded", (id) => {
+  const query = { kind: "history", queueId: id } as const;
+  const writer = new ByteWriter();
+  encodeInspectQuery(writer, query);
+  expect(decodeInspectQuery(new ByteReader(writer.take()))).toEqual(query);
+});

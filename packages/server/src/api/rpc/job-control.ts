@@ -1,0 +1,206 @@
+/**
+ * The native API's JobService, on the generated protobuf messages. Both transports share it. The broker validates the
+ * job control parameters. This file checks what the API also checks in a send: queue names and new messages.
+ */
+import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { decodeUtf8 } from "@kqueuey/base";
+import type {
+  CancelMessageRequest,
+  FollowUpMessage as FollowUpRequest,
+  JobService,
+  NewMessage as NewMessageRequest,
+  ScheduleDefinition as ScheduleDefinitionRequest,
+  ScheduleSchema,
+} from "@kqueuey/contract";
+import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { Broker, NewMessage } from "../../broker/broker.ts";
+import type {
+  FollowUpMessage,
+  MessageTarget,
+  Schedule,
+  ScheduleInput,
+} from "../../broker/job-api.ts";
+import { type Caller, checkQueueName, contextFor } from "./calls.ts";
+import { toJobOptions } from "./job-conversion.ts";
+import { validateMessage } from "./message-validation.ts";
+import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
+
+type Methods = (typeof JobService)["method"];
+
+/** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
+export type JobControl = {
+  readonly [Name in keyof Methods]: (
+    caller: Caller,
+    request: MessageShape<Methods[Name]["input"]>,
+  ) => Promise<MessageInitShape<Methods[Name]["output"]>>;
+};
+
+type MessageMethod =
+  | "cancelMessage"
+  | "rescheduleMessage"
+  | "retryMessage"
+  | "complete"
+  | "getResult";
+
+/** Implements JobService on `broker`. */
+export function createJobControl(broker: Broker): JobControl {
+  return { ...messageMethods(broker), ...scheduleMethods(broker) };
+}
+
+function messageMethods(broker: Broker): Pick<JobControl, MessageMethod> {
+  return {
+    async cancelMessage(caller, { queue, target, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      return { outcome: await broker.cancelMessage(context, queue, fromTarget(target)) };
+    },
+    async rescheduleMessage(caller, { queue, target, delayMs, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      const change = { target: fromTarget(target), delayMs };
+      return { outcome: await broker.rescheduleMessage(context, queue, change) };
+    },
+    async retryMessage(caller, { queue, messageId, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      return { outcome: await broker.retryMessage(context, queue, messageId) };
+    },
+    async complete(caller, { queue, receiptHandle, result, messages, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      const { outcome } = await broker.complete(context, queue, {
+        receiptHandle,
+        result: result.case === undefined ? undefined : bytesOf(result),
+        messages: fromFollowUps(messages),
+      });
+      return { outcome };
+    },
+    async getResult(caller, { queue, messageId, waitMs }) {
+      const context = contextFor(caller, queue, "");
+      const found = await broker.getResult(context, queue, { messageId, waitMs });
+      const { status, result, progress, failure } = found;
+      return {
+        status,
+        ...(result !== undefined && { result: toTextOrData(result) }),
+        ...(progress !== undefined && { progress }),
+        ...(failure !== undefined && { failure }),
+      };
+    },
+  };
+}
+
+function scheduleMethods(broker: Broker): Omit<JobControl, MessageMethod> {
+  const setPaused =
+    (isPaused: boolean): JobControl["pauseSchedule"] =>
+    async (caller, { queue, name, requestId }) => {
+      const context = contextFor(caller, queue, requestId);
+      return { changed: await broker.pauseSchedule(context, queue, { name, isPaused }) };
+    };
+  return {
+    async putSchedule(caller, { queue, name, definition, onlyIfMissing, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      const put = { name, definition: fromDefinition(definition), onlyIfMissing };
+      const { outcome, schedule } = await broker.putSchedule(context, queue, put);
+      return { outcome, ...(schedule && { schedule: toSchedule(schedule) }) };
+    },
+    async listSchedules(caller, { queue, after, limit, name }) {
+      const context = contextFor(caller, queue, "");
+      const page = await broker.listSchedules(context, queue, { after, limit, name });
+      const { schedules, nextAfter } = page;
+      return {
+        schedules: schedules.map(toSchedule),
+        ...(nextAfter !== undefined && { nextAfter }),
+      };
+    },
+    async deleteSchedule(caller, { queue, name, requestId }) {
+      await broker.deleteSchedule(contextFor(caller, queue, requestId), queue, name);
+      return { changed: true };
+    },
+    pauseSchedule: setPaused(true),
+    resumeSchedule: setPaused(false),
+    async runSchedule(caller, { queue, name, requestId }) {
+      return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
+    },
+  };
+}
+
+function fromTarget(target: CancelMessageRequest["target"]): MessageTarget {
+  switch (target.case) {
+    case "messageId":
+      return { messageId: target.value };
+    case "slot":
+      return { slot: target.value };
+    case undefined:
+      throw new KQueueyError("INVALID_ARGUMENT", "the request must have a message_id or a slot");
+  }
+}
+
+function fromFollowUps(messages: readonly FollowUpRequest[]): FollowUpMessage[] {
+  const { max } = JOB_LIMITS.followUpMessages;
+  if (messages.length > max) {
+    throw new KQueueyError(
+      "BATCH_TOO_LARGE",
+      `the call has ${messages.length} follow-up messages; at most ${max} are allowed`,
+      { details: { entries: messages.length, entriesMax: max } },
+    );
+  }
+  return messages.map(({ queue, message }, index) => {
+    checkQueueName(queue);
+    return { queue, message: checkedMessage(`messages[${index}].message`, message) };
+  });
+}
+
+/** Converts and validates a message. An error names the request's `field` that holds it. */
+function checkedMessage(field: string, given: NewMessageRequest | undefined): NewMessage {
+  if (given === undefined) throw new KQueueyError("INVALID_ARGUMENT", `${field} is missing`);
+  const message = fromNewMessage(given);
+  const error = validateMessage(message, RELAXED_LIMITS);
+  if (error === undefined) return message;
+  throw new KQueueyError(error.code, `${field}: ${error.message}`);
+}
+
+function fromDefinition(definition: ScheduleDefinitionRequest | undefined): ScheduleInput {
+  if (definition?.timing.case === undefined) {
+    throw new KQueueyError("INVALID_ARGUMENT", "definition must have either cron or every_ms");
+  }
+  const { timing, timeZone, missed, overlap } = definition;
+  return {
+    timing: timing.case === "cron" ? { cron: timing.value } : { everyMs: timing.value },
+    message: checkedMessage("definition.message", definition.message),
+    timeZone,
+    missed,
+    overlap,
+  };
+}
+
+function toSchedule(schedule: Schedule): MessageInitShape<typeof ScheduleSchema> {
+  const { name, isPaused, nextRunsMs, lastRunMs } = schedule;
+  const { timing, timeZone, message, missed, overlap } = schedule.definition;
+  const { body, attributes, traceHeader, groupId, job } = message;
+  return {
+    name,
+    isPaused,
+    definition: {
+      timing:
+        "cron" in timing
+          ? { case: "cron", value: timing.cron }
+          : { case: "everyMs", value: timing.everyMs },
+      timeZone,
+      missed,
+      overlap,
+      // The body is empty only if the caller may not read the queue's messages.
+      ...(body.length > 0 && {
+        message: {
+          body: toTextOrData(body),
+          attributes: attributes.map(toAttribute),
+          ...(traceHeader !== undefined && { traceHeader }),
+          ...(groupId !== undefined && { groupId }),
+          ...(job && { job: toJobOptions(job) }),
+        },
+      }),
+    },
+    nextRunsMs: nextRunsMs.map(BigInt),
+    ...(lastRunMs !== undefined && { lastRunMs: BigInt(lastRunMs) }),
+  };
+}
+
+function toTextOrData(bytes: Uint8Array): NewMessageRequest["body"] {
+  const text = decodeUtf8(bytes);
+  return text === undefined ? { case: "data", value: bytes } : { case: "text", value: text };
+}

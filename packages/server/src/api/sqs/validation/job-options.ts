@@ -1,0 +1,117 @@
+/**
+ * Reads the job control options of a message from its `kqueuey.*` attributes. Only the names in this file have a
+ * meaning. Any other name with that prefix is an ordinary attribute, because applications may already use it.
+ */
+import { decodeUtf8 } from "@kqueuey/base";
+import { JOB_LIMITS, parseReceiptHandle, type Range } from "@kqueuey/contract";
+import type { MessageAttribute } from "../../../broker/broker.ts";
+import type { JobOptions } from "../../../broker/job-types.ts";
+import { describeInvalidSlot } from "../../../broker/jobs/job-options.ts";
+import { isJsonRecord } from "../../../http/json.ts";
+import { invalidParameter, type SqsError } from "../errors.ts";
+import { isBinary } from "../protocol/message-digest.ts";
+import { queueNameIn } from "../queue-url.ts";
+import type { Members } from "./input.ts";
+
+/** A delivery that a send acknowledges in the same step. */
+export interface CompletedDelivery {
+  readonly queue: string;
+  readonly receiptHandle: string;
+}
+
+/** What the attributes of a message ask for. */
+export interface JobRequest {
+  readonly job: JobOptions | undefined;
+  readonly completes: CompletedDelivery | undefined;
+  /** The attributes to store. They exclude `kqueuey.completes`, so that no receiver gets another worker's receipt. */
+  readonly attributes: readonly MessageAttribute[];
+}
+
+const PREFIX = "kqueuey.";
+const PRIORITY = "kqueuey.priority";
+const TTL = "kqueuey.ttlSeconds";
+const SLOT = "kqueuey.slot";
+const MAX_DELAY = "kqueuey.maxDelaySeconds";
+const KEEP_RESULT = "kqueuey.keepResultSeconds";
+const COMPLETES = "kqueuey.completes";
+
+const SECOND = 1_000;
+
+/**
+ * Returns undefined if no attribute has the prefix. Throws InvalidParameterValue for a bad value. The broker checks
+ * whether the queue supports the options.
+ */
+export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequest | undefined {
+  if (!attributes.some(({ name }) => name.startsWith(PREFIX))) return undefined;
+  const read = <T>(name: string, parse: (text: string, name: string) => T): T | undefined => {
+    const attribute = attributes.find((each) => each.name === name);
+    return attribute && parse(textOf(attribute), name);
+  };
+  const job = {
+    priority: read(PRIORITY, parsePriority),
+    ttlMs: read(TTL, secondsWithin(JOB_LIMITS.ttlMs)),
+    slot: read(SLOT, parseSlot),
+    maxDelayMs: read(MAX_DELAY, secondsWithin(JOB_LIMITS.maxDelayMs)),
+    keepResultMs: read(KEEP_RESULT, secondsWithin(JOB_LIMITS.keepResultMs)),
+  };
+  if (job.maxDelayMs !== undefined && job.slot === undefined) {
+    throw invalidParameter(MAX_DELAY, job.maxDelayMs / SECOND, `It requires ${SLOT}.`);
+  }
+  return {
+    job: Object.values(job).some((value) => value !== undefined) ? job : undefined,
+    completes: read(COMPLETES, parseCompletes),
+    attributes: attributes.filter(({ name }) => name !== COMPLETES),
+  };
+}
+
+function textOf({ name, type, value }: MessageAttribute): string {
+  if (isBinary(type)) throw invalidParameter(name, type, "The type must be String or Number.");
+  return decodeUtf8(value) ?? "";
+}
+
+function parsePriority(text: string): string {
+  if (text === "high" || text === "normal" || text === "low") return text;
+  throw invalidParameter(PRIORITY, text, "It must be high, normal or low.");
+}
+
+function parseSlot(text: string): string {
+  const problem = describeInvalidSlot(text);
+  if (problem !== undefined) throw invalidParameter(SLOT, text, `The ${problem}.`);
+  return text;
+}
+
+/** Returns a parser of whole seconds into the milliseconds of `range`. */
+function secondsWithin(range: Range): (text: string, name: string) => number {
+  return (text, name) => {
+    const [min, max] = [Math.ceil(range.min / SECOND), Math.floor(range.max / SECOND)];
+    const seconds = /^\d{1,10}$/.test(text) ? Number(text) : -1;
+    if (seconds >= min && seconds <= max) return seconds * SECOND;
+    throw invalidParameter(name, text, `It must be a whole number from ${min} to ${max}.`);
+  };
+}
+
+function parseCompletes(text: string): CompletedDelivery {
+  const [source = "", receiptHandle = "", more] = text.split(" ", 3);
+  const queue = queueNameIn(source);
+  if (queue !== undefined && more === undefined && parseReceiptHandle(receiptHandle).ok) {
+    return { queue, receiptHandle };
+  }
+  const reason = "It must be a queue's name or URL, a space and a receipt handle.";
+  throw invalidParameter(COMPLETES, text, reason);
+}
+
+/** Returns the receipt handle that a batch entry names in `kqueuey.completes`. The entry may be invalid in any way. */
+export function completedHandleOf(entry: Members): string | undefined {
+  const attributes = entry["MessageAttributes"];
+  const attribute = isJsonRecord(attributes) ? attributes[COMPLETES] : undefined;
+  const value = isJsonRecord(attribute) ? attribute["StringValue"] : undefined;
+  if (typeof value !== "string") return undefined;
+  const text = value.trimEnd();
+  return text.slice(text.lastIndexOf(" ") + 1);
+}
+
+/** Creates the error for a message that was not sent, because its delivery could not be acknowledged. */
+export function notCompletedError(delivery: CompletedDelivery, reason: string): SqsError {
+  const value = `${delivery.queue} ${delivery.receiptHandle}`;
+  return invalidParameter(COMPLETES, value, `${reason} The message was not sent.`);
+}

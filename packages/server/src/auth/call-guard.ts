@@ -1,0 +1,112 @@
+/** The checks that surround every broker call on one queue: authorization, the rate limit and the audit log. */
+import type { KQueueyError } from "@kqueuey/contract";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Authorizer } from "./authorizer.ts";
+import { authorizeTarget } from "./move-authorization.ts";
+import { CALL_PERMISSIONS } from "./required-permissions.ts";
+
+/** The broker calls that are always about one queue. */
+export type QueueCall = Exclude<
+  keyof Broker,
+  "listQueues" | "listQueueStats" | "clusterStatus" | "getQueueHistory"
+>;
+
+type Call<Rest extends unknown[], T> = (
+  context: CallContext,
+  queue: string,
+  ...rest: Rest
+) => Promise<T>;
+
+/** What a call does besides acting on its queue. Each function gets the arguments that follow the queue. */
+interface CallEffects<Rest extends unknown[]> {
+  /** The queues to which the cluster later moves messages because of the call. */
+  readonly movesTo?: (...rest: Rest) => readonly (string | undefined)[];
+  /** The queues to which the call sends new messages, now or later. It gets the call's own queue first. */
+  readonly sendsTo?: (queue: string, ...rest: Rest) => Iterable<string>;
+  /** The bytes that the call counts against the rate limit. */
+  readonly sizeOf?: (...rest: Rest) => number;
+  /** Set if the wrapped call charges the rate limit itself, because it has to look up its size. */
+  readonly chargesItself?: true;
+  /** The name of the schedule that the call changes, for the audit log. */
+  readonly scheduleOf?: (...rest: Rest) => string;
+}
+
+/** Wraps one broker method with the checks. */
+export type GuardCall = <Rest extends unknown[], T>(
+  name: QueueCall,
+  call: Call<Rest, T>,
+  effects?: NoInfer<CallEffects<Rest>>,
+) => Call<Rest, T>;
+
+/**
+ * The requests that a list call has already charged to the rate limit. One SQS request may list queues many times and
+ * then start a move task, all with the same context, and it counts as one call.
+ */
+export type ChargedRequests = WeakSet<CallContext>;
+
+/** The audit log gets a schedule's name before the broker has validated it, so the name is cut to this length. */
+const AUDITED_NAME_LENGTH_MAX = 80;
+
+/** Creates the function that wraps broker methods with the checks of `authorizer`. */
+export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
+  return (name, call, effects = {}) => {
+    const { movesTo, sendsTo, sizeOf, chargesItself, scheduleOf } = effects;
+    const required = CALL_PERMISSIONS[name];
+    const isCharged = required !== "see" && chargesItself !== true;
+    const checked: typeof call = (context, queue, ...rest) => {
+      let rejection = authorizer.authorize(context, name, queue);
+      if (movesTo !== undefined) {
+        for (const other of movesTo(...rest)) {
+          if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);
+        }
+      }
+      if (sendsTo !== undefined) {
+        for (const other of sendsTo(queue, ...rest)) {
+          rejection ??= authorizer.authorize(context, "send", other);
+        }
+      }
+      const on =
+        scheduleOf === undefined
+          ? queue
+          : `${queue}/${scheduleOf(...rest).slice(0, AUDITED_NAME_LENGTH_MAX)}`;
+      if (rejection !== undefined) {
+        authorizer.recordAudit(context, name, on, rejection);
+        return Promise.reject(rejection);
+      }
+      if (isCharged && !(name === "startMoveTask" && charged.has(context))) {
+        const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0);
+        if (throttled !== undefined) return Promise.reject(throttled);
+      }
+      const done = call(context, queue, ...rest);
+      if (required === "manage") {
+        done.then(
+          () => authorizer.recordAudit(context, name, on),
+          (error: unknown) => authorizer.recordAudit(context, name, on, error),
+        );
+      }
+      return done;
+    };
+    return (context, queue, ...rest) => {
+      const { pending } = authorizer;
+      if (pending === undefined) return checked(context, queue, ...rest);
+      return pending.then(() => checked(context, queue, ...rest));
+    };
+  };
+}
+
+/**
+ * Authorizes a call again after it has waited, and audits a rejection. During a long poll, the key may be revoked, its
+ * secret may expire or the queue's policy may change.
+ */
+export function authorizeAgain(
+  authorizer: Authorizer,
+  context: CallContext,
+  name: QueueCall,
+  queue: string,
+): KQueueyError | undefined {
+  const principal = context.currentPrincipal?.() ?? context.principal;
+  const current = principal === context.principal ? context : { ...context, principal };
+  const rejection = authorizer.authorize(current, name, queue);
+  if (rejection !== undefined) authorizer.recordAudit(current, name, queue, rejection);
+  return rejection;
+}

@@ -1,0 +1,127 @@
+/** Wraps the broker's job control calls with authorization, rate limits and auditing. */
+import type { CallContext } from "../broker/broker.ts";
+import type { JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
+import type { Authorizer } from "./authorizer.ts";
+import { authorizeAgain, type GuardCall } from "./call-guard.ts";
+import { completionBytes, messageBytes } from "./limits/sent-bytes.ts";
+import { authorizeSource } from "./move-authorization.ts";
+
+type MessageCall =
+  | "cancelMessage"
+  | "rescheduleMessage"
+  | "retryMessage"
+  | "complete"
+  | "getResult";
+
+/** Returns the job control calls of `broker`, each with its checks. */
+export function guardJobCalls(broker: JobApi, authorizer: Authorizer, guarded: GuardCall): JobApi {
+  return {
+    ...guardMessageCalls(broker, authorizer, guarded),
+    ...guardScheduleCalls(broker, authorizer, guarded),
+  };
+}
+
+function guardMessageCalls(
+  broker: JobApi,
+  authorizer: Authorizer,
+  guarded: GuardCall,
+): Pick<JobApi, MessageCall> {
+  return {
+    cancelMessage: guarded("cancelMessage", (context, queue, target) =>
+      broker.cancelMessage(context, queue, target, (holder) => {
+        const rejection = authorizer.authorize(context, "cancelMessage", holder);
+        if (rejection === undefined) return;
+        authorizer.recordAudit(context, "cancelMessage", holder, rejection);
+        throw rejection;
+      }),
+    ),
+    rescheduleMessage: guarded("rescheduleMessage", (...args) => broker.rescheduleMessage(...args)),
+    retryMessage: guarded("retryMessage", (context, queue, messageId) =>
+      broker.retryMessage(context, queue, messageId, checkRetry(authorizer, context, queue)),
+    ),
+    complete: guarded(
+      "complete",
+      (...args: Parameters<JobApi["complete"]>) => broker.complete(...args),
+      {
+        sendsTo: (_source, { messages }) => new Set(messages.map(({ queue }) => queue)),
+        sizeOf: completionBytes,
+      },
+    ),
+    getResult: guarded("getResult", async (context, queue, query) => {
+      const result = await broker.getResult(context, queue, query);
+      const rejection = authorizeAgain(authorizer, context, "getResult", queue);
+      if (rejection !== undefined) throw rejection;
+      return result;
+    }),
+  };
+}
+
+/**
+ * A retry needs the permissions of a move task that returns one message to its source. The broker names a holder only
+ * if that is not the queue of the call.
+ */
+function checkRetry(authorizer: Authorizer, context: CallContext, named: string): QueueAccessCheck {
+  let holder = named;
+  return (queue, role) => {
+    if (role === "holder") holder = queue;
+    const rejection =
+      authorizer.authorize(context, "retryMessage", holder) ??
+      authorizeSource(authorizer, context, { queue: holder, destination: undefined }) ??
+      (role === "destination" ? authorizer.findDenial(context, "send", queue) : undefined);
+    if (rejection !== undefined) throw rejection;
+  };
+}
+
+function guardScheduleCalls(
+  broker: JobApi,
+  authorizer: Authorizer,
+  guarded: GuardCall,
+): Omit<JobApi, MessageCall> {
+  const charge = (context: CallContext, bytes: number): void => {
+    const throttled = authorizer.consumeRateLimit(context, bytes);
+    if (throttled !== undefined) throw throttled;
+  };
+  const mayRead = (context: CallContext, queue: string): boolean =>
+    authorizer.authorize(context, "peekMessages", queue) === undefined;
+  const put: JobApi["putSchedule"] = async (context, queue, request) => {
+    const { outcome, schedule } = await broker.putSchedule(context, queue, request);
+    const isShown = schedule === undefined || mayRead(context, queue);
+    return { outcome, schedule: isShown ? schedule : withoutMessage(schedule) };
+  };
+  const remove: JobApi["deleteSchedule"] = (...args) => broker.deleteSchedule(...args);
+  const pause: JobApi["pauseSchedule"] = (...args) => broker.pauseSchedule(...args);
+  const run: JobApi["runSchedule"] = async (context, queue, name) => {
+    const { schedules } = await broker.listSchedules(context, queue, { name, limit: 1 });
+    charge(context, messageBytes(schedules.map(({ definition }) => definition.message)));
+    return broker.runSchedule(context, queue, name);
+  };
+  return {
+    putSchedule: guarded("putSchedule", put, {
+      sendsTo: (queue) => [queue],
+      sizeOf: ({ definition }) => messageBytes([definition.message]),
+      scheduleOf: ({ name }) => name,
+    }),
+    listSchedules: guarded("listSchedules", async (context, queue, query) => {
+      charge(context, 0);
+      const page = await broker.listSchedules(context, queue, query);
+      if (mayRead(context, queue)) return page;
+      return { ...page, schedules: page.schedules.map(withoutMessage) };
+    }),
+    deleteSchedule: guarded("deleteSchedule", remove, { scheduleOf: (name) => name }),
+    pauseSchedule: guarded("pauseSchedule", pause, {
+      sendsTo: (queue, { isPaused }) => (isPaused ? [] : [queue]),
+      scheduleOf: ({ name }) => name,
+    }),
+    runSchedule: guarded("runSchedule", run, {
+      sendsTo: (queue) => [queue],
+      chargesItself: true,
+      scheduleOf: (name) => name,
+    }),
+  };
+}
+
+/** Replaces the schedule's message with an empty one. No stored message is empty, so the APIs can tell them apart. */
+function withoutMessage(schedule: Schedule): Schedule {
+  const message = { body: new Uint8Array(0), attributes: [] };
+  return { ...schedule, definition: { ...schedule.definition, message } };
+}

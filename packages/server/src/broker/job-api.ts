@@ -1,0 +1,174 @@
+/**
+ * The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. Below
+ * feature level 5 every call fails with UNSUPPORTED.
+ */
+
+import type { CallContext } from "./call-context.ts";
+import type { NewMessage } from "./new-message.ts";
+
+/** Names a message by its id, or the waiting message of a slot. */
+export type MessageTarget = { readonly messageId: string } | { readonly slot: string };
+
+/** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
+export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";
+
+/** The result of cancelling, rescheduling or retrying a message. */
+export type ChangeOutcome = "cancelled" | "rescheduled" | "retried" | UnchangedReason;
+
+/**
+ * Authorizes access to a queue that a call discovers while it runs, and throws to refuse it. The broker calls it before
+ * it changes anything. The `holder` is the dead-letter queue from which the message is removed, if the caller named its
+ * source. The `destination` is the queue to which a retry returns the message.
+ */
+export type QueueAccessCheck = (queue: string, role: "holder" | "destination") => void;
+
+/** A message that is sent together with an acknowledgement. */
+export interface FollowUpMessage {
+  readonly queue: string;
+  readonly message: NewMessage;
+}
+
+/** An acknowledgement with a result and follow-up messages. */
+export interface Completion {
+  readonly receiptHandle: string;
+  /** It is discarded unless the message was sent with `keepResultMs`. */
+  readonly result?: Uint8Array | undefined;
+  readonly messages: readonly FollowUpMessage[];
+}
+
+/** The result of `complete`. Nothing was changed or sent unless the outcome is `effective`. */
+export interface Completed {
+  readonly outcome: "effective" | "gone" | "stale";
+  /** The ids of the follow-up messages, in order. It is empty unless the outcome is `effective`. */
+  readonly messageIds: readonly string[];
+}
+
+/** The status of a message. `GetResultResponse` in jobs.proto describes the values. */
+export type JobStatus =
+  | "waiting"
+  | "running"
+  | "done"
+  | "dead"
+  | "cancelled"
+  | "expired"
+  | "unknown";
+
+/** The status of a message, and its result once it is done. */
+export interface JobResult {
+  readonly status: JobStatus;
+  /** Undefined unless the status is `done` and the result is not empty. */
+  readonly result: Uint8Array | undefined;
+  readonly progress: string | undefined;
+  readonly failure: string | undefined;
+}
+
+/** When a schedule runs. */
+export type ScheduleTiming = { readonly cron: string } | { readonly everyMs: number };
+
+/** A schedule to put. An undefined or empty `timeZone`, `missed` or `overlap` selects the default. */
+export interface ScheduleInput {
+  readonly timing: ScheduleTiming;
+  readonly timeZone?: string | undefined;
+  readonly message: NewMessage;
+  readonly missed?: string | undefined;
+  readonly overlap?: string | undefined;
+}
+
+/** What a stored schedule sends, and when. */
+export interface ScheduleDefinition extends ScheduleInput {
+  /** Empty for a schedule with an interval. */
+  readonly timeZone: string;
+  readonly missed: "once" | "skip";
+  readonly overlap: "allow" | "skip";
+}
+
+/** A stored schedule and its state. */
+export interface Schedule {
+  readonly name: string;
+  readonly definition: ScheduleDefinition;
+  readonly isPaused: boolean;
+  /** The Unix times of the next runs, at most five. Empty while the schedule is paused. */
+  readonly nextRunsMs: readonly number[];
+  /** The Unix time for which the last message was scheduled. */
+  readonly lastRunMs: number | undefined;
+}
+
+/** The parameters of `putSchedule`. */
+export interface SchedulePut {
+  readonly name: string;
+  readonly definition: ScheduleInput;
+  /** Leaves an existing schedule as it is. */
+  readonly onlyIfMissing?: boolean | undefined;
+}
+
+/** The result of `putSchedule`. */
+export interface SchedulePutResult {
+  readonly outcome: "created" | "updated" | "unchanged";
+  /** Undefined if the schedule was deleted in the meantime. */
+  readonly schedule: Schedule | undefined;
+}
+
+/** Selects a page of schedules. */
+export interface ScheduleQuery {
+  /** Returns only names after this one. */
+  readonly after?: string | undefined;
+  /** 1 … 100. Undefined or 0 means 100. */
+  readonly limit?: number | undefined;
+  /** Returns only the schedule with this name, unless it is empty. */
+  readonly name?: string | undefined;
+}
+
+/** One page of schedules, ordered by name. */
+export interface SchedulePage {
+  readonly schedules: readonly Schedule[];
+  /** Undefined on the last page. */
+  readonly nextAfter: string | undefined;
+}
+
+/** The broker's job control calls. */
+export interface JobApi {
+  /** Removes a waiting message, or a dead letter that is in `queue` or came from it. */
+  cancelMessage(
+    context: CallContext,
+    queue: string,
+    target: MessageTarget,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome>;
+  /** Makes a waiting message available `delayMs` from now. */
+  rescheduleMessage(
+    context: CallContext,
+    queue: string,
+    change: { readonly target: MessageTarget; readonly delayMs: number },
+  ): Promise<ChangeOutcome>;
+  /** Returns one dead letter to its source. `queue` is the dead-letter queue or the source. */
+  retryMessage(
+    context: CallContext,
+    queue: string,
+    messageId: string,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome>;
+  /** Acknowledges one delivery, stores its result and sends the follow-up messages in one step. */
+  complete(context: CallContext, queue: string, completion: Completion): Promise<Completed>;
+  /** Returns the status of a message, after waiting up to `waitMs` for it to end. */
+  getResult(
+    context: CallContext,
+    queue: string,
+    query: { readonly messageId: string; readonly waitMs: number },
+  ): Promise<JobResult>;
+  putSchedule(context: CallContext, queue: string, put: SchedulePut): Promise<SchedulePutResult>;
+  listSchedules(context: CallContext, queue: string, query: ScheduleQuery): Promise<SchedulePage>;
+  /** Deletes a schedule, or fails with SCHEDULE_NOT_FOUND. */
+  deleteSchedule(context: CallContext, queue: string, name: string): Promise<void>;
+  /** Pauses or resumes a schedule. Returns false if it was already in that state. */
+  pauseSchedule(
+    context: CallContext,
+    queue: string,
+    change: { readonly name: string; readonly isPaused: boolean },
+  ): Promise<boolean>;
+  /** Sends a schedule's message now, even if the schedule is paused. */
+  runSchedule(
+    context: CallContext,
+    queue: string,
+    name: string,
+  ): Promise<{ readonly messageId: string }>;
+}

@@ -1,0 +1,216 @@
+/**
+ * Implements `complete`, which acknowledges one delivery, stores its result and sends follow-up messages. The command
+ * goes to the queue or partition that issued the receipt, and that Raft group may know nothing about the targets. The
+ * broker therefore validates every follow-up message first.
+ */
+import { ByteWriter } from "@kqueuey/base";
+import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type {
+  JobMessage,
+  JobOutcome,
+  LeaseReference,
+  QueueAttributes,
+  QueueId,
+  RequestId,
+} from "@kqueuey/queue";
+import { encodeComplete, messageId, requestIdAtPartition } from "@kqueuey/queue";
+import type { CallContext, NewMessage } from "../broker.ts";
+import { queueNotFound, rejectionError } from "../engine-call.ts";
+import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
+import type { QueueCall } from "../message-finder.ts";
+import { NO_LEASE } from "../messages/duplicates.ts";
+import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
+import { hasDrained, holderOf, isDraining } from "../messages/receipt-holders.ts";
+import type { SenderDeps } from "../messages/sender.ts";
+import type { Holder } from "../partitions.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+import { invalidReceipt } from "../receipts.ts";
+import { contentOfMessages, contentOfValues } from "../request-ids.ts";
+import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
+import { requireJobsLevel } from "./job-level.ts";
+import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
+
+/** The queue of a follow-up message. */
+interface Target {
+  readonly target: QueueId;
+  readonly isFifo: boolean;
+}
+
+type FollowUp = JobMessage & Target;
+
+/** The fields of a `complete` command. */
+interface Command {
+  readonly holder: Holder;
+  readonly requestId: RequestId;
+  readonly lease: LeaseReference;
+  readonly result: Uint8Array;
+  readonly messages: readonly FollowUp[];
+}
+
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+const GONE: Completed = { outcome: "gone", messageIds: [] };
+
+/** Serves the broker's `complete` call. */
+export class Completions {
+  readonly #calls: QueueCalls;
+  readonly #deps: SenderDeps;
+
+  constructor(calls: QueueCalls, deps: SenderDeps) {
+    this.#calls = calls;
+    this.#deps = deps;
+  }
+
+  async complete(context: CallContext, queue: string, completion: Completion): Promise<Completed> {
+    await requireJobsLevel(
+      this.#calls.engine,
+      "completing a message with a result or follow-up messages",
+    );
+    checkSizes(completion);
+    const { receiptHandle, result = NO_BYTES, messages } = completion;
+    const lease = this.#calls.secret.get().receipts.read(receiptHandle);
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const call = { context, queue, location };
+      const holder = lease && holderOf(location, lease.queueId);
+      if (lease === undefined || holder === undefined) {
+        await this.#calls.confirmLocation(context, queue, location);
+        const issuer = lease && { id: lease.queueId, signal: context.signal };
+        if (issuer && (await hasDrained(this.#calls.directory, location, issuer))) return GONE;
+        throw invalidReceipt(receiptHandle);
+      }
+      const id = this.#calls.ids.make(context, `complete ${receiptHandle}`, queue, (crc) => {
+        const content = contentOfMessages(
+          messages.map((each) => each.message),
+          crc,
+        );
+        return contentOfValues(
+          messages.map((each) => each.queue),
+          crc,
+          crc(result, content),
+        );
+      });
+      const requestId = requestIdAtPartition(id, location.queueId, holder.queueId);
+      const command = { holder, requestId, lease, result };
+      const followUps = await this.#prepare(call, messages).catch(async (error: unknown) => {
+        // A repeated call must get its original outcome, even if a target has changed or was deleted since.
+        if (await wasApplied(this.#calls, context, holder, requestId)) return undefined;
+        throw error;
+      });
+      if (followUps === undefined)
+        return this.#propose(call, { ...command, lease: NO_LEASE, messages: [] });
+      return this.#propose(call, { messages: followUps, ...command });
+    });
+  }
+
+  /** Validates the follow-up messages and converts them for the command. */
+  async #prepare(
+    call: QueueCall,
+    messages: readonly FollowUpMessage[],
+  ): Promise<readonly FollowUp[]> {
+    const targets = new Map<string, Promise<Target>>();
+    const sentAtMs = this.#deps.wallMs();
+    return Promise.all(
+      messages.map(async ({ queue, message }) => {
+        const target = targets.get(queue) ?? this.#checkTarget(call, queue, messages);
+        targets.set(queue, target);
+        return { ...(await target), ...toJobMessage(message, sentAtMs, call.context.principal) };
+      }),
+    );
+  }
+
+  /** Looks up one target, and validates the messages for it. */
+  async #checkTarget(
+    call: QueueCall,
+    queue: string,
+    all: readonly FollowUpMessage[],
+  ): Promise<Target> {
+    const { directory } = this.#calls;
+    const { signal } = call.context;
+    // A message for a queue that was deleted would be dropped, so a stale replica must not resolve the name.
+    const location =
+      queue === call.queue ? call.location : await directory.findAtLeader(queue, signal);
+    const messages = all.flatMap((each) => (each.queue === queue ? [each.message] : []));
+    const errorOf = (attributes: QueueAttributes): KQueueyError | undefined =>
+      messages.map((message) => validateFollowUp(message, attributes, location)).find(Boolean);
+    let attributes = directory.localAttributes(location);
+    if (
+      attributes === undefined ||
+      messages.some(hasLongDelay) ||
+      errorOf(attributes) !== undefined
+    ) {
+      attributes = (await directory.definitionAtLeader(location, signal))?.attributes;
+      if (attributes === undefined) throw queueNotFound(queue);
+      const error = errorOf(attributes);
+      if (error !== undefined) throw error;
+    }
+    return { target: location.queueId, isFifo: attributes.fifo !== undefined };
+  }
+
+  async #propose(
+    { context, queue, location }: QueueCall,
+    { holder, ...fields }: Command,
+  ): Promise<Completed> {
+    const writer = new ByteWriter();
+    encodeComplete(writer, { queueId: holder.queueId, ...fields }, this.#deps.crc32);
+    const outcome = await this.#calls.propose(
+      context,
+      { group: holder.group, queue },
+      writer.view(),
+    );
+    if (outcome.kind !== "rejected") return this.#completed(asJobOutcome(outcome));
+    const { reason } = outcome;
+    if (reason === "queue-not-found" && isDraining(location, holder)) return GONE;
+    if (reason === "queue-full") {
+      const text =
+        "the queue of a follow-up message has reached its maximum number of messages, so the delivery was not acknowledged: try again once workers have caught up, or raise the maximum";
+      throw new KQueueyError("QUEUE_FULL", text);
+    }
+    if (reason !== "limit-reached") throw rejectionError(reason, queue);
+    const text = `the delivery was not acknowledged, because too many follow-up messages of queue ${queue} are waiting for other Raft groups, or a target has too many slots or message groups: try again later`;
+    throw new KQueueyError("LIMIT_REACHED", text);
+  }
+
+  #completed({ result, messages }: JobOutcome): Completed {
+    if (result === "gone" || result === "stale") return { outcome: result, messageIds: [] };
+    if (result !== "completed") throw unexpectedResult(result);
+    const { bytes: secret } = this.#calls.secret.get();
+    const messageIds = messages.map(({ queueId, sequence }) =>
+      messageId(secret, queueId, sequence),
+    );
+    return { outcome: "effective", messageIds };
+  }
+}
+
+function checkSizes({ result = NO_BYTES, messages }: Completion): void {
+  const bytes = messages.reduce((sum, { message }) => sum + sizeWithAttributes(message), 0);
+  const sizes = [
+    ["the result", result.length, "bytes", JOB_LIMITS.resultBytes.max],
+    ["the call", messages.length, "follow-up messages", JOB_LIMITS.followUpMessages.max],
+    ["the call", bytes, "bytes of follow-up messages", RELAXED_LIMITS.batchBytes.max],
+  ] as const;
+  for (const [subject, size, unit, max] of sizes) {
+    if (size > max)
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        `${subject} has ${size} ${unit}; the maximum is ${max}`,
+      );
+  }
+}
+
+function validateFollowUp(
+  message: NewMessage,
+  attributes: QueueAttributes,
+  location: QueueLocation,
+): KQueueyError | undefined {
+  if (attributes.fifo === undefined && message.deduplicationId !== undefined) {
+    const text =
+      "a follow-up message for a standard queue cannot have a deduplication id, and is sent exactly once without one: remove it";
+    return new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  if ((message.job?.keepResultMs ?? 0) !== 0) {
+    const text =
+      "a follow-up message cannot keep a result: remove keep_result_ms, or send the message in a call of its own";
+    return new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  return validateSingleMessage(message, attributes, location);
+}

@@ -1,0 +1,29 @@
+/** Guards the calls that use job control, which earlier releases cannot read. */
+import { JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
+import { CATALOGUE } from "../queue-directory.ts";
+import { type LevelEngine, requireLevel } from "../settings/feature-level.ts";
+
+/** Returns whether this node knows that the cluster offers job control. */
+export function hasJobsLevel(engine: LevelEngine): boolean {
+  return (engine.replica(CATALOGUE)?.machine.level ?? 1) >= JOBS_LEVEL;
+}
+
+/** Rejects with UNSUPPORTED unless the cluster offers job control. `action` is the subject of the error message. */
+export function requireJobsLevel(engine: LevelEngine, action: string): Promise<void> {
+  const because = "earlier releases do not support job control";
+  return requireLevel(engine, JOBS_LEVEL, { action, because, code: "UNSUPPORTED" });
+}
+
+/** Like `requireJobsLevel`, but resolves with the UNSUPPORTED error, so that a batch can fail only some entries. */
+export function findLevelError(
+  engine: LevelEngine,
+  action: string,
+): Promise<KQueueyError | undefined> {
+  return requireJobsLevel(engine, action).then(
+    () => undefined,
+    (error: unknown) => {
+      if (KQueueyError.is(error) && error.code === "UNSUPPORTED") return error;
+      throw error;
+    },
+  );
+}

@@ -1,0 +1,102 @@
+/** Validates the job options of a message against its queue. */
+import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import { type Partition, PRIORITIES, type JobOptions as StoredOptions } from "@kqueuey/queue";
+import type { NewMessage } from "../broker.ts";
+import type { JobOptions, Priority } from "../job-types.ts";
+import { PRINTABLE_ID } from "./job-attributes.ts";
+
+/** What decides which job options a queue supports. */
+export interface QueueKind {
+  readonly isFifo: boolean;
+  readonly isPartitioned: boolean;
+}
+
+/** The reason why a FIFO queue refuses a priority. */
+export const NO_FIFO_PRIORITIES =
+  "FIFO queues do not support priorities, because they deliver in the order of sending: use a standard queue";
+
+/** Returns whether a message has a job option with a value other than its default. */
+export function hasJobOptions({ job }: NewMessage): boolean {
+  if (job === undefined) return false;
+  const { priority = "", ttlMs = 0, slot = "", maxDelayMs, keepResultMs = 0 } = job;
+  const isNormal = priority === "" || priority === "normal";
+  return !isNormal || ttlMs !== 0 || slot !== "" || maxDelayMs !== undefined || keepResultMs !== 0;
+}
+
+/** Returns whether a message names a slot. */
+export function hasSlot({ job }: NewMessage): boolean {
+  return (job?.slot ?? "") !== "";
+}
+
+/** Returns the kind of a queue. The name of a FIFO queue always ends with `.fifo`. */
+export function kindOf({
+  queue,
+  location,
+}: {
+  readonly queue: string;
+  readonly location: { readonly partitions?: readonly Partition[] | undefined };
+}): QueueKind {
+  return { isFifo: queue.endsWith(".fifo"), isPartitioned: location.partitions !== undefined };
+}
+
+/** Returns a message's valid job options in the state machine's form, in which a default is undefined. */
+export function storedOptionsOf(message: NewMessage | undefined): StoredOptions {
+  const job = message?.job ?? {};
+  const priority = priorityOf(job);
+  return {
+    priority: priority === "normal" ? undefined : priority,
+    ttlMs: job.ttlMs === 0 ? undefined : job.ttlMs,
+    slot: job.slot === "" ? undefined : job.slot,
+    maxDelayMs: job.maxDelayMs,
+    keepResultMs: job.keepResultMs === 0 ? undefined : job.keepResultMs,
+  };
+}
+
+function priorityOf({ priority }: JobOptions): Priority {
+  return PRIORITIES.find((each) => each === priority) ?? "normal";
+}
+
+/** Returns an error if a message's job options are invalid, or if its queue does not support them. */
+export function validateJobOptions({ job }: NewMessage, kind: QueueKind): KQueueyError | undefined {
+  if (job === undefined) return undefined;
+  const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, kind);
+  return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
+}
+
+/** Returns why a text is not a slot name, or undefined if it is one. */
+export function describeInvalidSlot(slot: string): string | undefined {
+  if (PRINTABLE_ID.test(slot)) return undefined;
+  return `slot must have 1 to ${JOB_LIMITS.slotLength.max} printable ASCII characters (! to ~)`;
+}
+
+/** Returns why a queue cannot have slots, or undefined if it can. */
+export function describeUnsupportedSlot({ isFifo, isPartitioned }: QueueKind): string | undefined {
+  if (isFifo) {
+    return "FIFO queues do not support slots, because replacing a message would change the order of its group: use a standard queue";
+  }
+  if (!isPartitioned) return undefined;
+  return "partitioned queues do not support slots, because the messages of a slot could be in different partitions: use a queue without partitions";
+}
+
+function describeInvalidOption(job: JobOptions): string | undefined {
+  const { priority = "", ttlMs = 0, slot = "", maxDelayMs, keepResultMs = 0 } = job;
+  if (priority !== "" && priority !== priorityOf(job)) {
+    return `priority is ${JSON.stringify(priority.slice(0, 40))}; it must be high, normal or low`;
+  }
+  if (maxDelayMs !== undefined && slot === "") {
+    return "max_delay_ms applies only to a message with a slot: set a slot, or remove it";
+  }
+  return (
+    (ttlMs === 0 ? undefined : describeOutOfRange("ttl_ms", ttlMs, JOB_LIMITS.ttlMs)) ??
+    (slot === "" ? undefined : describeInvalidSlot(slot)) ??
+    describeOutOfRange("max_delay_ms", maxDelayMs ?? 0, JOB_LIMITS.maxDelayMs) ??
+    (keepResultMs === 0
+      ? undefined
+      : describeOutOfRange("keep_result_ms", keepResultMs, JOB_LIMITS.keepResultMs))
+  );
+}
+
+function describeUnsupportedOption(job: JobOptions, kind: QueueKind): string | undefined {
+  if (kind.isFifo && priorityOf(job) !== "normal") return NO_FIFO_PRIORITIES;
+  return job.slot === undefined || job.slot === "" ? undefined : describeUnsupportedSlot(kind);
+}

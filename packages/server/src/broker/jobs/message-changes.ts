@@ -1,0 +1,213 @@
+/**
+ * Cancels, reschedules and retries single messages. A command names a message by its sequence number, so an id is first
+ * resolved with a read. If the message moves before the command arrives, the id is resolved again.
+ *
+ * One call may therefore send several commands. The request id of each is derived from the queue or partition that
+ * gets it, and from the number of commands that the call has sent there before. A repeated call looks for these ids
+ * before it acts, because the message that an earlier attempt changed is gone or somewhere else.
+ */
+import { ByteWriter } from "@kqueuey/base";
+import { describeOutOfRange, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  encodeChangeMessage,
+  type JobResult,
+  type MessageView,
+  type QueueId,
+  type RequestId,
+} from "@kqueuey/queue";
+import type { CallContext } from "../call-context.ts";
+import { ifAppliedToDeletedQueue } from "../engine-call.ts";
+import type { ChangeOutcome, MessageTarget, QueueAccessCheck } from "../job-api.ts";
+import {
+  type FoundMessage,
+  findMessage,
+  locateDeadLetterQueue,
+  parseMessageId,
+  type QueueCall,
+} from "../message-finder.ts";
+import { type Holder, holdersOf } from "../partitions.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
+import { requireJobsLevel } from "./job-level.ts";
+import { describeInvalidSlot, describeUnsupportedSlot, kindOf } from "./job-options.ts";
+
+/** A request to change one message. */
+export interface MessageChange {
+  readonly action: "cancel" | "reschedule" | "retry";
+  readonly target: MessageTarget;
+  readonly delayMs?: number;
+  readonly checkAccess?: QueueAccessCheck | undefined;
+}
+
+/** One attempt of a call that changes a message. */
+interface ChangeCall extends QueueCall {
+  readonly change: MessageChange;
+  /** The number of commands that the call has sent to each queue or partition, including its earlier attempts. */
+  readonly sent: Map<QueueId, number>;
+}
+
+/** How often one call resolves an id. Each repeat means that the message has moved during the call. */
+const LOOKUPS_MAX = 4;
+/** No message has this sequence number, so a command with it can only return the outcome of an earlier one. */
+const NO_MESSAGE = 0;
+const ACTIONS = { cancel: "cancelling", reschedule: "rescheduling", retry: "retrying" } as const;
+
+/** Serves the broker's calls that change one message. */
+export class MessageChanges {
+  readonly #calls: QueueCalls;
+
+  constructor(calls: QueueCalls) {
+    this.#calls = calls;
+  }
+
+  async change(context: CallContext, queue: string, change: MessageChange): Promise<ChangeOutcome> {
+    await requireJobsLevel(this.#calls.engine, `${ACTIONS[change.action]} a message`);
+    const { target, delayMs = 0 } = change;
+    const problem = describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
+    if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
+    return this.#calls.onQueue(context, queue, (location) => {
+      const call = { context, queue, location, change, sent: new Map<QueueId, number>() };
+      return "slot" in target
+        ? this.#changeBySlot(call, target.slot)
+        : this.#changeById(call, parseMessageId(target.messageId));
+    });
+  }
+
+  async #changeBySlot(call: ChangeCall, slot: string): Promise<ChangeOutcome> {
+    const problem = describeInvalidSlot(slot) ?? describeUnsupportedSlot(kindOf(call));
+    if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
+    const result = await this.#propose(call, call.location, slot).catch(
+      ifAppliedToDeletedQueue<JobResult>("gone"),
+    );
+    return outcomeOf(call, result);
+  }
+
+  async #changeById(call: ChangeCall, id: Uint8Array): Promise<ChangeOutcome> {
+    let found = await this.#find(call, id);
+    // This follows the lookup, so that it also sees an earlier attempt that was applied during the lookup.
+    const earlier = await this.#earlierResult(call);
+    if (earlier !== undefined) return outcomeOf(call, earlier);
+    for (let lookups = 1; found !== undefined; lookups++) {
+      const refusal = await this.#check(call, found);
+      if (refusal !== undefined) return refusal;
+      const result = await this.#propose(call, found.where, found.message.sequence);
+      if (result !== "gone") return outcomeOf(call, result);
+      if (lookups === LOOKUPS_MAX) return "moving";
+      found = await this.#find(call, id);
+    }
+    return "gone";
+  }
+
+  /** Finds a message that is in the queue, or that the queue has dead-lettered. */
+  async #find(call: ChangeCall, id: Uint8Array): Promise<Located | undefined> {
+    const { context, queue, location } = call;
+    let found = await findMessage(this.#calls, call, id);
+    if (found.response.message === undefined) {
+      await this.#calls.confirmPartitions(context, queue, location);
+      // The lookup reads one Raft group after the other, so it can miss a dead letter that is just returning.
+      if (this.#calls.engine.layout !== undefined) found = await findMessage(this.#calls, call, id);
+    }
+    const message = found.response.message?.view;
+    if (message === undefined) return undefined;
+    const { deadLetterQueue } = found.response.why;
+    const isForeign = deadLetterQueue !== undefined && message.sourceQueue !== location.queueId;
+    return isForeign ? undefined : { message, deadLetterQueue, where: found.where };
+  }
+
+  /** Authorizes the queues that the lookup has discovered. Returns the outcome if the action does not apply. */
+  async #check(
+    call: ChangeCall,
+    { message, deadLetterQueue }: Located,
+  ): Promise<ChangeOutcome | undefined> {
+    const { action, checkAccess } = call.change;
+    const source = message.sourceQueue;
+    if (action === "reschedule") return source === undefined ? undefined : "dead_letter";
+    const { directory } = this.#calls;
+    const { signal } = call.context;
+    if (deadLetterQueue !== undefined) {
+      const holder = await directory.locate(deadLetterQueue, signal);
+      if (holder === undefined) return "gone";
+      checkAccess?.(holder.name, "holder");
+    }
+    if (action === "cancel") return undefined;
+    if (source === undefined) return message.state === "moving" ? "moving" : "not_dead_letter";
+    const destination = await directory.locate(source, signal);
+    if (destination === undefined) throw sourceGoneError();
+    checkAccess?.(destination.name, "destination");
+    return undefined;
+  }
+
+  /** Returns the result of an earlier attempt of the call that found the message, and records what it has sent. */
+  async #earlierResult(call: ChangeCall): Promise<JobResult | undefined> {
+    if (!mayBeRetry(call.context)) return undefined;
+    const deadLetters =
+      call.change.action === "reschedule"
+        ? undefined
+        : await locateDeadLetterQueue(this.#calls, call);
+    const holders = [call.location, deadLetters].flatMap((each) => (each ? holdersOf(each) : []));
+    const results = holders.map(async (holder) => {
+      while (await wasApplied(this.#calls, call.context, holder, this.#requestId(call, holder))) {
+        const result = await this.#propose(call, holder, NO_MESSAGE);
+        if (result !== "gone") return result;
+      }
+      return undefined;
+    });
+    return (await Promise.all(results)).find((result) => result !== undefined);
+  }
+
+  async #propose(call: ChangeCall, holder: Holder, message: number | string): Promise<JobResult> {
+    const { context, queue, change, sent } = call;
+    const { group, queueId } = holder;
+    const { action, delayMs } = change;
+    const writer = new ByteWriter();
+    encodeChangeMessage(writer, {
+      requestId: this.#requestId(call, holder),
+      queueId,
+      action,
+      message,
+      delayMs,
+    });
+    sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
+    return asJobOutcome(await this.#calls.command(context, { group, queue }, writer.view())).result;
+  }
+
+  /** Returns the request id of the call's next command for a queue or partition. */
+  #requestId({ context, queue, change, sent }: ChangeCall, { queueId }: Holder): RequestId {
+    const { action, target, delayMs } = change;
+    const which =
+      "slot" in target ? [target.slot] : [target.messageId, queueId, sent.get(queueId) ?? 0];
+    return this.#calls.ids.make(context, JSON.stringify([action, delayMs, ...which]), queue);
+  }
+}
+
+/** A message that a lookup has found. */
+interface Located extends Pick<FoundMessage, "where"> {
+  readonly message: Pick<MessageView, "sequence" | "state" | "sourceQueue">;
+  /** Set if the message is in the dead-letter queue of the queue that the call names. */
+  readonly deadLetterQueue: QueueId | undefined;
+}
+
+const OUTCOMES: Partial<Record<JobResult, ChangeOutcome>> = {
+  cancelled: "cancelled",
+  rescheduled: "rescheduled",
+  retried: "retried",
+  "in-flight": "in_flight",
+  moving: "moving",
+  gone: "gone",
+  "not-dead-letter": "not_dead_letter",
+};
+
+function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutcome {
+  const outcome = OUTCOMES[result];
+  if (outcome !== undefined) return outcome;
+  if (result === "source-gone") throw sourceGoneError();
+  if (result !== "too-late") throw unexpectedResult(result);
+  const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: use a shorter delay, or set a longer retention`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function sourceGoneError(): KQueueyError {
+  const text =
+    "the queue from which this dead letter came was deleted or cannot take it back: use a move task to send it to another queue";
+  return new KQueueyError("QUEUE_NOT_FOUND", text);
+}

@@ -1,0 +1,88 @@
+/** Reads stored schedules from their leader, and converts them for the broker's callers. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { JOB_LIMITS } from "@kqueuey/contract";
+import { NEVER, type ScheduleView } from "@kqueuey/queue";
+import { isRetryTime } from "@kqueuey/replica";
+import { nodeCalendar } from "../../host/calendar.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
+import type { Schedule } from "../job-api.ts";
+import type { QueueCall } from "../message-finder.ts";
+import { holderOf } from "../messages/receipt-holders.ts";
+import type { Holder } from "../partitions.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+import { fromJobMessage } from "./job-messages.ts";
+
+/** The number of future runs that a schedule shows. */
+const NEXT_RUNS = 5;
+/** The number of cron schedules that a listing evaluates before it lets other work run. Each can take 2 ms. */
+const CRONS_PER_TURN = 4;
+
+/**
+ * Returns where a queue's schedules are stored. A partitioned queue normally has no such place, but a schedule that was
+ * created while its queue was being partitioned stays in the original partition until it is deleted.
+ */
+export function scheduleHolderOf(location: QueueLocation): Holder | undefined {
+  return holderOf(location, location.queueId);
+}
+
+/** Reads the schedule with a name, or else a page of schedules. */
+export async function readSchedules(
+  { engine }: QueueCalls,
+  { context, queue, location }: QueueCall,
+  query: { readonly name?: string; readonly after?: string; readonly limit?: number },
+): Promise<{ readonly schedules: readonly ScheduleView[]; readonly hasMore: boolean }> {
+  const holder = scheduleHolderOf(location);
+  if (holder === undefined) return { schedules: [], hasMore: false };
+  const { name = "", after = "", limit = JOB_LIMITS.scheduleListLimit.max } = query;
+  const { group, queueId } = holder;
+  const reply = await callEngine(engine, group, {
+    kind: "schedules",
+    queueId,
+    name,
+    after,
+    limit,
+    caller: context.signal,
+  });
+  if (reply.kind !== "schedules") throw unexpectedReply(reply);
+  if (reply.schedules === undefined) throw queueNotFound(queue);
+  return { schedules: reply.schedules, hasMore: reply.hasMore };
+}
+
+/** Converts stored schedules, and computes their next runs. */
+export async function toSchedules(
+  views: readonly ScheduleView[],
+  nowMs: number,
+): Promise<readonly Schedule[]> {
+  const schedules: Schedule[] = [];
+  let crons = 0;
+  for (const view of views) {
+    const { cron, everyMs, timeZone, missed, overlap, message } = view.definition;
+    if (cron !== "" && ++crons % CRONS_PER_TURN === 0) await nextTurn();
+    const timing = cron === "" ? { everyMs } : { cron };
+    schedules.push({
+      name: view.name,
+      definition: { timing, timeZone, missed, overlap, message: fromJobMessage(message) },
+      isPaused: view.isPaused,
+      nextRunsMs: view.isPaused ? [] : nextRuns(view, nowMs),
+      lastRunMs: view.lastTickMs === 0 ? undefined : view.lastTickMs,
+    });
+  }
+  return schedules;
+}
+
+function nextRuns(
+  { definition, fromMs, nextTickMs }: ScheduleView,
+  nowMs: number,
+): readonly number[] {
+  const { cron, timeZone, everyMs } = definition;
+  const after = (ms: number): number =>
+    cron === "" ? ms + everyMs : (nodeCalendar.next(cron, timeZone, ms) ?? NEVER);
+  let atMs = nextTickMs;
+  // The leader plans the first tick of a new schedule only after the schedule has been stored.
+  if (nextTickMs === 0) atMs = after(fromMs);
+  else if (isRetryTime(definition, nextTickMs)) atMs = after(nowMs);
+  const runs: number[] = [];
+  while (atMs < NEVER && runs.push(atMs) < NEXT_RUNS) atMs = after(atMs);
+  return runs;
+}

@@ -1,0 +1,215 @@
+/** Puts, lists, pauses, runs and deletes schedules. The leader of the queue's Raft group fires their ticks. */
+import { ByteWriter } from "@kqueuey/base";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import type { JobResult, RequestId, ScheduleView } from "@kqueuey/queue";
+import {
+  encodeChangeSchedule,
+  encodeFireSchedule,
+  encodePutSchedule,
+  messageId,
+} from "@kqueuey/queue";
+import type { CallContext } from "../call-context.ts";
+import { ifAppliedToDeletedQueue, OutdatedLocationError, rejectionError } from "../engine-call.ts";
+import type {
+  ScheduleDefinition,
+  SchedulePage,
+  SchedulePut,
+  SchedulePutResult,
+  ScheduleQuery,
+} from "../job-api.ts";
+import type { QueueCall } from "../message-finder.ts";
+import type { SenderDeps } from "../messages/sender.ts";
+import type { Holder } from "../partitions.ts";
+import type { QueueCalls } from "../queue-calls.ts";
+import { contentOfMessages, contentOfValues } from "../request-ids.ts";
+import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
+import { requireJobsLevel } from "./job-level.ts";
+import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
+import { checkScheduleInput, checkScheduleName } from "./schedule-definitions.ts";
+import { readSchedules, scheduleHolderOf, toSchedules } from "./schedule-views.ts";
+
+/** How often `run` reads a schedule. Each repeat means that the schedule has changed during the call. */
+const READS_MAX = 4;
+const ACTION = "managing schedules";
+
+/** Serves the broker's calls on schedules. */
+export class Schedules {
+  readonly #calls: QueueCalls;
+  readonly #deps: SenderDeps;
+
+  constructor(calls: QueueCalls, deps: SenderDeps) {
+    this.#calls = calls;
+    this.#deps = deps;
+  }
+
+  async put(caller: CallContext, queue: string, put: SchedulePut): Promise<SchedulePutResult> {
+    await requireJobsLevel(this.#calls.engine, ACTION);
+    const { name, onlyIfMissing = false } = put;
+    const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      const call = { context, queue, location };
+      if (location.partitions !== undefined) {
+        await this.#calls.confirmLocation(context, queue, location);
+        const text = `partitioned queues do not support schedules, because no single partition owns the queue: put the schedule on a queue without partitions`;
+        throw new KQueueyError("INVALID_ARGUMENT", text);
+      }
+      const attributes = await this.#calls.directory.attributesAtLeader(
+        queue,
+        location,
+        context.signal,
+      );
+      const error = validateSingleMessage(definition.message, attributes, location);
+      if (error !== undefined) throw error;
+      const outcome = await this.#store(call, { name, onlyIfMissing, definition });
+      const { schedules } = await readSchedules(this.#calls, call, { name });
+      const [schedule] = await toSchedules(schedules, this.#deps.wallMs());
+      return { outcome, schedule };
+    });
+  }
+
+  async #store(
+    { context, queue, location: { group, queueId } }: QueueCall,
+    {
+      name,
+      onlyIfMissing,
+      definition,
+    }: {
+      readonly name: string;
+      readonly onlyIfMissing: boolean;
+      readonly definition: ScheduleDefinition;
+    },
+  ): Promise<SchedulePutResult["outcome"]> {
+    const { timing, message, ...rules } = definition;
+    const requestId = this.#calls.ids.make(context, `putSchedule ${name}`, queue, (crc) =>
+      contentOfValues([timing, rules, onlyIfMissing], crc, contentOfMessages([message], crc)),
+    );
+    const stored = {
+      cron: "",
+      everyMs: 0,
+      ...timing,
+      ...rules,
+      message: toJobMessage(message, this.#deps.wallMs(), context.principal),
+    };
+    const writer = new ByteWriter();
+    encodePutSchedule(
+      writer,
+      { requestId, queueId, name, onlyIfMissing, definition: stored },
+      this.#deps.crc32,
+    );
+    const outcome = await this.#calls.propose(context, { group, queue }, writer.view());
+    if (outcome.kind === "rejected") {
+      if (outcome.reason === "moved") throw new OutdatedLocationError(queue);
+      if (outcome.reason !== "limit-reached") throw rejectionError(outcome.reason, queue);
+      const text = `queue ${queue} has reached the limit of 100,000 schedules, or its Raft group that of 128 MiB of schedules: delete some`;
+      throw new KQueueyError("LIMIT_REACHED", text);
+    }
+    const { result } = asJobOutcome(outcome);
+    if (result === "created" || result === "updated" || result === "unchanged") return result;
+    throw unexpectedResult(result);
+  }
+
+  async list(context: CallContext, queue: string, query: ScheduleQuery): Promise<SchedulePage> {
+    await requireJobsLevel(this.#calls.engine, ACTION);
+    const { name = "", after = "", limit: given = 0 } = query;
+    const limit = given === 0 ? JOB_LIMITS.scheduleListLimit.max : given;
+    const problem = describeOutOfRange("limit", limit, JOB_LIMITS.scheduleListLimit);
+    if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
+    for (const text of [name, after]) if (text !== "") checkScheduleName(text);
+    const { schedules, hasMore } = await this.#calls.onQueue(context, queue, (location) =>
+      readSchedules(this.#calls, { context, queue, location }, { name, after, limit }),
+    );
+    const nextAfter = hasMore ? schedules.at(-1)?.name : undefined;
+    return { schedules: await toSchedules(schedules, this.#deps.wallMs()), nextAfter };
+  }
+
+  /** Returns false if the schedule was already in the requested state. */
+  async change(
+    context: CallContext,
+    queue: string,
+    { name, action }: { readonly name: string; readonly action: "delete" | "pause" | "resume" },
+  ): Promise<boolean> {
+    await requireJobsLevel(this.#calls.engine, ACTION);
+    checkScheduleName(name);
+    const changed = this.#calls.onQueue(context, queue, async (location): Promise<JobResult> => {
+      const holder = scheduleHolderOf(location);
+      if (holder === undefined) return "gone";
+      const { group, queueId } = holder;
+      const requestId = this.#calls.ids.make(context, `${action}Schedule ${name}`, queue);
+      const writer = new ByteWriter();
+      encodeChangeSchedule(writer, { requestId, queueId, name, action });
+      return asJobOutcome(await this.#calls.command(context, { group, queue }, writer.view()))
+        .result;
+    });
+    const result = await changed.catch(ifAppliedToDeletedQueue("updated"));
+    if (result === "gone") throw scheduleNotFound(queue, name);
+    return result === "updated";
+  }
+
+  async run(
+    caller: CallContext,
+    queue: string,
+    name: string,
+  ): Promise<{ readonly messageId: string }> {
+    await requireJobsLevel(this.#calls.engine, ACTION);
+    checkScheduleName(name);
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      const holder = scheduleHolderOf(location);
+      if (holder === undefined) throw scheduleNotFound(queue, name);
+      const requestId = this.#calls.ids.make(context, `runSchedule ${name}`, queue);
+      for (let reads = 0; reads < READS_MAX; reads++) {
+        const [view] = (await readSchedules(this.#calls, { context, queue, location }, { name }))
+          .schedules;
+        if (view === undefined && !(await wasApplied(this.#calls, context, holder, requestId)))
+          throw scheduleNotFound(queue, name);
+        const command = this.#encodeRun({ holder, requestId, name }, view);
+        const outcome = await this.#calls.commandUnless("not-as-expected", context, {
+          group: holder.group,
+          queue,
+          command,
+        });
+        if (outcome === undefined) continue;
+        const [sent] = asJobOutcome(outcome).messages;
+        if (sent === undefined) throw scheduleNotFound(queue, name);
+        return {
+          messageId: messageId(this.#calls.secret.get().bytes, sent.queueId, sent.sequence),
+        };
+      }
+      throw new KQueueyError(
+        "UNAVAILABLE",
+        `schedule ${name} of queue ${queue} is being changed: try again`,
+      );
+    });
+  }
+
+  /** Without a view, the command matches no version of the schedule. It only returns an earlier attempt's outcome. */
+  #encodeRun(
+    {
+      holder: { queueId },
+      requestId,
+      name,
+    }: { readonly holder: Holder; readonly requestId: RequestId; readonly name: string },
+    view: ScheduleView | undefined,
+  ): Uint8Array {
+    const nowMs = this.#deps.wallMs();
+    const message =
+      view?.definition.message ??
+      toJobMessage({ body: new Uint8Array(0), attributes: [] }, nowMs, "");
+    const tick = {
+      name,
+      mode: "manual",
+      version: view?.version ?? 0,
+      tickMs: Math.floor(nowMs),
+      nextMs: 0,
+    } as const;
+    const writer = new ByteWriter();
+    encodeFireSchedule(writer, { requestId, queueId, message, nowMs, ...tick }, this.#deps.crc32);
+    return writer.view();
+  }
+}
+
+function scheduleNotFound(queue: string, name: string): KQueueyError {
+  return new KQueueyError(
+    "SCHEDULE_NOT_FOUND",
+    `queue ${queue} has no schedule named ${name}: list its schedules to check the name`,
+  );
+}

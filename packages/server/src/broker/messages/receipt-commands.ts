@@ -1,0 +1,149 @@
+/** Chooses and encodes the commands that release leases or report progress. */
+import { type ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { LeaseReference, QueueId, RequestId } from "@kqueuey/queue";
+import {
+  DEAD_LETTER_NOW,
+  encodeExtendJobs,
+  encodeFail,
+  encodeRelease,
+  encodeReleaseJobs,
+  FAILURE_BYTES_MAX,
+  NO_REQUEST_ID,
+} from "@kqueuey/queue";
+import type { LeaseExtension, LeaseRelease } from "../broker.ts";
+import type { QueueLocation } from "../queue-directory.ts";
+
+/** One action on a batch of receipts. */
+export interface ReceiptAction {
+  readonly action: string;
+  readonly handles: readonly string[];
+  /** The content that the request id covers. Defaults to the handles. */
+  readonly content?: unknown;
+  readonly encode: Encode;
+  /** A fallback command, proposed if the leader rejects the first one with "wrong-state". */
+  readonly fallback?: Encode;
+  /** Returns the error of an entry that must be left out of the command. */
+  readonly validate?: (position: number, location: QueueLocation) => KQueueyError | undefined;
+}
+
+/** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
+export type Encode = (
+  writer: ByteWriter,
+  command: ReceiptCommand,
+  positions: readonly number[],
+) => void;
+
+/** The fields that all receipt commands have. */
+export interface ReceiptCommand {
+  readonly requestId: RequestId;
+  readonly queueId: QueueId;
+  readonly leases: readonly LeaseReference[];
+}
+
+/** Describes an extension that also stores progress reports. */
+export function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
+  return {
+    action: "extendJobs",
+    handles: entries.map((entry) => entry.receiptHandle),
+    content: entries,
+    encode: (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => {
+        const { visibilityTimeoutMs: ms = 0, progress = "" } = entries[positions[i] ?? 0] ?? {};
+        return { ms, progress: truncateText(progress), ...lease };
+      });
+      encodeExtendJobs(writer, { ...command, leases });
+    },
+  };
+}
+
+/** Describes a release without job control. */
+export function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
+  const release: Encode = (writer, command, positions) => {
+    const leases = command.leases.map((lease, i) => {
+      return { ms: entries[positions[i] ?? 0]?.delayMs ?? 0, ...lease };
+    });
+    encodeRelease(writer, { ...command, leases });
+  };
+  const common = { handles: entries.map((entry) => entry.receiptHandle), content: entries };
+  const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
+  if (!isFailure) return { action: "release", encode: release, ...common };
+  return {
+    action: "fail",
+    ...common,
+    encode: (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => {
+        const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
+        return {
+          ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
+          failure: truncateText(failure),
+          ...lease,
+        };
+      });
+      encodeFail(writer, { ...command, leases });
+    },
+    // While some node runs a version without failure reasons, the leader rejects `fail`, and a plain release is used
+    // instead. The release has no request id, because the id belongs to the rejected command.
+    fallback: (writer, command, positions) =>
+      release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
+  };
+}
+
+/** Returns whether a release cannot be carried out below the feature level of job control. */
+export function needsJobsLevel({ delayMs, holdGroupMs = 0 }: LeaseRelease): boolean {
+  return delayMs > RELAXED_LIMITS.delayMs.max || holdGroupMs !== 0;
+}
+
+/** Describes a release with long delays, the queue's retry policy or holds of message groups. */
+export function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
+  const entryAt = (position: number | undefined): LeaseRelease =>
+    must(entries[position ?? 0], "an entry");
+  return {
+    action: "releaseJobs",
+    handles: entries.map((entry) => entry.receiptHandle),
+    content: entries,
+    validate: (position, location) => validateJobRelease(entryAt(position), location),
+    encode: (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => {
+        const {
+          delayMs,
+          failure = "",
+          isFinal,
+          useRetryPolicy,
+          holdGroupMs = 0,
+        } = entryAt(positions[i]);
+        return {
+          ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
+          usesRetryPolicy: useRetryPolicy === true,
+          holdGroupMs,
+          failure: truncateText(failure),
+          ...lease,
+        };
+      });
+      encodeReleaseJobs(writer, { ...command, leases });
+    },
+  };
+}
+
+function validateJobRelease(
+  { delayMs, holdGroupMs = 0 }: LeaseRelease,
+  { partitions }: QueueLocation,
+): KQueueyError | undefined {
+  let problem =
+    describeOutOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??
+    describeOutOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs);
+  if (holdGroupMs > 0 && partitions !== undefined) {
+    problem ??=
+      "partitioned queues do not support holding a message group, because its messages can be in several partitions: release the message with a delay instead";
+  }
+  return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
+}
+
+/** Truncates a failure reason or a progress report to the stored maximum, at a UTF-8 character boundary. */
+function truncateText(text: string): string {
+  const bytes = encodeUtf8(text);
+  if (bytes.length <= FAILURE_BYTES_MAX) return text;
+  let end = FAILURE_BYTES_MAX;
+  while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return decodeUtf8(bytes.subarray(0, end)) ?? "";
+}

@@ -1,0 +1,26 @@
+/** The message type that sends, schedules and follow-up messages share. */
+import type { JobOptions } from "./job-types.ts";
+
+/** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
+export interface MessageAttribute {
+  readonly name: string;
+  readonly type: string;
+  /** UTF-8 for String and Number, raw bytes for Binary. */
+  readonly value: Uint8Array;
+}
+
+/** A message to be sent. */
+export interface NewMessage {
+  readonly body: Uint8Array;
+  /** MD5 of the body, 16 bytes, when the API has computed it already. */
+  readonly bodyMd5?: Uint8Array;
+  /** Defaults to the queue's delay. */
+  readonly delayMs?: number;
+  readonly attributes: readonly MessageAttribute[];
+  readonly traceHeader?: string;
+  /** 1 to 128 characters. Required for FIFO queues. */
+  readonly groupId?: string;
+  /** 1 to 128 characters. Messages with the same id are stored only once, in both FIFO and standard queues. */
+  readonly deduplicationId?: string;
+  readonly job?: JobOptions | undefined;
+}

@@ -1,0 +1,206 @@
+/** Tests reading a file of declared queues: its values, the ways in which people save it, and its errors. */
+import { errorMessage } from "@kqueuey/contract";
+import { describe, expect, test } from "vitest";
+import { DECLARATIONS_BYTES_MAX, type DeclaredQueue, readDeclarations } from "./declarations.ts";
+
+function read(content: string | Uint8Array): readonly DeclaredQueue[] {
+  const bytes = typeof content === "string" ? Buffer.from(content) : content;
+  return readDeclarations("q.yaml", () => bytes).queues;
+}
+
+function errorOf(content: string | Uint8Array): string {
+  try {
+    read(content);
+  } catch (error) {
+    expect(error).toMatchObject({ code: "CONFIG_INVALID" });
+    return errorMessage(error);
+  }
+  throw new Error("the file was accepted");
+}
+
+const SAMPLE = `queues:
+  orders:
+    visibilityTimeout: 2m  # Größe
+    schedules:
+      nightly:
+        cron: "0 3 * * *"
+        body: |
+          größer
+          zwei
+`;
+
+describe("a valid file", () => {
+  test("settings become attributes, with the defaults of their parts filled in", () => {
+    const [, orders] = read(`queues:
+  orders:
+    visibilityTimeout: 1.5m
+    maximumMessageSize: 64KiB
+    deadLetter: { queue: failed, maximumReceives: 5 }
+    retry: { delay: 10s, factor: 1.5 }
+    limit: { rate: 600/m, inFlight: 5 }
+    groupOverrides: { big: { rate: 5/s, burst: 1 }, internal: off }
+    maxMessages: 100
+    strictPriority: yes
+  failed:
+`);
+    expect(orders?.attributes).toStrictEqual({
+      visibilityTimeoutMs: 90_000,
+      maximumMessageBytes: 65_536,
+      deadLetter: { queue: "failed", maximumReceives: 5 },
+      jobs: {
+        retry: { initialMs: 10_000, maxMs: 3_600_000, factor: 1.5, jitterPercent: 20 },
+        limit: { inFlight: 5, rate: { count: 600, perMs: 60_000, burst: 10 } },
+        groupOverrides: new Map([
+          ["big", { inFlight: 0, rate: { count: 5, perMs: 1_000, burst: 1 } }],
+          ["internal", { inFlight: 0 }],
+        ]),
+        maxMessages: 100,
+        strictPriority: true,
+      },
+    });
+  });
+
+  test("a setting that is off differs from one that is left out", () => {
+    const [queue] = read("queues:\n  a: { deadLetter: off, limit: off, maxMessages: off }");
+    expect(queue?.attributes).toStrictEqual({
+      deadLetter: undefined,
+      jobs: { limit: undefined, maxMessages: undefined },
+    });
+  });
+
+  test("every queue comes after its dead-letter queue, whatever the order in the file", () => {
+    const to = (queue: string): string => `{ deadLetter: { queue: ${queue}, maximumReceives: 1 } }`;
+    const queues = read(
+      `queues:\n  a: ${to("b")}\n  d: ${to("b")}\n  b: ${to("c")}\n  c: ${to("c")}`,
+    );
+    expect(queues.map(({ name }) => name)).toEqual(["c", "b", "a", "d"]);
+  });
+
+  test("names and bodies that look like numbers, booleans or built-in properties stay as written", () => {
+    const queues = read(
+      "queues:\n  007:\n  no: ~\n  __proto__:\n    schedules:\n      1.10: { every: 1s, body: 1.10 }",
+    );
+    expect(queues.map(({ name }) => name)).toEqual(["007", "no", "__proto__"]);
+    expect(queues[2]?.schedules).toMatchObject([
+      { name: "1.10", definition: { message: { body: "1.10" } } },
+    ]);
+  });
+
+  test("hundreds of queues can merge the settings of an anchor", () => {
+    const others = Array.from({ length: 300 }, (_, at) => `  q${at}: { <<: *base, delay: 2s }\n`);
+    const queues = read(`queues:\n  base: &base { delay: 1s, retention: 1h }\n${others.join("")}`);
+    expect(queues[300]?.attributes).toMatchObject({ delayMs: 2_000, retentionMs: 3_600_000 });
+  });
+
+  test.each<[string, string | Uint8Array]>([
+    ["a byte-order mark", `\uFEFF${SAMPLE}`],
+    ["CRLF line endings", SAMPLE.replaceAll("\n", "\r\n")],
+    ["CR line endings", SAMPLE.replaceAll("\n", "\r")],
+    ["UTF-16LE", Buffer.from(`\uFEFF${SAMPLE}`, "utf16le")],
+    ["UTF-16BE", Buffer.from(`\uFEFF${SAMPLE}`, "utf16le").swap16()],
+    ["tabs as indentation", SAMPLE.replace(/^ +/gm, (spaces) => "\t".repeat(spaces.length / 2))],
+    ["tabs after colons", SAMPLE.replaceAll(": ", ":\t")],
+  ])("a file with %s gives the same queues and lines", (_, content) => {
+    expect(read(content)).toEqual(read(SAMPLE));
+    expect(read(content)[0]?.schedules[0]?.definition.message.body).toBe("größer\nzwei\n");
+  });
+
+  test("in a file that is indented with tabs, a multi-line body keeps its own tabs", () => {
+    const [queue] = read(
+      "queues:\n\ta:\n\t\tschedules:\n\t\t\ts:\n\t\t\t\tevery: 1s\n\t\t\t\tbody: |\n\t\t\t\t\tx\n\t\t\t\t\t\ty\n",
+    );
+    expect(queue?.schedules[0]?.definition.message.body).toBe("x\n\ty\n");
+  });
+});
+
+describe("an invalid file", () => {
+  test.each([
+    ["retension: 1h", "queues.a.retension is an unknown key; did you mean retention?"],
+    ["visibilityTimeout: 30", "queues.a.visibilityTimeout must have a unit"],
+    ["visibilityTimeout: 13h", 'must be from 0s to 12h, not "13h"'],
+    ["maxMessages: 0", "queues.a.maxMessages must be a whole number from 1 to"],
+    ["limit:", "queues.a.limit has no value; write off"],
+    ["limit: 10/s", 'queues.a.limit must have keys (rate, burst, inFlight), not "10/s"'],
+    ["limit: { rate: 10 }", "queues.a.limit.rate must be a whole number per period"],
+    ["limit: { rate: 200000/s }", "queues.a.limit.rate must be at most 100000/s"],
+    ["limit: { burst: 10 }", "queues.a.limit.burst requires a rate"],
+    ["limit: { rate: 1/d, burst: 1000 }", "burst is 1000; it must be a whole number from 1 to 365"],
+    ["groupOverrides: { a b: off }", "queues.a.groupOverrides is invalid"],
+    ["retry: { factor: 2 }", "queues.a.retry.delay is missing"],
+    ["retry: { delay: 1m, maxDelay: 1s }", "maxDelay must not be shorter than the delay"],
+    ["fifo: {}", "queues.a.fifo applies only to a FIFO queue"],
+    ["deadLetter: { queue: x, maximumReceives: 1 }", "names x, which the file does not declare"],
+    ["deadLetter: { queue: f.fifo, maximumReceives: 1 }", "must be a standard queue"],
+    ["schedules: [a]", 'queues.a.schedules must have one "name:" for each entry, not a list'],
+    ["schedules: { s: { body: x } }", "queues.a.schedules.s must have either cron or every"],
+    ["schedules: { s: { cron: 0 3 * * } }", "queues.a.schedules.s.cron is invalid"],
+    ["schedules: { s: { cron: 0 3 30 2 * } }", "never matches a date"],
+    ["schedules: { s: { cron: 0 3 * * *, timeZone: Berlin } }", "s.timeZone is invalid"],
+    ['schedules: { s: { every: 1s, body: {"a": 1} } }', "put JSON in single quotes"],
+    ["schedules: { s: { every: 1s, attributes: { a b: c } } }", "attribute name"],
+    ["schedules: { a b: { every: 1s } }", "the schedule name"],
+    ["delay: */5 * * * *", "a value that starts with * or @ must be in quotes"],
+    ["delay: *short", "the alias *short has no anchor"],
+    ["delay: !Ref Delay", "invalid YAML"],
+    ["delay: {{ .Values.delay }}", "a key must be plain text"],
+    ["receiveWait: 2s", "receiveWait appears twice; the first is on line 4"],
+  ])("the setting `%s` is reported with its line", (setting, expected) => {
+    const message = errorOf(`queues:\n  f.fifo:\n  a:\n    receiveWait: 1s\n    ${setting}\n`);
+    expect(message).toMatch(/^q\.yaml:5: /);
+    expect(message).toContain(expected);
+  });
+
+  test.each([
+    ["", "q.yaml:1: queues is missing"],
+    ["- a", "q.yaml:1: the file must have keys (queues), not a list"],
+    ["queues:\ntopics:", "q.yaml:2: topics is an unknown key; the keys here are queues"],
+    ["queues:\n  a.b:", "q.yaml:2: queues.a.b has an invalid name"],
+    ["queues:\n  a:\n\tb:", "q.yaml:3: this line is indented with a tab, but others with spaces"],
+    ["queues:\n\u00a0\u00a0a:", "q.yaml:2: \u00a0\u00a0a is indented with non-breaking spaces"],
+    [
+      "queues:\n  a:\n    delay:\u00a01s\n    retention: 1h",
+      "q.yaml:3: this line has a non-breaking space",
+    ],
+    ["queues:\n  a:\n    delay:\u00a01s", "which has a non-breaking space"],
+    ["queues:\n  a:\n    delay:", "q.yaml:3: queues.a.delay has no value"],
+    ["```yaml\nqueues:\n```", "q.yaml:1: this line is a Markdown code fence"],
+    ["queues:\n---\nqueues:", "q.yaml:2: a second YAML document starts here"],
+    [
+      "queues:\n  a:\n    partitions: 2\n    maxMessages: 5",
+      "q.yaml:4: queues.a.maxMessages is not",
+    ],
+    ["queues:\n  a.fifo:\n    partitions: 2", "q.yaml:3: queues.a.fifo.partitions requires fifo."],
+    [
+      "queues:\n  a.fifo:\n    schedules:\n      s: { every: 1s }",
+      "q.yaml:4: queues.a.fifo.schedules.s must have a group",
+    ],
+    [
+      "queues:\n  a: { deadLetter: { queue: b, maximumReceives: 1 } }\n  b: { deadLetter: { queue: a, maximumReceives: 1 } }",
+      "q.yaml:3: queues.b.deadLetter.queue names a, whose own dead letters lead back to b",
+    ],
+  ])("the file %j is rejected", (content, expected) => {
+    expect(errorOf(content)).toContain(expected);
+  });
+
+  test("all problems are reported together, in the order of their lines, up to twenty", () => {
+    const queues = Array.from({ length: 22 }, (_, at) => `  q${at}: { delay: soon }\n`);
+    const lines = errorOf(`queues:\n${queues.join("")}colour: red`).split("\n  ");
+    expect(lines).toHaveLength(22);
+    expect([lines[0], lines[1]?.slice(0, 9), lines.at(-1)]).toEqual([
+      "23 problems:",
+      "q.yaml:2:",
+      "and 3 more",
+    ]);
+  });
+
+  test("control characters of a key do not reach the terminal", () => {
+    expect(errorOf('"\\e[2J": 1\nqueues:')).toContain("q.yaml:1: \uFFFD[2J is an unknown key");
+  });
+
+  test("a file in another encoding, or above the size limit, is not parsed", () => {
+    expect(errorOf(Buffer.from("queues:\n  größe:", "latin1"))).toContain(
+      "q.yaml cannot be read: line 2 is not valid UTF-8",
+    );
+    expect(errorOf(Buffer.alloc(DECLARATIONS_BYTES_MAX + 1, "#"))).toContain("it is larger than");
+  });
+});

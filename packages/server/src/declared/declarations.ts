@@ -1,0 +1,154 @@
+/**
+ * Reads a file of declared queues and schedules, for `kqueuey apply` and the `declare` setting. It checks everything
+ * that does not depend on the state of the cluster, and reports all problems at once, each with its line.
+ */
+import {
+  decodeText,
+  errorMessage,
+  isFifoQueueName,
+  KQueueyError,
+  parseQueueName,
+} from "@kqueuey/contract";
+import { similarName } from "../config/similar-name.ts";
+import { type DeclaredAttributes, declaredAttributesOf } from "./declared-attributes.ts";
+import {
+  type DeclaredSchedule,
+  declaredScheduleOf,
+  findScheduleProblem,
+} from "./declared-schedule.ts";
+import { FILE_SCHEMA, type QueueSettings } from "./file-schema.ts";
+import { type FileProblem, parseYamlFile, type Report, type YamlFile } from "./yaml-file.ts";
+
+/** A queue that a file declares. */
+export interface DeclaredQueue {
+  readonly name: string;
+  readonly line: number;
+  readonly attributes: DeclaredAttributes;
+  readonly schedules: readonly DeclaredSchedule[];
+}
+
+/** The content of a valid file. */
+export interface Declarations {
+  /** The name of the file, for messages. */
+  readonly file: string;
+  /** Each queue comes after its dead-letter queue, so they can be created in this order. */
+  readonly queues: readonly DeclaredQueue[];
+}
+
+/** The largest file, which bounds the time and memory that parsing takes. */
+export const DECLARATIONS_BYTES_MAX = 16_777_216;
+/** How many problems an error lists. */
+const PROBLEMS_SHOWN_MAX = 20;
+
+/** Reads and checks a file. Throws CONFIG_INVALID. */
+export function readDeclarations(file: string, read: (path: string) => Uint8Array): Declarations {
+  const yaml = parseYamlFile(textOf(file, read));
+  if ("text" in yaml) throw declarationsError(file, [yaml]);
+  const problems: FileProblem[] = [];
+  const report: Report = (path, text) => {
+    const subject = path.length === 0 ? "the file" : path.map(String).join(".");
+    problems.push({ line: yaml.lineOf(path), text: `${subject} ${text}` });
+  };
+  const parsed = FILE_SCHEMA.safeParse(yaml.content);
+  for (const { path, message } of parsed.error?.issues ?? []) report(path, message);
+  const queues = [...(parsed.data?.queues ?? [])].map(([name, settings]) =>
+    declaredQueueOf(name, settings, yaml, (path, text) => report(["queues", name, ...path], text)),
+  );
+  const ordered = orderByDeadLetterQueue(queues, report);
+  if (problems.length > 0) throw declarationsError(file, problems);
+  return { file, queues: ordered };
+}
+
+/** Creates the CONFIG_INVALID error that lists the problems of a file, in the order of their lines. */
+export function declarationsError(file: string, problems: readonly FileProblem[]): KQueueyError {
+  const sorted = [...problems].sort((one, other) => one.line - other.line);
+  const lines = sorted
+    .slice(0, PROBLEMS_SHOWN_MAX)
+    .map(({ line, text }) => `${file}:${line}: ${text.replace(/\p{Cc}/gu, "\uFFFD")}`);
+  if (sorted.length > lines.length) lines.push(`and ${sorted.length - lines.length} more`);
+  const heading = sorted.length === 1 ? [] : [`${sorted.length} problems:`];
+  return new KQueueyError("CONFIG_INVALID", [...heading, ...lines].join("\n  "), {
+    details: { file, line: sorted[0]?.line ?? 1, problems: sorted.length },
+  });
+}
+
+function textOf(file: string, read: (path: string) => Uint8Array): string {
+  try {
+    const bytes = read(file);
+    if (bytes.length <= DECLARATIONS_BYTES_MAX) return decodeText(bytes);
+    throw new Error(`it is larger than ${DECLARATIONS_BYTES_MAX} bytes`);
+  } catch (error) {
+    const text = `${file} cannot be read: ${errorMessage(error)}`;
+    throw new KQueueyError("CONFIG_INVALID", text, { details: { file } });
+  }
+}
+
+function declaredQueueOf(
+  name: string,
+  settings: QueueSettings,
+  yaml: YamlFile,
+  report: Report,
+): DeclaredQueue {
+  const parsedName = parseQueueName(name);
+  if (!parsedName.ok) report([], `has an invalid name: ${parsedName.reason}`);
+  const attributes = declaredAttributesOf(name, settings, report);
+  const { maximumMessageBytes = Number.POSITIVE_INFINITY } = attributes;
+  const kind = { isFifo: isFifoQueueName(name), isPartitioned: false };
+  const schedules = [...(settings.schedules ?? [])].map(([key, each]) => {
+    const at = ["schedules", key];
+    const schedule = declaredScheduleOf(key, yaml.lineOf(["queues", name, ...at]), each);
+    const problem = findScheduleProblem(schedule, kind, Date.now());
+    if (problem !== undefined) report([...at, ...problem[0]], problem[1]);
+    if (schedule.messageBytes > maximumMessageBytes) {
+      report(
+        at,
+        `has a message of ${schedule.messageBytes} bytes, which exceeds maximumMessageSize`,
+      );
+    }
+    return schedule;
+  });
+  return { name, line: yaml.lineOf(["queues", name]), attributes, schedules };
+}
+
+/** Puts each queue after its dead-letter queue, and reports the dead-letter queues that cannot be used. */
+function orderByDeadLetterQueue(
+  queues: readonly DeclaredQueue[],
+  report: Report,
+): readonly DeclaredQueue[] {
+  const byName = new Map(queues.map((queue) => [queue.name, queue]));
+  const ordered = new Set<DeclaredQueue>();
+  for (const first of queues) {
+    const chain = new Set<DeclaredQueue>();
+    for (let queue: DeclaredQueue | undefined = first; queue && !ordered.has(queue); ) {
+      chain.add(queue);
+      const problem = describeDeadLetterProblem(queue, byName, chain);
+      if (problem !== undefined) report(["queues", queue.name, "deadLetter", "queue"], problem);
+      const next = byName.get(queue.attributes.deadLetter?.queue ?? "");
+      queue = next === undefined || chain.has(next) ? undefined : next;
+    }
+    for (const queue of [...chain].reverse()) ordered.add(queue);
+  }
+  return [...ordered];
+}
+
+/** `chain` holds the queues whose dead letters can reach `queue`. */
+function describeDeadLetterProblem(
+  queue: DeclaredQueue,
+  byName: ReadonlyMap<string, DeclaredQueue>,
+  chain: ReadonlySet<DeclaredQueue>,
+): string | undefined {
+  const name = queue.attributes.deadLetter?.queue;
+  if (name === undefined || name === queue.name) return undefined;
+  const target = byName.get(name);
+  if (target === undefined) {
+    const similar = similarName(name, byName.keys());
+    const hint =
+      similar === undefined || similar === queue.name ? "" : `, or did you mean ${similar}?`;
+    return `names ${name}, which the file does not declare: add "${name}:" under queues${hint}`;
+  }
+  if (isFifoQueueName(name) !== isFifoQueueName(queue.name)) {
+    return `must be a ${isFifoQueueName(queue.name) ? "FIFO" : "standard"} queue, like its source`;
+  }
+  if (!chain.has(target)) return undefined;
+  return `names ${name}, whose own dead letters lead back to ${queue.name}: remove one of these dead-letter queues`;
+}

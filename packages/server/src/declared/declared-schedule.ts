@@ -1,0 +1,104 @@
+/** Checks a schedule of a file of declared queues with the validators that the broker would apply later. */
+import { encodeUtf8 } from "@kqueuey/base";
+import { errorMessage, RELAXED_LIMITS } from "@kqueuey/contract";
+import { validateMessage } from "../api/rpc/message-validation.ts";
+import type { ScheduleInput } from "../broker/job-api.ts";
+import type { Priority } from "../broker/job-types.ts";
+import { type QueueKind, validateJobOptions } from "../broker/jobs/job-options.ts";
+import { checkScheduleInput } from "../broker/jobs/schedule-definitions.ts";
+import { sizeWithAttributes } from "../broker/messages/message-limits.ts";
+import { DEFAULT_TIME_ZONE, nodeCalendar } from "../host/calendar.ts";
+import type { ScheduleSettings } from "./file-schema.ts";
+import type { KeyPath } from "./yaml-file.ts";
+
+/** A schedule's timing and message, in the form that the client's `putSchedule` takes. */
+export interface DeclaredDefinition
+  extends Pick<ScheduleSettings, "cron" | "timeZone" | "missed" | "overlap"> {
+  readonly everyMs: number | undefined;
+  readonly message: {
+    readonly body: string;
+    readonly attributes: Readonly<Record<string, string>>;
+    readonly groupId: string | undefined;
+    readonly priority: Priority | undefined;
+    readonly ttlMs: number | undefined;
+    readonly slot: string | undefined;
+    readonly keepResultMs: number | undefined;
+  };
+}
+
+/** A schedule that a file declares. */
+export interface DeclaredSchedule {
+  readonly name: string;
+  readonly line: number;
+  readonly definition: DeclaredDefinition;
+  /** The size of its message, which its queue must allow. */
+  readonly messageBytes: number;
+}
+
+/** Converts the settings of a schedule. The body defaults to the schedule's name. */
+export function declaredScheduleOf(
+  name: string,
+  line: number,
+  settings: ScheduleSettings,
+): DeclaredSchedule {
+  const { cron, every: everyMs, timeZone, missed, overlap, priority, slot } = settings;
+  const message = {
+    body: settings.body ?? name,
+    attributes: Object.fromEntries(settings.attributes ?? []),
+    groupId: settings.group,
+    priority,
+    ttlMs: settings.ttl,
+    slot,
+    keepResultMs: settings.keepResult,
+  };
+  const definition = { cron, everyMs, timeZone, missed, overlap, message };
+  const messageBytes = sizeWithAttributes(scheduleInputOf(definition).message);
+  return { name, line, definition, messageBytes };
+}
+
+/** Converts a definition to the broker's form. */
+export function scheduleInputOf(definition: DeclaredDefinition): ScheduleInput {
+  const { cron, everyMs = 0, message, ...policies } = definition;
+  const { body, attributes, groupId, ...job } = message;
+  return {
+    timing: cron === undefined ? { everyMs } : { cron },
+    message: {
+      body: encodeUtf8(body),
+      attributes: Object.entries(attributes).map(([name, value]) => ({
+        name,
+        type: "String",
+        value: encodeUtf8(value),
+      })),
+      job,
+      ...(groupId === undefined ? {} : { groupId }),
+    },
+    ...policies,
+  };
+}
+
+/** Returns the first problem of a schedule, if it has one, with a path that is relative to the schedule. */
+export function findScheduleProblem(
+  { name, definition }: DeclaredSchedule,
+  kind: QueueKind,
+  nowMs: number,
+): readonly [path: KeyPath, text: string] | undefined {
+  const { cron, everyMs, timeZone = DEFAULT_TIME_ZONE, message } = definition;
+  if ((cron === undefined) === (everyMs === undefined))
+    return [[], "must have either cron or every"];
+  const zoneProblem = nodeCalendar.findProblem("* * * * *", timeZone, nowMs);
+  if (zoneProblem !== undefined) return [["timeZone"], `is invalid: ${zoneProblem}`];
+  const cronProblem = cron && nodeCalendar.findProblem(cron, timeZone, nowMs);
+  if (cronProblem !== undefined) return [["cron"], `is invalid: ${cronProblem}`];
+  if (kind.isFifo && message.groupId === undefined) {
+    return [[], "must have a group, because its queue is a FIFO queue"];
+  }
+  const input = scheduleInputOf(definition);
+  try {
+    checkScheduleInput(name, input, nowMs);
+  } catch (error) {
+    return [[], `is invalid: ${errorMessage(error)}`];
+  }
+  const error =
+    validateMessage(input.message, RELAXED_LIMITS) ?? validateJobOptions(input.message, kind);
+  return error && [[], `is invalid: ${error.message}`];
+}

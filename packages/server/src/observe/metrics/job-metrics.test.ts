@@ -1,0 +1,77 @@
+/** Tests the per-queue metrics of failures and job control. */
+import { monotonic } from "@kqueuey/base";
+import { expect, test, vi } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { context, numbered } from "../../../test/partition-bench.ts";
+import { ExpiryLog } from "../expiry-log.ts";
+import { Exposition } from "./exposition.ts";
+import { addLedQueueMetrics } from "./queue-metrics.ts";
+
+/** Returns the sorted series of a one-node cluster that match a pattern. */
+async function scrape({ cluster }: JobBench, pattern: RegExp, queuesMax = 500): Promise<string[]> {
+  const exposition = new Exposition();
+  const sources = { engine: cluster.node.engine, monotonicMs: () => monotonic(cluster.time.nowMs) };
+  await addLedQueueMetrics(exposition, sources, { queuesMax, names: new Set() });
+  const lines = exposition.bytes().toString().split("\n");
+  return lines.filter((line) => !line.startsWith("#") && pattern.test(line)).sort();
+}
+
+const JOB_SERIES = /_(failures_total|job_|priority_|waiting_message_)/;
+
+test("a queue without job features has only a failure counter", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  await bench.sendEach("q", ["a"]);
+  await bench.drain("q");
+  expect(await scrape(bench, JOB_SERIES)).toEqual(['kqueuey_queue_failures_total{queue="q"} 0']);
+});
+
+test("failures, job events and job counts are exported", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  const id = await bench.sendOne("q", "failing");
+  await bench.release("q", await bench.receiveOne("q"), { failure: "broken" });
+  await bench.receiveOne("q", 1_000);
+  bench.cluster.advance(2_000);
+  await bench.run((broker) => broker.cancelMessage(context(), "q", { messageId: id }));
+  for (const body of ["old", "new"]) await bench.sendOne("q", body, { job: { slot: "s" } });
+  await bench.sendOne("q", "urgent", { job: { priority: "high" } });
+  expect(await scrape(bench, JOB_SERIES)).toEqual([
+    'kqueuey_queue_failures_total{queue="q"} 2',
+    'kqueuey_queue_job_events_total{queue="q",event="cancelled"} 1',
+    'kqueuey_queue_job_events_total{queue="q",event="failed"} 1',
+    'kqueuey_queue_job_events_total{queue="q",event="lease_expired"} 1',
+    'kqueuey_queue_job_events_total{queue="q",event="replaced"} 1',
+    'kqueuey_queue_job_records{queue="q",kind="slots"} 1',
+    'kqueuey_queue_priority_messages{queue="q",priority="high"} 1',
+  ]);
+});
+
+test("the end of a time to live is a job event, and is not reported as a loss to retention", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  await bench.sendOne("q", "short-lived", { job: { ttlMs: 1_000 } });
+  bench.cluster.advance(3_000);
+  expect(await scrape(bench, /expired/)).toEqual([
+    'kqueuey_queue_expired_total{queue="q"} 0',
+    'kqueuey_queue_job_events_total{queue="q",event="ttl_expired"} 1',
+  ]);
+  const warn = vi.fn();
+  for (const { machine } of bench.cluster.node.engine.replicas()) {
+    new ExpiryLog({ warn }).check(machine, 0);
+    expect(machine.expired).toBe(0);
+  }
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test("beyond the limit of queues, only the size of a dead-letter queue is exported", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.createWithDeadLetters();
+  await bench.deadLetter("q", "a");
+  await bench.create("large");
+  await bench.sendEach("large", numbered("m", 3));
+  expect(await scrape(bench, /queue="(q|dead)"/, 1)).toEqual([
+    'kqueuey_queue_dead_letters{queue="dead"} 1',
+  ]);
+  expect(await scrape(bench, /_dead_letters/)).toHaveLength(1);
+});

@@ -1,0 +1,179 @@
+/** The access control checks of job control. They are part of `CHECKS` in `access-checks.ts`. */
+import assert from "node:assert/strict";
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { KeyLimits } from "../../src/auth/limits/rate-limiter.ts";
+import { type AccessOutcome, type ApiCall, connect, sqsJson, type TestKey } from "./api-calls.ts";
+import type { GuardedNode } from "./guarded-node.ts";
+
+/** The part of `AccessFixture` that these checks use. */
+interface Fixture {
+  readonly node: GuardedNode;
+  makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<TestKey>;
+  callAs(call: ApiCall, id: string): Promise<AccessOutcome>;
+  call(method: string, id: string, body: JsonObject): Promise<Readonly<JsonObject>>;
+}
+
+/** The client port judges leases by the real clock, which runs ahead of the engine's, so they must be long. */
+const LEASE = { visibilityTimeoutMs: 43_200_000 };
+
+let queues = 0;
+
+/** Creates a queue that no other check uses. It has no partitions, so it can have schedules. */
+async function newQueue(fixture: Fixture, attributes: JsonObject = {}): Promise<string> {
+  queues += 1;
+  const queue = `jobs-${queues}`;
+  assert.equal(
+    (await fixture.call("CreateQueue", "owner", { queue, attributes }))["code"],
+    undefined,
+  );
+  return queue;
+}
+
+/** Sends a message and receives it. */
+async function deliver(
+  fixture: Fixture,
+  queue: string,
+): Promise<{ readonly messageId: string; readonly receiptHandle: string }> {
+  await fixture.call("Send", "owner", { queue, messages: [{ text: "x" }] });
+  const { messages } = await fixture.call("Receive", "owner", { queue, ...LEASE });
+  assert.ok(Array.isArray(messages) && messages.length === 1, "nothing was received");
+  const { messageId, receiptHandle } = Object(messages[0]);
+  return { messageId, receiptHandle };
+}
+
+/** Creates a queue and dead-letters one of its messages. */
+async function withDeadLetter(
+  fixture: Fixture,
+): Promise<{ readonly queue: string; readonly dead: string; readonly messageId: string }> {
+  const dead = await newQueue(fixture);
+  const queue = await newQueue(fixture, { deadLetter: { queue: dead, maximumReceives: 1 } });
+  const { messageId, receiptHandle } = await deliver(fixture, queue);
+  await fixture.call("Release", "owner", { queue, entries: [{ receiptHandle, final: true }] });
+  // The long poll waits until the message has reached a dead-letter queue in another Raft group.
+  const received = await fixture.call("Receive", "owner", {
+    queue: dead,
+    waitMs: 20_000,
+    ...LEASE,
+  });
+  const [letter] = Array.isArray(received["messages"]) ? received["messages"] : [];
+  const entries = [{ receiptHandle: Object(letter).receiptHandle }];
+  await fixture.call("Release", "owner", { queue: dead, entries, notBegun: true });
+  return { queue, dead, messageId };
+}
+
+/** Sets a policy that denies `action` to everyone, or removes the policy if `action` is empty. */
+function deny(queue: string, action: string): ApiCall {
+  const Statement = { Effect: "Deny", Principal: "*", Action: `sqs:${action}` };
+  const Policy = action === "" ? "" : JSON.stringify({ Statement });
+  return sqsJson("SetQueueAttributes", { QueueUrl: queue, Attributes: { Policy } });
+}
+
+const SCHEDULE = { name: "s", definition: { everyMs: 86_400_000, message: { text: "private" } } };
+
+export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
+  "a follow-up message needs the right to send to its queue": async (fixture) => {
+    const [queue, next] = [await newQueue(fixture), await newQueue(fixture)];
+    await fixture.makeKey("worker", [`receive:${queue}`, `manage:${next}`]);
+    await fixture.makeKey("sender", [`send:${next}`]);
+    await fixture.makeKey("both", [`receive:${queue}`, `send:${next}`]);
+    const { receiptHandle } = await deliver(fixture, queue);
+    const request = { queue, receiptHandle, messages: [{ queue: next, message: { text: "x" } }] };
+    const completes = { DataType: "String", StringValue: `${queue} ${receiptHandle}` };
+    const message = { MessageBody: "x", MessageAttributes: { "kqueuey.completes": completes } };
+    for (const call of [
+      connect("complete", request),
+      sqsJson("SendMessage", { QueueUrl: next, ...message }),
+      sqsJson("SendMessageBatch", { QueueUrl: next, Entries: [{ Id: "a", ...message }] }),
+    ]) {
+      for (const id of ["worker", "sender"]) assert.equal(await fixture.callAs(call, id), "denied");
+    }
+    assert.deepEqual(await fixture.call("Complete", "both", request), { outcome: "effective" });
+  },
+
+  "cancelling a dead letter needs the right on the queue that holds it": async (fixture) => {
+    const { queue, dead, messageId } = await withDeadLetter(fixture);
+    await fixture.makeKey("worker", [`receive:${queue}`]);
+    await fixture.makeKey("both", [`receive:${queue}`, `receive:${dead}`]);
+    const cancel = (id: string) => fixture.call("CancelMessage", id, { queue, messageId });
+    const denial = `The access key worker lacks the right receive on queue ${dead}.`;
+    assert.equal((await cancel("worker"))["message"], denial);
+    assert.deepEqual(await cancel("both"), { outcome: "cancelled" });
+  },
+
+  "retrying a dead letter needs the permissions of a redrive": async (fixture) => {
+    const { queue, dead, messageId } = await withDeadLetter(fixture);
+    await fixture.makeKey("source", [`manage:${queue}`]);
+    await fixture.makeKey("holder", [`manage:${dead}`]);
+    const retry = connect("retryMessage", { queue: dead, messageId });
+    const throughSource = connect("retryMessage", { queue, messageId });
+    assert.equal(await fixture.callAs(throughSource, "source"), "denied");
+    for (const [on, action] of [
+      [queue, "SendMessage"],
+      [dead, "DeleteMessage"],
+    ] as const) {
+      await fixture.callAs(deny(on, action), "owner");
+      assert.equal(await fixture.callAs(retry, "holder"), "denied", action);
+      await fixture.callAs(deny(on, ""), "owner");
+    }
+    const retried = await fixture.call("RetryMessage", "holder", { queue: dead, messageId });
+    assert.deepEqual(retried, { outcome: "retried" });
+  },
+
+  "only a key that may receive sees the message of a schedule": async (fixture) => {
+    const queue = await newQueue(fixture);
+    await fixture.makeKey("manager", [`manage:${queue}`, `send:${queue}`]);
+    await fixture.makeKey("worker", [`receive:${queue}`]);
+    await fixture.call("PutSchedule", "owner", { queue, ...SCHEDULE });
+    const text = async (method: string, id: string, request: JsonObject = {}): Promise<string> =>
+      JSON.stringify(await fixture.call(method, id, { queue, ...request }));
+    assert.match(await text("ListSchedules", "worker"), /private/);
+    const definition = { everyMs: 1_000, message: { text: "x" } };
+    for (const response of [
+      await text("ListSchedules", "manager"),
+      await text("PutSchedule", "manager", { name: "s", definition, onlyIfMissing: true }),
+    ]) {
+      assert.match(response, /86400000/);
+      assert.doesNotMatch(response, /"message"/);
+    }
+  },
+
+  "every change of a schedule is audited with its name": async (fixture) => {
+    const queue = await newQueue(fixture);
+    await fixture.call("PutSchedule", "owner", { queue, ...SCHEDULE });
+    for (const method of ["Pause", "Run", "Delete"]) {
+      await fixture.call(`${method}Schedule`, "owner", { queue, name: "s" });
+    }
+    const audited = fixture.node.lines
+      .map((line): Record<string, unknown> => JSON.parse(line))
+      .filter(({ on, answer }) => on === `${queue}/s` && answer === "done")
+      .map(({ what }) => what);
+    assert.deepEqual(audited, ["putSchedule", "pauseSchedule", "runSchedule", "deleteSchedule"]);
+    assert.doesNotMatch(fixture.node.lines.join(""), /private/);
+  },
+
+  "results, progress and the messages of follow-ups and schedules count against a key's byte rate":
+    async (fixture) => {
+      const queue = await newQueue(fixture);
+      // At one byte per second, this payload throttles the key for hours.
+      const text = "x".repeat(10_000);
+      const schedule = { name: "s", definition: { everyMs: 86_400_000, message: { text } } };
+      await fixture.call("PutSchedule", "owner", { queue, ...schedule });
+      const receiptHandle = "x";
+      const requests: readonly (readonly [string, JsonObject])[] = [
+        ["Complete", { receiptHandle, text }],
+        ["Complete", { receiptHandle, messages: [{ queue, message: { text } }] }],
+        ["Extend", { entries: [{ receiptHandle, visibilityTimeoutMs: 1, progress: text }] }],
+        ["PutSchedule", schedule],
+        ["RunSchedule", { name: "s" }],
+      ];
+      for (const [at, [method, request]] of requests.entries()) {
+        const { id } = await fixture.makeKey(`slow_${queues}_${at}`, ["all"], {
+          bytesPerSecond: 1,
+        });
+        const code = async (): Promise<unknown> =>
+          (await fixture.call(method, id, { queue, ...request }))["code"];
+        assert.notEqual(await code(), "resource_exhausted", method);
+        assert.equal(await code(), "resource_exhausted", method);
+      }
+    },
+};

@@ -1,0 +1,95 @@
+/** Decodes the job attributes of a queue for the auditor, independently of the state machine's decoders. */
+import { type ByteReader, toHex } from "@kqueuey/base";
+
+/** Exponential backoff. An initial delay of 0 turns it off. */
+export interface RetryPolicy {
+  readonly initialMs: number;
+  readonly maxMs: number;
+  readonly factorPercent: number;
+  readonly jitterPercent: number;
+}
+
+/** At most `count` leases per `perMs`, and at most `burst` at once. */
+export interface Rate {
+  readonly count: number;
+  readonly perMs: number;
+  readonly burst: number;
+}
+
+/** A limit on leases. `inFlight` is infinity if only the rate is limited. */
+export interface Limit {
+  readonly inFlight: number;
+  readonly rate: Rate | undefined;
+}
+
+/** The job attributes of a queue. */
+export interface JobAttributes {
+  readonly retry: RetryPolicy | undefined;
+  readonly limit: Limit;
+  readonly groupLimit: Limit;
+  /** The limits that replace `groupLimit`, by the hash of the message group id. */
+  readonly groupOverrides: ReadonlyMap<string, Limit>;
+  readonly maxMessages: number;
+  readonly deadLetterExpired: boolean;
+  readonly strictPriority: boolean;
+}
+
+const NO_LIMIT: Limit = { inFlight: Number.POSITIVE_INFINITY, rate: undefined };
+const KEY_BYTES = 16;
+
+/** The attributes of a queue that uses no job feature. */
+export const NO_JOB_ATTRIBUTES: JobAttributes = {
+  retry: undefined,
+  limit: NO_LIMIT,
+  groupLimit: NO_LIMIT,
+  groupOverrides: new Map(),
+  maxMessages: Number.POSITIVE_INFINITY,
+  deadLetterExpired: false,
+  strictPriority: false,
+};
+
+/** Returns the limit of a message group. Messages without a group have none. */
+export function limitOfGroup(attributes: JobAttributes, group: string): Limit {
+  return group === "" ? NO_LIMIT : (attributes.groupOverrides.get(group) ?? attributes.groupLimit);
+}
+
+/** Decodes the job attributes that a command sets. */
+export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
+  const mask = reader.u8();
+  const has = (bit: number): boolean => (mask & (1 << bit)) !== 0;
+  return {
+    ...(has(0) && { retry: readRetryPolicy(reader) }),
+    ...(has(1) && { limit: readLimit(reader) }),
+    ...(has(2) && { groupLimit: readLimit(reader) }),
+    ...(has(3) && { groupOverrides: readOverrides(reader) }),
+    ...(has(4) && { maxMessages: readMaximum(reader) }),
+    ...(has(5) && { deadLetterExpired: reader.u8() === 1 }),
+    ...(has(6) && { strictPriority: reader.u8() === 1 }),
+  };
+}
+
+function readRetryPolicy(reader: ByteReader): RetryPolicy | undefined {
+  const [initialMs, maxMs] = [reader.u32(), reader.u32()];
+  const policy = { initialMs, maxMs, factorPercent: reader.u16(), jitterPercent: reader.u8() };
+  return initialMs === 0 ? undefined : policy;
+}
+
+function readLimit(reader: ByteReader): Limit {
+  const [inFlight, count] = [readMaximum(reader), reader.u32()];
+  const rate = count === 0 ? undefined : { count, perMs: reader.u32(), burst: reader.u32() };
+  return { inFlight, rate };
+}
+
+function readMaximum(reader: ByteReader): number {
+  const maximum = reader.u32();
+  return maximum === 0 ? Number.POSITIVE_INFINITY : maximum;
+}
+
+function readOverrides(reader: ByteReader): Map<string, Limit> {
+  const overrides = new Map<string, Limit>();
+  for (let left = reader.u16(); left > 0 && reader.ok; left--) {
+    reader.text();
+    overrides.set(toHex(reader.raw(KEY_BYTES)), readLimit(reader));
+  }
+  return overrides;
+}

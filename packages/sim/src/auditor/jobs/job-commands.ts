@@ -1,0 +1,250 @@
+/** Decodes the commands of job control (feature level 5), independently of the state machine's decoders. */
+import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
+import { longMs } from "../attribute-reader.ts";
+import type { LocatedBody } from "../located-body.ts";
+
+/** The priorities in the order of delivery. */
+export const PRIORITIES = ["high", "normal", "low"] as const;
+/** One of `PRIORITIES`. */
+export type Priority = (typeof PRIORITIES)[number];
+
+/** The options of a new message. A number that is 0 and a text that is empty do not apply. */
+export interface SendOptions {
+  /** Undefined means that the queue's default delay applies. */
+  readonly delayMs: number | undefined;
+  /** The hash of the message group id in hex. `deduplicationId` is hashed in the same way. */
+  readonly group: string;
+  readonly deduplicationId: string;
+  readonly priority: Priority;
+  readonly ttlMs: number;
+  readonly slot: string;
+  readonly maxDelayMs: number | undefined;
+  readonly keepResultMs: number;
+}
+
+/** A message with job options. */
+export type JobSend = SendOptions & LocatedBody;
+
+/** One failed attempt: the receive count and the failure reason. */
+export interface FailedAttempt {
+  readonly number: number;
+  readonly failure: string;
+}
+
+/** The job record that travels with a message to another Raft group. */
+export interface ShippedJob {
+  readonly priority: Priority;
+  readonly keepResultMs: number;
+  readonly attempts: readonly FailedAttempt[];
+  /** Set for a follow-up message. */
+  readonly followUp: SendOptions | undefined;
+}
+
+/** A lease with the arguments of an `extendJobs` or a `releaseJobs`. */
+export interface JobLease {
+  readonly sequence: number;
+  readonly token: number;
+  /** The new duration or the delay. Undefined asks for the message to be dead-lettered. */
+  readonly ms: number | undefined;
+  /** The progress report or the failure reason. */
+  readonly text: string;
+  readonly usesRetryPolicy: boolean;
+  readonly holdGroupMs: number;
+}
+
+/** What a schedule sends, and when. */
+export interface ScheduleDefinition {
+  /** The whole definition in hex. */
+  readonly encoded: string;
+  readonly cron: string;
+  readonly everyMs: number;
+  readonly timeZone: string;
+  readonly skipsMissed: boolean;
+  readonly skipsOverlap: boolean;
+  readonly options: SendOptions;
+}
+
+/** One step of a schedule. */
+export interface Tick {
+  readonly mode: (typeof TICK_MODES)[number];
+  readonly version: number;
+  readonly tickMs: number;
+  readonly nextMs: number;
+  /** Undefined if the step only advances the schedule. `sentAtMs` is the leader's wall clock at the step. */
+  readonly message: (LocatedBody & { readonly sentAtMs: number }) | undefined;
+}
+
+/** A command that manages or fires a schedule. */
+export type ScheduleCommand = { readonly name: string } & (
+  | {
+      readonly step: "putSchedule";
+      readonly onlyIfMissing: boolean;
+      readonly definition: ScheduleDefinition;
+    }
+  | { readonly step: "changeSchedule"; readonly action: (typeof SCHEDULE_ACTIONS)[number] }
+  | ({ readonly step: "fireSchedule" } & Tick)
+);
+
+/** Acknowledges a message, stores its result and sends its follow-up messages. */
+export interface Completion {
+  readonly step: "complete";
+  readonly sequence: number;
+  readonly token: number;
+  readonly result: string;
+  readonly messages: readonly (JobSend & { readonly target: number })[];
+}
+
+/** Cancels, reschedules or retries the message with a sequence number, or the last message of a slot. */
+export interface MessageChange {
+  readonly step: "changeMessage";
+  readonly action: (typeof MESSAGE_ACTIONS)[number];
+  readonly delayMs: number;
+  readonly message: number | string;
+}
+
+/** The fields of a decoded command of job control. */
+export type JobCommand =
+  | { readonly step: "sendJobs"; readonly messages: readonly JobSend[] }
+  | { readonly step: "extendJobs" | "releaseJobs"; readonly leases: readonly JobLease[] }
+  | Completion
+  | MessageChange
+  | ScheduleCommand;
+
+/** The options of a message that was sent without job control. */
+export const NO_OPTIONS: SendOptions = {
+  delayMs: undefined,
+  group: "",
+  deduplicationId: "",
+  priority: "normal",
+  ttlMs: 0,
+  slot: "",
+  maxDelayMs: undefined,
+  keepResultMs: 0,
+};
+
+const MESSAGE_ACTIONS = ["cancel", "reschedule", "retry"] as const;
+const SCHEDULE_ACTIONS = ["delete", "pause", "resume"] as const;
+const TICK_MODES = ["advance", "send", "manual"] as const;
+const KEY_BYTES = 16;
+/** The position of the send time in a body record. */
+const SENT_AT_OFFSET = 8;
+const DEAD_LETTER_DELAY = 0xffff_ffff;
+/** Added to the priority of a job record that has further fields. */
+const HAS_FIELDS = 4;
+
+/** Returns undefined if the kind does not belong to job control. `readBody` reads a body record from `reader`. */
+export function readJobCommand(
+  kind: number,
+  source: { readonly reader: ByteReader; readonly data: Uint8Array },
+  readBody: () => LocatedBody,
+): JobCommand | undefined {
+  const { reader, data } = source;
+  const readSend = (): JobSend => ({ ...readOptions(reader), ...readBody() });
+  switch (kind) {
+    case 37:
+    case 38:
+      return { step: "sendJobs", messages: Array.from({ length: reader.u16() }, readSend) };
+    case 39:
+      return { step: "extendJobs", leases: readLeases(reader, false) };
+    case 40:
+      return { step: "releaseJobs", leases: readLeases(reader, true) };
+    case 41: {
+      const [sequence, token] = [reader.u48(), reader.u48()];
+      const result = decodeUtf8(reader.blob()) ?? "";
+      const messages = Array.from({ length: reader.u8() }, () => {
+        const target = reader.u48();
+        // Skip the type of the target, which the workload always states correctly.
+        reader.skip(1);
+        return { target, ...readSend() };
+      });
+      return { step: "complete", sequence, token, result, messages };
+    }
+    case 42: {
+      const [action, delayMs] = [choose(reader, MESSAGE_ACTIONS), reader.u32()];
+      const message = reader.u8() === 1 ? reader.text() : reader.u48();
+      return { step: "changeMessage", action, delayMs, message };
+    }
+    case 43: {
+      const [name, onlyIfMissing] = [reader.text(), reader.u8() === 1];
+      return { step: "putSchedule", name, onlyIfMissing, definition: readDefinition(reader, data) };
+    }
+    case 44:
+      return {
+        step: "changeSchedule",
+        name: reader.text(),
+        action: choose(reader, SCHEDULE_ACTIONS),
+      };
+    case 45: {
+      const [name, mode] = [reader.text(), choose(reader, TICK_MODES)];
+      const [version, tickMs, nextMs] = [reader.u48(), reader.u48(), reader.u48()];
+      const body = mode === "advance" ? undefined : readBody();
+      const message = body && {
+        sentAtMs: new ByteReader(data, body.offset + SENT_AT_OFFSET).u48(),
+        ...body,
+      };
+      return { step: "fireSchedule", name, mode, version, tickMs, nextMs, message };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Decodes the job record of a message in a shipment. */
+export function readShippedJob(reader: ByteReader): ShippedJob {
+  const first = reader.u8();
+  const priority = PRIORITIES[first % HAS_FIELDS] ?? "normal";
+  if (first < HAS_FIELDS) return { priority, keepResultMs: 0, attempts: [], followUp: undefined };
+  // The time to live, the slot and the progress report stay in the source queue, so their fields are skipped.
+  reader.skip(10);
+  const keepResultMs = reader.u32();
+  reader.text();
+  reader.skip(12);
+  reader.text();
+  const attempts = Array.from({ length: reader.u8() }, () => {
+    const number = reader.u32();
+    reader.skip(6);
+    return { number, failure: reader.text() };
+  });
+  if (reader.u8() === 0) return { priority, keepResultMs, attempts, followUp: undefined };
+  reader.skip(1);
+  return { priority, keepResultMs, attempts, followUp: readOptions(reader) };
+}
+
+function readOptions(reader: ByteReader): SendOptions {
+  const mask = reader.u8();
+  const has = (bit: number): boolean => (mask & (1 << bit)) !== 0;
+  return {
+    delayMs: has(0) ? longMs(reader.u32()) : undefined,
+    group: has(1) ? toHex(reader.raw(KEY_BYTES)) : "",
+    deduplicationId: has(2) ? toHex(reader.raw(KEY_BYTES)) : "",
+    priority: has(3) ? choose(reader, PRIORITIES) : "normal",
+    ttlMs: has(4) ? reader.u32() : 0,
+    slot: has(5) ? reader.text() : "",
+    maxDelayMs: has(6) ? reader.u32() : undefined,
+    keepResultMs: has(7) ? reader.u32() : 0,
+  };
+}
+
+function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {
+  return Array.from({ length: reader.u16() }, () => {
+    const [sequence, token, word] = [reader.u48(), reader.u48(), reader.u32()];
+    const usesRetryPolicy = isRelease && reader.u8() === 1;
+    const holdGroupMs = isRelease ? reader.u32() : 0;
+    const ms = word === DEAD_LETTER_DELAY ? undefined : word;
+    return { sequence, token, ms, usesRetryPolicy, holdGroupMs, text: reader.text() };
+  });
+}
+
+function readDefinition(reader: ByteReader, data: Uint8Array): ScheduleDefinition {
+  const encoded = toHex(data.subarray(reader.position, reader.position + reader.remaining));
+  const [cron, everyMs, timeZone] = [reader.text(), reader.u32(), reader.text()];
+  const [skipsMissed, skipsOverlap] = [reader.u8() === 1, reader.u8() === 1];
+  const options = readOptions(reader);
+  return { encoded, cron, everyMs, timeZone, skipsMissed, skipsOverlap, options };
+}
+
+function choose<Choice>(reader: ByteReader, choices: readonly [Choice, ...Choice[]]): Choice {
+  const choice = choices[reader.u8()];
+  if (choice === undefined) reader.fail();
+  return choice ?? choices[0];
+}

@@ -1,0 +1,116 @@
+/** The auditor's model of what job control adds to messages and queues, and the records that the checkers read. */
+import type { MessageId, MessageStatus } from "../../history/event.ts";
+import type { FailedAttempt, Priority, ScheduleDefinition, Tick } from "./job-commands.ts";
+
+/** The job record of a message. Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
+export interface Job {
+  readonly priority: Priority;
+  readonly ttlMs: number;
+  readonly keepResultMs: number;
+  readonly slot: string;
+  /** When the first of the sends that this message has replaced was applied. */
+  readonly firstSentAt: number;
+  /** When a message that waits for the in-flight message of its slot is due. */
+  readonly dueAt: number;
+  readonly progress: string;
+  readonly attempts: readonly FailedAttempt[];
+}
+
+/** A period of cluster time, without its end. */
+export interface Span {
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+/** A token bucket, as the time in microseconds at which it is full again. */
+export interface Bucket {
+  readonly fullAtUs: number;
+  /** The cluster time at which the last token was taken. */
+  readonly takenAt: number;
+}
+
+/** The state of a schedule. */
+export interface Schedule {
+  readonly definition: ScheduleDefinition;
+  /** The index of the entry that created it. */
+  readonly createdAt: number;
+  readonly version: number;
+  readonly isPaused: boolean;
+  /** In wall-clock ms, or 0 until the leader has planned the schedule. */
+  readonly nextTickMs: number;
+  /** The id of the last message that the schedule sent. */
+  readonly lastSent: MessageId | undefined;
+}
+
+/** A step of a schedule that took effect. */
+export interface FiredTick extends Tick, Pick<Schedule, "definition" | "createdAt"> {
+  readonly name: string;
+  readonly index: number;
+  /** The leader's wall clock in the entry. */
+  readonly wallMs: number;
+  /** The id of the message, unless the tick was skipped. */
+  readonly sent: MessageId | undefined;
+}
+
+/** A follow-up message of an acknowledgement in the log. */
+export interface FollowUp {
+  readonly body: string;
+  readonly target: number;
+  /** Undefined if the acknowledgement had no effect. */
+  readonly id: MessageId | undefined;
+}
+
+/** When a receive would succeed if nothing but the time changed after the entry at `index`. */
+export interface Availability {
+  readonly index: number;
+  /** In cluster time, or infinity. */
+  readonly receivableAt: number;
+  /** The number of grants so far. */
+  readonly grants: number;
+}
+
+/** The record that a message without one is treated as having. */
+export const PLAIN_JOB: Job = {
+  priority: "normal",
+  ttlMs: 0,
+  keepResultMs: 0,
+  slot: "",
+  firstSentAt: 0,
+  dueAt: 0,
+  progress: "",
+  attempts: [],
+};
+
+/** The job control state of one queue. */
+export class QueueJobs {
+  /** False until the queue has had a job attribute, a message with job options or a hold. */
+  isUsed = false;
+  /** The kept results by message id, with the cluster time at which each expires. */
+  readonly results: Map<MessageId, MessageStatus & { readonly expiresAt: number }> = new Map();
+  /** The token buckets by message group. That of the queue has the key "". */
+  readonly buckets: Map<string, Bucket> = new Map();
+  /** Every hold of each message group. */
+  readonly holds: Map<string, Span[]> = new Map();
+  /** The cluster time at which each parked FIFO message group returns to the rotation. */
+  readonly wakeups: Map<string, number> = new Map();
+  readonly schedules: Map<string, Schedule> = new Map();
+  readonly ticks: FiredTick[] = [];
+  /** The follow-up messages of this queue's acknowledgements. */
+  readonly followUps: FollowUp[] = [];
+  /** For each message that keeps its result, every status that it has had, with the index at which that began. */
+  readonly statuses: Map<MessageId, (MessageStatus & { readonly index: number })[]> = new Map();
+  readonly availability: Availability[] = [];
+}
+
+/** Returns the record of a new message, or undefined if it needs none. */
+export function jobFor(options: Partial<Job>): Job | undefined {
+  const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "", attempts = [] } = options;
+  const isPlain = priority === "normal" && ttlMs + keepResultMs + attempts.length === 0;
+  if (isPlain && slot === "") return undefined;
+  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, slot, attempts };
+}
+
+/** Returns what a message keeps when it moves to another queue. */
+export function carriedJob(job: Partial<Job> | undefined): Job | undefined {
+  return job && jobFor({ ...job, ttlMs: 0, slot: "" });
+}

@@ -1,0 +1,178 @@
+/** The reference implementation of the job control commands that concern messages. */
+import type { MessageId, Settled } from "../../history/event.ts";
+import type { Moment } from "../model.ts";
+import { endLease, isRedelivered, type Message, type Queue } from "../model.ts";
+import { type AuditedOutcome, jobOutcome, rejected } from "../outcome.ts";
+import { isExpired, type Rules } from "../rules.ts";
+import type { Completion, JobCommand, JobLease, JobSend, MessageChange } from "./job-commands.ts";
+import { PLAIN_JOB } from "./job-model.ts";
+import {
+  isSuccessor,
+  messagesInSlot,
+  outlivesRetention,
+  policyDelayMs,
+  recordFailedAttempt,
+} from "./job-rules.ts";
+import { exceedsLength, JobStore } from "./job-store.ts";
+import { holdGroup } from "./limits.ts";
+import { executeSchedule } from "./schedule-rules.ts";
+
+/** Executes the commands of job control. */
+export class JobOperations {
+  readonly #rules: Rules;
+  readonly #store: JobStore;
+
+  constructor(rules: Rules) {
+    this.#rules = rules;
+    this.#store = new JobStore(rules);
+  }
+
+  /** `wallMs` is the leader's wall clock in the entry. */
+  execute(queue: Queue, command: JobCommand, at: Moment, wallMs: number): AuditedOutcome {
+    this.#rules.touched.add(queue);
+    switch (command.step) {
+      case "sendJobs":
+        return this.send(queue, command.messages, at);
+      case "extendJobs":
+        return settled(command.leases.map((lease) => this.#extend(queue, lease, at)));
+      case "releaseJobs":
+        return settled(command.leases.map((lease) => this.#release(queue, lease, at)));
+      case "complete": {
+        const outcome = this.#complete(queue, command, at);
+        const ids = outcome.kind === "job" ? outcome.messageIds : [];
+        command.messages.forEach(({ body, target }, i) => {
+          queue.jobs.followUps.push({ body, target, id: ids[i] });
+        });
+        return outcome;
+      }
+      case "changeMessage":
+        return jobOutcome(this.#change(queue, command, at));
+      case "putSchedule":
+      case "changeSchedule":
+      case "fireSchedule":
+        return executeSchedule(queue, command, { wallMs, ...at }, this.#store);
+    }
+  }
+
+  send(queue: Queue, sends: readonly JobSend[], at: Moment): AuditedOutcome {
+    if (queue.isSealed && queue.fifo === undefined) return rejected("moved");
+    if (exceedsLength(queue, sends)) return rejected("queue-full");
+    return { kind: "sent", messageIds: sends.map((send) => this.#store.store(queue, send, at)) };
+  }
+
+  #extend(queue: Queue, { ms = 0, text: progress, ...lease }: JobLease, at: Moment): Settled {
+    const result = this.#rules.settle(queue, "extend", { ms, revives: false, ...lease }, at);
+    const message = queue.live.get(lease.sequence);
+    if (result === "ok" && message?.state === "leased" && progress !== "")
+      message.job = { ...(message.job ?? PLAIN_JOB), progress };
+    return result;
+  }
+
+  #release(queue: Queue, lease: JobLease, at: Moment): Settled {
+    const rules = this.#rules;
+    const message = heldBy(queue, lease);
+    if (typeof message === "string") return message;
+    if (isExpired(message, at)) return "not-in-flight";
+    const { ms, text: failure, usesRetryPolicy, holdGroupMs } = lease;
+    message.failure = failure;
+    if (failure !== "" || usesRetryPolicy || ms === undefined)
+      recordFailedAttempt(message, failure);
+    if (holdGroupMs > 0 && message.group !== "") holdGroup(queue, message.group, holdGroupMs, at);
+    endLease(message, "released", at.now);
+    const byPolicy = usesRetryPolicy ? policyDelayMs(message) : undefined;
+    if (ms === undefined && rules.hasDeadLetterQueue(queue)) rules.deadLetter(message, at);
+    else rules.jobs.retryAfter(message, byPolicy ?? ms ?? 0, at);
+    return "ok";
+  }
+
+  #complete(queue: Queue, completion: Completion, at: Moment): AuditedOutcome {
+    const message = heldBy(queue, completion);
+    if (typeof message === "string") return jobOutcome(message);
+    if (queue.fifo !== undefined && isExpired(message, at)) return jobOutcome("stale");
+    const { messages, result } = completion;
+    for (const { target: id } of messages) {
+      const target = this.#reachable(id);
+      const own = messages.filter((each) => each.target === id);
+      if (target !== undefined && exceedsLength(target, own, target === queue ? 1 : 0))
+        return rejected("queue-full");
+    }
+    const shipped = messages.map((send) =>
+      this.#reachable(send.target) === undefined ? this.#addToOutbox(message, send, at) : undefined,
+    );
+    this.#rules.remove(message, "tombstoned", at, result);
+    const messageIds = messages.flatMap((send, i) => {
+      const target = this.#reachable(send.target);
+      return target === undefined ? (shipped[i] ?? []) : this.#store.store(target, send, at);
+    });
+    return jobOutcome("completed", messageIds);
+  }
+
+  /** Returns a queue that is in this Raft group and has not been partitioned. */
+  #reachable(id: number): Queue | undefined {
+    const queue = this.#rules.queues.get(id);
+    return queue?.isSealed === false ? queue : undefined;
+  }
+
+  #addToOutbox(
+    { queue, group: sourceGroup }: Message,
+    send: Completion["messages"][number],
+    at: Moment,
+  ): MessageId {
+    const message = this.#store.append(queue, send, undefined, at);
+    this.#rules.putInOutbox(
+      message,
+      { target: send.target, purpose: "follow-up", sourceGroup },
+      at,
+    );
+    return message.id;
+  }
+
+  #change(queue: Queue, { action, message: which, delayMs }: MessageChange, at: Moment): string {
+    const message =
+      typeof which === "string" ? messagesInSlot(queue, which).at(-1) : queue.live.get(which);
+    if (message === undefined) return "gone";
+    if (message.state === "leased") return "in-flight";
+    if (message.state === "outbox") return "moving";
+    switch (action) {
+      case "cancel":
+        this.#rules.remove(message, "cancelled", at);
+        return "cancelled";
+      case "reschedule":
+        return this.#reschedule(message, at.now + delayMs, at);
+      case "retry":
+        return this.#retry(message, at);
+    }
+  }
+
+  #reschedule(message: Message, dueAt: number, at: Moment): string {
+    const { jobs } = this.#rules;
+    if (dueAt > at.now && outlivesRetention(message, dueAt)) return "too-late";
+    if (isSuccessor(message)) message.job = { ...(message.job ?? PLAIN_JOB), dueAt };
+    else if (isRedelivered(message)) jobs.putDue(message, dueAt, at);
+    else jobs.putFirstDue(message, dueAt, at);
+    return "rescheduled";
+  }
+
+  /** The workload never deletes the source of a dead letter that it retries. */
+  #retry(message: Message, at: Moment): string {
+    if (message.source === 0) return "not-dead-letter";
+    const source = this.#reachable(message.source);
+    if (source !== undefined) this.#rules.moveTo(message, source, at);
+    else this.#rules.putInOutbox(message, { target: message.source, purpose: "retry" }, at);
+    return "retried";
+  }
+}
+
+function settled(results: readonly Settled[]): AuditedOutcome {
+  return { kind: "settled", results };
+}
+
+/** Returns the message of a receipt, or the reason why the receipt is not valid. */
+function heldBy(
+  queue: Queue,
+  { sequence, token }: Pick<JobLease, "sequence" | "token">,
+): Message | "gone" | "stale" {
+  const message = queue.live.get(sequence);
+  if (message === undefined || message.state === "outbox") return "gone";
+  return message.token === 0 || message.token !== token ? "stale" : message;
+}

@@ -1,0 +1,231 @@
+/**
+ * The reference implementation of what job control adds to the life of a message: backoff, the time to live, the
+ * succession in a slot, and results. `Rules` calls it whenever a lease ends or a message leaves its queue.
+ */
+import type { MessageStatus } from "../../history/event.ts";
+import type { Moment } from "../model.ts";
+import { endLease, isRedelivered, type Message, type Queue, setState } from "../model.ts";
+import type { RetryPolicy } from "./job-attributes.ts";
+import { PLAIN_JOB } from "./job-model.ts";
+import { receivableAt, wakeGroups } from "./limits.ts";
+
+const ATTEMPTS_MAX = 10;
+const UNKNOWN: MessageStatus = { status: "unknown", value: "", progress: "", failure: "" };
+
+/** The general rules on which those of job control build. */
+export interface JobRulesDeps {
+  readonly queues: ReadonlyMap<number, Queue>;
+  readonly touched: Set<Queue>;
+  hold(message: Message, state: "delayed", untilMs: number): void;
+  requeue(message: Message, at: Moment): void;
+  remove(message: Message, fate: "replaced" | "expired", at: Moment): void;
+  deadLetter(message: Message, at: Moment, status?: "expired"): void;
+  isExhausted(message: Message): boolean;
+  hasDeadLetterQueue(queue: Queue): boolean;
+}
+
+/** Applies the rules of job control to single messages. */
+export class JobRules {
+  readonly #rules: JobRulesDeps;
+
+  constructor(rules: JobRulesDeps) {
+    this.#rules = rules;
+  }
+
+  /** Makes a message ready or delayed, and records the delay for the checkers. */
+  putDue(message: Message, dueAt: number, at: Moment): void {
+    const last = message.delays.at(-1);
+    if (last !== undefined) last.untilMs = Math.min(last.untilMs, at.now);
+    // A FIFO message group goes to the back of the rotation even if its head was ready before.
+    setState(message, "gone");
+    if (dueAt <= at.now) {
+      setState(message, "ready");
+      return;
+    }
+    message.delays.push({ fromMs: at.now, untilMs: dueAt });
+    this.#rules.hold(message, "delayed", dueAt);
+  }
+
+  /** Like `putDue`, but also starts the message's time to live from the time at which it is due. */
+  putFirstDue(message: Message, dueAt: number, at: Moment): void {
+    const { ttlMs } = message.job ?? PLAIN_JOB;
+    if (ttlMs > 0) message.expiresAt = dueAt + ttlMs;
+    this.putDue(message, dueAt, at);
+  }
+
+  /** Handles the expiry of a lease. */
+  expireLease(message: Message, at: Moment): void {
+    endLease(message, "deadline", at.now);
+    const delayMs = policyDelayMs(message);
+    if (delayMs !== undefined || message.job !== undefined)
+      recordFailedAttempt(message, "lease expired");
+    this.retryAfter(message, delayMs ?? 0, at);
+  }
+
+  /** Makes a message whose lease has ended available after a delay, unless it has no further attempt. */
+  retryAfter(message: Message, delayMs: number, at: Moment): void {
+    const rules = this.#rules;
+    const dueAt = at.now + delayMs;
+    if (delayMs === 0 || rules.isExhausted(message)) rules.requeue(message, at);
+    else if (this.dropIfObsolete(message, at)) return;
+    else if (outlivesRetention(message, dueAt) && rules.hasDeadLetterQueue(message.queue))
+      rules.deadLetter(message, at);
+    else this.putDue(message, dueAt, at);
+  }
+
+  /** Removes a message whose slot has a newer message or whose time to live has ended. Returns whether it did. */
+  dropIfObsolete(message: Message, at: Moment): boolean {
+    if (successorOf(message) !== undefined) this.#rules.remove(message, "replaced", at);
+    else if (hasExpired(message, at)) this.#expire(message, at);
+    else return false;
+    return true;
+  }
+
+  #expire(message: Message, at: Moment): void {
+    const rules = this.#rules;
+    const { queue } = message;
+    if (rules.isExhausted(message)) rules.deadLetter(message, at);
+    else if (queue.attributes.jobs.deadLetterExpired && rules.hasDeadLetterQueue(queue)) {
+      message.failure = "expired";
+      rules.deadLetter(message, at, "expired");
+    } else rules.remove(message, "expired", at);
+  }
+
+  /** Runs `leave`, which takes a message out of its queue, and then lets the next message of its slot take its turn. */
+  handOver(message: Message, at: Moment, leave: () => void): void {
+    const next = successorOf(message);
+    leave();
+    if (next !== undefined) this.putFirstDue(next, Math.max(at.now, next.job?.dueAt ?? 0), at);
+  }
+
+  /** Runs the timers that are due, queue by queue. No run has enough of them to use up an entry's steps. */
+  advanceTime(at: Moment): void {
+    const queues = [...this.#rules.queues.values()].filter(({ jobs }) => jobs.isUsed);
+    for (const queue of queues.sort((a, b) => a.id - b.id)) {
+      wakeGroups(queue, at.now);
+      const expired = [...queue.live.values()]
+        .filter((each) => isWaiting(each) && hasExpired(each, at))
+        .sort((a, b) => a.expiresAt - b.expiresAt || a.sequence - b.sequence);
+      for (const message of expired) this.#expire(message, at);
+      for (const [id, { expiresAt }] of queue.jobs.results) {
+        if (expiresAt > at.now) continue;
+        queue.jobs.results.delete(id);
+        this.#rules.touched.add(queue);
+      }
+    }
+  }
+
+  /** Records what reads and receives would find in a queue that the entry at `index` has changed. */
+  recordState(queue: Queue, index: number): void {
+    const { statuses, results, availability } = queue.jobs;
+    const heads = [...queue.live.values()].filter((each) => this.#isDeliverable(each));
+    availability.push({
+      index,
+      receivableAt: receivableAt(queue, heads),
+      grants: queue.grants.length,
+    });
+    const present = new Map<Message["id"], Message>();
+    for (const message of queue.live.values()) {
+      if (message.state === "outbox" || !keepsResult(message)) continue;
+      present.set(message.id, message);
+      if (!statuses.has(message.id)) statuses.set(message.id, []);
+    }
+    for (const id of results.keys()) if (!statuses.has(id)) statuses.set(id, []);
+    for (const [id, timeline] of statuses) {
+      const message = present.get(id);
+      const status = message === undefined ? (results.get(id) ?? UNKNOWN) : statusOf(message);
+      const last = timeline.at(-1);
+      if (last === undefined || !isSameStatus(last, status)) timeline.push({ index, ...status });
+    }
+  }
+
+  #isDeliverable(message: Message): boolean {
+    if (message.state !== "ready" || this.#rules.isExhausted(message)) return false;
+    return message.queue.fifo?.groups.isHead(message) ?? true;
+  }
+}
+
+/** Stores the result of a message that leaves the queue to which it was sent, if its sender wants one. */
+export function storeResult(
+  message: Message,
+  result: Pick<MessageStatus, "status" | "value">,
+  at: Moment,
+): void {
+  if (!keepsResult(message)) return;
+  const { progress, keepResultMs } = message.job ?? PLAIN_JOB;
+  const failure = result.status === "done" ? "" : message.failure;
+  const expiresAt = at.now + keepResultMs;
+  message.queue.jobs.results.set(message.id, { progress, failure, expiresAt, ...result });
+}
+
+function keepsResult({ job, id, queue }: Message): boolean {
+  return job !== undefined && job.keepResultMs > 0 && String(id).startsWith(`${queue.id}/`);
+}
+
+function statusOf({ state, job, failure }: Message): MessageStatus {
+  const status = state === "leased" ? "running" : "waiting";
+  return { status, value: "", progress: job?.progress ?? "", failure };
+}
+
+/** Whether two lookups of a message have the same response. */
+export function isSameStatus(a: MessageStatus, b: MessageStatus): boolean {
+  const isSameEnd = a.status === b.status && a.value === b.value;
+  return isSameEnd && a.progress === b.progress && a.failure === b.failure;
+}
+
+function isWaiting({ state }: Message): boolean {
+  return state === "ready" || state === "delayed";
+}
+
+function hasExpired({ expiresAt }: Message, at: Moment): boolean {
+  return expiresAt > 0 && expiresAt <= at.now;
+}
+
+/** Returns the messages of a slot, oldest first. */
+export function messagesInSlot(queue: Queue, slot: string): Message[] {
+  if (slot === "") return [];
+  const messages = [...queue.live.values()].filter(({ job }) => job?.slot === slot);
+  return messages.sort((a, b) => a.sequence - b.sequence);
+}
+
+function successorOf(message: Message): Message | undefined {
+  const [first, second] = messagesInSlot(message.queue, message.job?.slot ?? "");
+  return first === message ? second : undefined;
+}
+
+/** Whether the message waits for the in-flight message of its slot. */
+export function isSuccessor(message: Message): boolean {
+  return messagesInSlot(message.queue, message.job?.slot ?? "")[1] === message;
+}
+
+/** Whether the message has never been received from its current queue and is ready. */
+export function isFresh(message: Message): boolean {
+  return message.state === "ready" && !isRedelivered(message);
+}
+
+/** Whether the message's retention period ends by the cluster time `time`. */
+export function outlivesRetention({ queue, enqueuedSecond }: Message, time: number): boolean {
+  return time >= (enqueuedSecond + Math.ceil(queue.number("retentionMs") / 1_000)) * 1_000;
+}
+
+/** Adds a failed attempt to the message's record. */
+export function recordFailedAttempt(message: Message, failure: string): void {
+  const job = message.job ?? PLAIN_JOB;
+  const attempts = [...job.attempts, { number: message.count, failure }].slice(-ATTEMPTS_MAX);
+  message.job = { ...job, attempts };
+}
+
+/** Returns the delay that the queue's retry policy gives the message now, or undefined if there is no policy. */
+export function policyDelayMs(message: Message): number | undefined {
+  const { retry } = message.queue.attributes.jobs;
+  return retry && backoffMs(retry, message.count - message.countOnArrival, message.sequence);
+}
+
+/** The hash that selects the jitter is part of the replicated behaviour, so the model has to use the same one. */
+function backoffMs(policy: RetryPolicy, attempt: number, sequence: number): number {
+  let ms = policy.initialMs;
+  for (let n = 1; n < attempt; n++) ms = Math.min(policy.maxMs, (ms * policy.factorPercent) / 100);
+  const mixed = Math.imul(sequence ^ Math.imul(attempt, 0x9e37_79b1), 0x85eb_ca6b);
+  const fraction = (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2_ae35) >>> 16) / 0x1_0000;
+  return Math.ceil(ms * (1 - fraction * (policy.jitterPercent / 100)));
+}

@@ -1,0 +1,112 @@
+/** The reference implementation of storing a new message with job options: slots and the maximum length. */
+import { must } from "@kqueuey/base";
+import type { MessageId } from "../../history/event.ts";
+import { messageIdOf } from "../../workload/response.ts";
+import { FifoRules } from "../fifo-rules.ts";
+import type { Moment } from "../model.ts";
+import { isRedelivered, leave, type Message, type Queue } from "../model.ts";
+import type { Rules } from "../rules.ts";
+import type { JobSend, SendOptions } from "./job-commands.ts";
+import { type Job, jobFor } from "./job-model.ts";
+import { isFresh, isSuccessor, messagesInSlot } from "./job-rules.ts";
+
+/** A message to store. A follow-up message from an outbox already has an id. */
+type NewMessage = JobSend & { readonly id?: MessageId };
+
+/** Stores the messages of clients, schedules and acknowledgements. */
+export class JobStore {
+  readonly #rules: Rules;
+  readonly #fifoRules: FifoRules;
+
+  constructor(rules: Rules) {
+    this.#rules = rules;
+    this.#fifoRules = new FifoRules(rules);
+  }
+
+  /** Returns the id of the new message, or that of the message that it duplicates or has replaced in place. */
+  store(queue: Queue, send: NewMessage, at: Moment): MessageId {
+    const { fifo, nextSequence } = queue;
+    if (fifo === undefined) return this.#storeInStandard(queue, send, at);
+    const [id] = this.#fifoRules.send(queue, fifo, [send], at);
+    const message = queue.live.get(nextSequence);
+    if (message !== undefined) {
+      message.job = jobFor({ ttlMs: send.ttlMs, keepResultMs: send.keepResultMs });
+      queue.jobs.isUsed ||= message.job !== undefined;
+      if (send.ttlMs > 0) message.expiresAt = message.delayedUntil + send.ttlMs;
+    }
+    return must(id, "an id for each message");
+  }
+
+  #storeInStandard(queue: Queue, send: NewMessage, at: Moment): MessageId {
+    let job = jobFor(send);
+    let dueAt = at.now + (send.delayMs ?? queue.number("delayMs"));
+    const waiting = waitingInSlot(queue, send.slot);
+    if (job !== undefined && send.slot !== "") {
+      const untried = waiting === undefined || isRedelivered(waiting) ? undefined : waiting;
+      const firstSentAt = untried?.job?.firstSentAt ?? at.now;
+      const latest = firstSentAt + (send.maxDelayMs ?? Number.POSITIVE_INFINITY);
+      dueAt = Math.max(at.now, Math.min(dueAt, latest));
+      job = { ...job, firstSentAt, dueAt };
+      if (waiting !== undefined && dueAt === at.now && keepsPlace(waiting, send))
+        return this.#replaceInPlace(waiting, send, job, at);
+      if (waiting !== undefined) this.#rules.remove(waiting, "replaced", at);
+    }
+    const message = this.append(queue, send, job, at);
+    if (isSuccessor(message)) this.#rules.jobs.putDue(message, Number.POSITIVE_INFINITY, at);
+    else this.#rules.jobs.putFirstDue(message, dueAt, at);
+    return message.id;
+  }
+
+  /** Appends a message that has no state yet. */
+  append(queue: Queue, send: NewMessage, job: Job | undefined, at: Moment): Message {
+    const arrival = {
+      id: messageIdOf(queue.id, queue.nextSequence),
+      entry: at.index,
+      enqueuedSecond: Math.floor(at.now / 1_000),
+      source: 0,
+      count: 0,
+      failure: "",
+      delayedUntil: 0,
+    };
+    return this.#rules.append(queue, { job, ...arrival, ...send }, at);
+  }
+
+  /** The old record ends, so that its grants keep their body, and a new record takes its id and sequence number. */
+  #replaceInPlace(waiting: Message, send: JobSend, job: Job, at: Moment): MessageId {
+    const { queue, sequence } = waiting;
+    const { body, bytes, offset } = send;
+    const keepResultMs = Math.max(job.keepResultMs, waiting.job?.keepResultMs ?? 0);
+    leave(waiting, "overwritten", at);
+    const changes = { body, bytes, offset, entry: at.index, job: { ...job, keepResultMs } };
+    const message = this.#rules.append(queue, { ...waiting, ...changes }, at, sequence);
+    this.#rules.jobs.putFirstDue(message, at.now, at);
+    return message.id;
+  }
+}
+
+/** Whether the messages would exceed the queue's maximum length, if `freed` messages leave it in the same step. */
+export function exceedsLength(queue: Queue, sends: readonly SendOptions[], freed = 0): boolean {
+  const stored = [...queue.live.values()].filter((each) => !isWaitingFollowUp(each)).length;
+  const room = queue.attributes.jobs.maxMessages - stored + freed;
+  // The workload never repeats a deduplication id in a queue that has a maximum length.
+  const added = sends.flatMap(({ slot }, position): (number | string)[] => {
+    if (slot === "") return [position];
+    return waitingInSlot(queue, slot) === undefined ? [slot] : [];
+  });
+  return new Set(added).size > Math.max(0, room);
+}
+
+/** Whether the message is in the outbox of a queue that it does not belong to. */
+export function isWaitingFollowUp({ departures }: Message): boolean {
+  return departures[0]?.purpose === "follow-up";
+}
+
+function waitingInSlot(queue: Queue, slot: string): Message | undefined {
+  const last = messagesInSlot(queue, slot).at(-1);
+  return last?.state === "leased" ? undefined : last;
+}
+
+function keepsPlace(waiting: Message, send: NewMessage): boolean {
+  const hasOwnId = waiting.id === messageIdOf(waiting.queue.id, waiting.sequence);
+  return isFresh(waiting) && hasOwnId && send.id === undefined && waiting.group === send.group;
+}

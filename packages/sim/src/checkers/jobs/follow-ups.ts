@@ -1,0 +1,36 @@
+/**
+ * Checks that the follow-up messages of an acknowledgement are stored exactly once if it took effect, and never if it
+ * did not, whether their queue is in the same Raft group or in another.
+ */
+import type { Message } from "../../auditor/model.ts";
+import type { JobCheck } from "./job-facts.ts";
+
+/** Compares the acknowledgements in the log with the messages that appeared in their targets. */
+export const followUps: JobCheck = {
+  name: "follow-ups",
+  promise: "follow-up messages exist exactly once if and only if the acknowledgement took effect",
+  *check({ queues }) {
+    const records = queues.flatMap((queue) => queue.records);
+    const all = queues.flatMap(({ model }) => model.jobs.followUps);
+    // A rejected acknowledgement may be repeated, and take effect then.
+    const effective = new Set(all.filter(({ id }) => id !== undefined).map(({ body }) => body));
+    for (const [body, target] of new Map(all.map((each) => [each.body, each.target]))) {
+      const stored = queues
+        .filter(({ model }) => model.publicId === target)
+        .flatMap(({ arrivals }) => arrivals.filter((arrival) => arrival.body === body)).length;
+      const own = records.filter((message) => message.body === body);
+      // A follow-up message can become a dead letter, and each retry stores it once more.
+      const retries = own.filter(({ source }) => source > 0).length;
+      if (!effective.has(body)) {
+        if (stored > 0) yield `${body} was stored although its acknowledgement had no effect`;
+      } else if (stored > 1 + retries) yield `${body} was stored ${stored - retries} times`;
+      else if (stored === 0 && !own.some(isUnobservable))
+        yield `${body} was never stored although its acknowledgement took effect`;
+    }
+  },
+};
+
+/** Whether the message is still in the outbox, or was removed by the entry that stored it. */
+function isUnobservable({ state, arrivedAt, leftAt }: Message): boolean {
+  return state === "outbox" || arrivedAt === leftAt;
+}

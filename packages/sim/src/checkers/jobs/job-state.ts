@@ -1,0 +1,126 @@
+/**
+ * Compares the messages of the job workload's queues with the model after every entry that changes them: their states,
+ * deadlines, job options, progress and failed attempts. It looks at the first replica that applies the entry, and
+ * `state-equality` compares the others with that one. The other job checkers read the snapshots that it keeps.
+ */
+import type { NodeId } from "@kqueuey/base";
+import { type MessageView, type QueueMachine, queueId } from "@kqueuey/queue";
+import type { Entry } from "@kqueuey/raft";
+import type { Auditor } from "../../auditor/auditor.ts";
+import { textOfRecord } from "../../auditor/entry-reader.ts";
+import { PLAIN_JOB } from "../../auditor/jobs/job-model.ts";
+import { isSuccessor } from "../../auditor/jobs/job-rules.ts";
+import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
+import type { Attributes, Message } from "../../auditor/model.ts";
+import { JOB_QUEUE_PREFIX } from "../../workload/jobs/job-plan.ts";
+import { messageIdOf } from "../../workload/response.ts";
+import type { Checker, Violation } from "../checker.ts";
+import { ViolationList } from "../violation-list.ts";
+
+/** The messages that a replica had in a queue after one entry. */
+export interface Snapshot {
+  readonly index: number;
+  /** The queue's attributes in the model. They are a new object after every change. */
+  readonly attributes: Attributes;
+  readonly messages: readonly MessageView[];
+}
+
+const EVERYTHING = { order: "all", after: 0, limit: Number.POSITIVE_INFINITY } as const;
+const STATE_NAMES = {
+  ready: "ready",
+  delayed: "delayed",
+  leased: "in-flight",
+  outbox: "moving",
+  gone: "gone",
+} as const;
+
+/** Takes and checks the snapshots of one Raft group. */
+export class JobState implements Checker {
+  readonly name = "job-state";
+  readonly promise = "the messages of a queue with job control match the model after every entry";
+  /** The snapshots of each queue, in log order. */
+  readonly snapshots: Map<number, Snapshot[]> = new Map();
+  readonly #violations = new ViolationList(this.name, this.promise);
+  readonly #auditor: Auditor;
+  #index = 0;
+
+  constructor(auditor: Auditor) {
+    this.#auditor = auditor;
+  }
+
+  get violations(): readonly Violation[] {
+    return this.#violations.list;
+  }
+
+  applied(_node: { readonly id: NodeId }, { index }: Entry, machine: QueueMachine): void {
+    if (index <= this.#index || index !== this.#auditor.index) return;
+    this.#index = index;
+    for (const { id } of this.#auditor.at(index)?.queues ?? []) {
+      const queue = this.#auditor.allQueues.get(id);
+      if (queue?.name.startsWith(JOB_QUEUE_PREFIX) !== true) continue;
+      const messages = machine.peek(queueId(id), EVERYTHING)?.messages ?? [];
+      const snapshots = this.snapshots.get(id) ?? [];
+      this.snapshots.set(id, snapshots);
+      snapshots.push({ index, attributes: queue.attributes, messages });
+      const expected = [...queue.live.values()].filter((each) => !isWaitingFollowUp(each));
+      expected.sort((a, b) => a.sequence - b.sequence);
+      const what = findDifference(messages, expected);
+      if (what !== undefined) this.#violations.report(`at index ${index} ${queue.name} ${what}`);
+    }
+  }
+}
+
+/** Returns the id of a message in a snapshot. */
+export function idOf({ originQueue, originSequence }: MessageView): Message["id"] {
+  return messageIdOf(originQueue, originSequence);
+}
+
+/** Reads the body of a message in a snapshot from the log. The bodies of the job workload are never padded. */
+export function bodyIn(auditor: Auditor, { entry, offset }: MessageView): string {
+  const data = auditor.at(entry)?.entry.data ?? new Uint8Array(0);
+  const length = 8 + new DataView(data.buffer, data.byteOffset).getUint32(offset, true);
+  return textOfRecord(data.subarray(offset, offset + length));
+}
+
+function findDifference(
+  actual: readonly MessageView[],
+  expected: readonly Message[],
+): string | undefined {
+  for (let i = 0; i < Math.max(actual.length, expected.length); i++) {
+    const [view, message] = [actual[i], expected[i]];
+    const has = view === undefined ? "nothing" : describeView(view);
+    const wanted = message === undefined ? "nothing" : describeMessage(message);
+    if (has !== wanted) return `has ${has}, where the model has ${wanted} (${message?.body})`;
+  }
+  return undefined;
+}
+
+function describeView(view: MessageView): string {
+  const { sequence, state, untilMs = 0, receiveCount, failure, entry, offset } = view;
+  const job = view.job ?? { ...PLAIN_JOB, expiresAt: 0, keepsResult: false };
+  return (
+    `#${sequence} ${idOf(view)} from ${entry}+${offset}, ${state} until ${untilMs}, ` +
+    `received ${receiveCount} times, failure "${failure}", expiry ${job.expiresAt}, ` +
+    `result ${job.keepsResult}, ${describeJob(job)}`
+  );
+}
+
+function describeMessage(message: Message): string {
+  const { sequence, id, state, count, failure, entry, offset } = message;
+  const job = message.job ?? PLAIN_JOB;
+  const deadline = state === "delayed" || state === "leased" ? message.visibleAt : 0;
+  const untilMs = state === "delayed" && isSuccessor(message) ? job.dueAt : deadline;
+  const expiresAt = state === "outbox" ? 0 : message.expiresAt;
+  return (
+    `#${sequence} ${id} from ${entry}+${offset}, ${STATE_NAMES[state]} until ${untilMs}, ` +
+    `received ${count} times, failure "${failure}", expiry ${expiresAt}, ` +
+    `result ${job.keepResultMs > 0}, ${describeJob(job)}`
+  );
+}
+
+function describeJob(
+  job: Pick<typeof PLAIN_JOB, "priority" | "slot" | "progress" | "attempts">,
+): string {
+  const attempts = job.attempts.map(({ number, failure }) => `${number}: ${failure}`).join(", ");
+  return `${job.priority} priority, slot "${job.slot}", progress "${job.progress}", attempts [${attempts}]`;
+}

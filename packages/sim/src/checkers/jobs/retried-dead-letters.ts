@@ -1,0 +1,39 @@
+/**
+ * Checks that every retry of a dead letter brings it back to its source exactly once, and that nothing else does. The
+ * job workload has no move tasks and deletes no queues.
+ */
+import type { Message } from "../../auditor/model.ts";
+import { countBy, type JobCheck } from "./job-facts.ts";
+
+/** Compares the retries in the log with the number of times that each message appeared in its source queue. */
+export const retriedDeadLetters: JobCheck = {
+  name: "retried-dead-letters",
+  promise: "a retried dead letter returns exactly once",
+  *check({ queues }) {
+    const deadLetters = queues.flatMap(({ records }) => records).filter(({ source }) => source > 0);
+    const retried = deadLetters.filter(isRetried);
+    const started = countBy(retried, ({ id }) => id);
+    const finished = countBy(
+      retried.filter(({ fate }) => fate !== undefined),
+      ({ id }) => id,
+    );
+    const stays = queues.flatMap(({ model, arrivals }) =>
+      arrivals.map(({ id, view }) => ({ id, view, key: `${model.id} ${view.sequence}` })),
+    );
+    const inSources = stays.filter(({ view }) => view.sourceQueue === undefined);
+    const appearances = countBy(
+      new Map(inSources.map(({ key, id }) => [key, id])).values(),
+      (id) => id,
+    );
+    for (const { id, body } of deadLetters) {
+      // The first appearance is not a return. The message cannot have become a dead letter in the entry that stored it.
+      const returns = (appearances.get(id) ?? 1) - 1;
+      if (returns > (started.get(id) ?? 0) || returns < (finished.get(id) ?? 0))
+        yield `${body} was retried ${started.get(id) ?? 0} times, but returned ${returns} times`;
+    }
+  },
+};
+
+function isRetried({ fate, departures }: Message): boolean {
+  return fate === "moved" || departures.some(({ purpose }) => purpose === "retry");
+}

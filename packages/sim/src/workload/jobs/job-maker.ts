@@ -1,0 +1,54 @@
+/** Draws the messages of the job workload, for senders, acknowledgements and schedules. */
+import { PRIORITIES } from "@kqueuey/queue";
+import type { KnownQueue } from "../commands.ts";
+import type { Client } from "../context.ts";
+import type { JobRates } from "./job-plan.ts";
+import type { NewJob } from "./job-requests.ts";
+
+/** The names of the slots. They are few, so that sends meet waiting and in-flight messages. */
+export const SLOTS: readonly string[] = ["s1", "s2", "s3"];
+/** The delays of new, released and rescheduled messages. */
+export const DELAYS_MS: readonly number[] = [0, 30, 200, 600, 1_500];
+/** Separates the message group from the rest of a body, so that a worker can tell the group. */
+export const GROUP_MARK = "@";
+
+const TTLS_MS = [1, 50, 300, 1_000];
+const MAX_DELAYS_MS = [0, 100, 500];
+const KEEP_RESULT_MS = [200, 2_000];
+
+/** Makes the messages of one client, each with a unique body. */
+export class JobMaker {
+  readonly #client: Client;
+  readonly #rates: JobRates & { readonly delayed: number };
+  #made = 0;
+
+  constructor(client: Client, rates: JobRates & { readonly delayed: number }) {
+    this.#client = client;
+    this.#rates = rates;
+  }
+
+  /** Draws options that the broker would accept for the queue. */
+  make(queue: KnownQueue, origin: "send" | "follow-up" | "tick"): NewJob {
+    const { random, number } = this.#client;
+    const rates = this.#rates;
+    const draw = <Value>(rate: number, values: readonly Value[]): Value | undefined =>
+      random.chance(rate, 10_000) ? random.pick(values) : undefined;
+    const { groups = 0, isPartitionable = false } = queue.jobs ?? {};
+    const isStandard = queue.fifo === undefined;
+    const groupNumber = random.between(isStandard ? 0 : 1, groups);
+    const group = groupNumber === 0 ? undefined : `g${groupNumber}`;
+    const slot = isStandard && !isPartitionable ? draw(rates.slot, SLOTS) : undefined;
+    this.#made += 1;
+    return {
+      queue,
+      body: `${origin}-${number}-${this.#made}${group === undefined ? "" : GROUP_MARK + group}`,
+      group,
+      slot,
+      delayMs: isStandard ? draw(rates.delayed, DELAYS_MS) : undefined,
+      priority: isStandard ? draw(rates.priority, PRIORITIES) : undefined,
+      ttlMs: draw(rates.ttl, TTLS_MS),
+      maxDelayMs: slot === undefined ? undefined : draw(5_000, MAX_DELAYS_MS),
+      keepResultMs: origin === "send" ? draw(rates.result, KEEP_RESULT_MS) : undefined,
+    };
+  }
+}

@@ -1,0 +1,50 @@
+/** The part of a plan that describes the job workload. */
+import type { JobAttributes } from "@kqueuey/queue";
+
+/** A limit on leases. */
+export type Limit = NonNullable<JobAttributes["limit"]>;
+
+/** The job attributes of a queue as plain data. `firstGroupLimit` overrides `groupLimit` for `FIRST_GROUP`. */
+export type JobSettings = Omit<JobAttributes, "groupOverrides"> & {
+  readonly firstGroupLimit?: Limit;
+};
+
+/** How a queue uses job control. */
+export interface JobQueuePlan {
+  readonly settings: JobSettings;
+  /** The number of message groups. A standard queue also has messages without a group. */
+  readonly groups: number;
+  /** If true, the queue has no slots, limits, holds, maximum length or schedules, which partitions do not support. */
+  readonly isPartitionable: boolean;
+  /** If true, the queue is created in group 0, like the queues of a cluster that was upgraded. */
+  readonly isInGroup0?: boolean;
+}
+
+/** The probability of each use of job control at each opportunity, out of 10,000. */
+export interface JobRates {
+  /** The first four are options of a new message. */
+  readonly priority: number;
+  readonly ttl: number;
+  readonly slot: number;
+  readonly result: number;
+  /** A worker sends follow-up messages with an acknowledgement. */
+  readonly followUp: number;
+  /** A worker that releases a message also holds its group. */
+  readonly hold: number;
+  /** An operator's action is a change of a queue's job attributes. */
+  readonly settings: number;
+}
+
+/** The clients that use job control. Their senders and workers take the place of the ordinary ones. */
+export interface JobClientsPlan {
+  /** The number of clients that cancel, reschedule and retry messages. */
+  readonly operators: number;
+  /** The maximum number of schedules in each queue. */
+  readonly schedules: number;
+  readonly rates: JobRates;
+}
+
+/** The names of all queues of the job workload start with this. */
+export const JOB_QUEUE_PREFIX = "job-";
+/** The only message group of a FIFO queue whose rate is limited, or that is held. See limit-rules.ts for the reason. */
+export const FIRST_GROUP = "g1";

@@ -1,0 +1,155 @@
+/** Builds the requests of job control, each as an operation for the history and as an encoded engine request. */
+
+import type { ByteWriter } from "@kqueuey/base";
+import { encodeUtf8 } from "@kqueuey/base";
+import {
+  DEAD_LETTER_NOW,
+  encodeChangeMessage,
+  encodeComplete,
+  encodeExtendJobs,
+  encodeReleaseJobs,
+  encodeSendJobs,
+  fencingToken,
+  type JobAttributes,
+  type JobMessage,
+  type JobOptions,
+  type QueueId,
+  type RequestId,
+  sequence,
+} from "@kqueuey/queue";
+import { crc32 } from "../../digests.ts";
+import {
+  commandOf,
+  destinationOf,
+  type HeldReceipt,
+  type KnownQueue,
+  keyOf,
+  type Request,
+  recordOf,
+  requestIdAt,
+} from "../commands.ts";
+import type { NamedRequestId } from "../request-ids.ts";
+import { FIRST_GROUP, type JobSettings } from "./job-plan.ts";
+
+/** A message with job options, and the queue to which it is sent. */
+export interface NewJob extends JobOptions {
+  readonly queue: KnownQueue;
+  readonly body: string;
+  readonly group: string | undefined;
+  readonly delayMs: number | undefined;
+}
+
+/** The arguments of a release. Without `ms`, the message is dead-lettered. */
+export interface Release {
+  readonly ms: number | undefined;
+  readonly usesRetryPolicy: boolean;
+  readonly holdGroupMs: number;
+  readonly failure: string;
+}
+
+/** Converts a plan's settings into attributes. */
+export function attributesOf({ firstGroupLimit: limit, ...settings }: JobSettings): JobAttributes {
+  const override = limit && { group: FIRST_GROUP, key: keyOf(FIRST_GROUP), limit };
+  return { ...settings, groupOverrides: override === undefined ? [] : [override] };
+}
+
+/** Encodes the options and the body record of a message. Its body serves as the deduplication id. */
+export function messageOf({ queue, body, group, ...options }: NewJob): JobMessage {
+  return {
+    ...options,
+    ...(group !== undefined && { groupId: group, groupKey: keyOf(group) }),
+    ...(queue.fifo !== undefined && { deduplicationId: body, deduplicationKey: keyOf(body) }),
+    ...recordOf({ body, bytes: 0 }),
+  };
+}
+
+/** Builds a send of messages with job options. */
+export function sendJobsRequest(
+  queue: KnownQueue,
+  jobs: readonly NewJob[],
+  id: NamedRequestId,
+): Request {
+  const fields = { isFifo: queue.fifo !== undefined, messages: jobs.map(messageOf) };
+  return {
+    operation: { kind: "send", queue: queue.name, messages: jobs.map(({ body }) => ({ body })) },
+    request: commandOf((writer) =>
+      encodeSendJobs(writer, { requestId: id.id, queueId: queue.id, ...fields }, crc32),
+    ),
+    requestKey: id.key,
+    ...destinationOf(queue),
+  };
+}
+
+/** Builds a command for the Raft group of a queue or a partition. `action` names it in the history. */
+export function jobRequest(
+  action: string,
+  queue: KnownQueue,
+  id: NamedRequestId,
+  encode: (writer: ByteWriter, target: { requestId: RequestId; queueId: QueueId }) => void,
+): Request {
+  const target = { requestId: requestIdAt(queue, id), queueId: queue.id };
+  return {
+    operation: { kind: "job", action, queue: queue.name },
+    request: commandOf((writer) => encode(writer, target)),
+    group: queue.group,
+    requestKey: id.key,
+  };
+}
+
+/** Builds an extension with a progress report. */
+export function progressRequest(
+  receipt: HeldReceipt,
+  extension: { readonly ms: number; readonly progress: string },
+  id: NamedRequestId,
+): Request {
+  return jobRequest("extend", receipt.queue, id, (writer, target) =>
+    encodeExtendJobs(writer, { ...target, leases: [{ ...receipt, ...extension }] }),
+  );
+}
+
+/** Builds a release. */
+export function releaseJobRequest(
+  receipt: HeldReceipt,
+  release: Release,
+  id: NamedRequestId,
+): Request {
+  const lease = { ...receipt, ...release, ms: release.ms ?? DEAD_LETTER_NOW };
+  return jobRequest("release", receipt.queue, id, (writer, target) =>
+    encodeReleaseJobs(writer, { ...target, leases: [lease] }),
+  );
+}
+
+/** Builds an acknowledgement with a result and follow-up messages. */
+export function completeRequest(
+  receipt: HeldReceipt,
+  { result, followUps }: { readonly result: string; readonly followUps: readonly NewJob[] },
+  id: NamedRequestId,
+): Request {
+  const fields = {
+    lease: { sequence: sequence(receipt.sequence), token: fencingToken(receipt.token) },
+    result: encodeUtf8(result),
+    messages: followUps.map((job) => ({
+      target: job.queue.id,
+      isFifo: job.queue.fifo !== undefined,
+      ...messageOf(job),
+    })),
+  };
+  return jobRequest("complete", receipt.queue, id, (writer, target) =>
+    encodeComplete(writer, { ...target, ...fields }, crc32),
+  );
+}
+
+/** Builds the cancellation, rescheduling or retry of the message with a sequence number or a slot. */
+export function changeRequest(
+  queue: KnownQueue,
+  change: {
+    readonly action: "cancel" | "reschedule" | "retry";
+    readonly message: number | string;
+    readonly delayMs: number;
+  },
+  id: NamedRequestId,
+): Request {
+  return jobRequest(change.action, queue, id, (writer, target) =>
+    encodeChangeMessage(writer, { ...target, ...change }),
+  );
+}

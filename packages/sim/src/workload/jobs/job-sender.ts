@@ -1,0 +1,86 @@
+/** A simulated client that sends messages with job options, and waits for the results of those that keep one. */
+import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
+import type { MessageId } from "../../history/event.ts";
+import { type KnownQueue, type Request, sendFifoRequest, sendRequest } from "../commands.ts";
+import type { Client, WorkloadContext } from "../context.ts";
+import type { JobMaker } from "./job-maker.ts";
+import { type NewJob, sendJobsRequest } from "./job-requests.ts";
+
+const RESULT_WAITS_MS = [0, 200, 1_500, 1_500];
+/** The pauses before each lookup of one result. The last may come after the result has expired. */
+const LOOKUP_PAUSES_MS = [0, 300];
+
+/** Sends random batches until the workload stops sending. */
+export class JobSender {
+  readonly #context: WorkloadContext;
+  readonly #client: Client;
+  readonly #maker: JobMaker;
+  acknowledged = 0;
+
+  constructor(context: WorkloadContext, client: Client, maker: JobMaker) {
+    this.#context = context;
+    this.#client = client;
+    this.#maker = maker;
+  }
+
+  run(): void {
+    const context = this.#context;
+    const { random } = this.#client;
+    if (!context.isSending) return;
+    const queue = random.pick(context.workQueues);
+    const length = random.between(1, context.plan.sendMax);
+    const jobs = Array.from({ length }, () => this.#maker.make(queue, "send"));
+    context.busy += 1;
+    context.submit(this.#client, this.#requestFor(queue, jobs), ({ response }) => {
+      context.busy -= 1;
+      const ids = response.kind === "sent" ? response.messageIds : [];
+      this.acknowledged += ids.length;
+      const kept = ids.filter((_, i) => jobs[i]?.keepResultMs !== undefined);
+      if (kept.length > 0) this.#awaitResult(queue, random.pick(kept), LOOKUP_PAUSES_MS);
+      context.later(random.between(0, context.plan.pauseMs), () => this.run());
+    });
+  }
+
+  /** Like the broker, the client uses the older commands if no message has a job option. */
+  #requestFor(queue: KnownQueue, jobs: readonly NewJob[]): Request {
+    const id = this.#client.ids.next();
+    if (jobs.some(hasJobOptions)) return sendJobsRequest(queue, jobs, id);
+    if (queue.fifo !== undefined) {
+      const grouped = jobs.map(({ body, group = "" }) => ({ body, group, deduplicationId: body }));
+      return sendFifoRequest(
+        queue,
+        grouped.map((message) => ({ bytes: 0, ...message })),
+        id,
+      );
+    }
+    const messages = jobs.map(({ body, group, delayMs }) => ({
+      body,
+      bytes: 0,
+      ...(group !== undefined && { group }),
+      ...(delayMs !== undefined && { delayMs }),
+    }));
+    return sendRequest(queue, messages, id);
+  }
+
+  #awaitResult(queue: KnownQueue, messageId: MessageId, pausesMs: readonly number[]): void {
+    const context = this.#context;
+    const [pauseMs, ...laterMs] = pausesMs;
+    const secret = context.cluster.leadingReplica()?.machine.secret;
+    if (pauseMs === undefined || secret === undefined) return;
+    const [partition = 0, number = 0] = String(messageId).split("/").map(Number);
+    const id = messageIdRun(secret, queueId(partition), { first: sequence(number), count: 1 });
+    const waitMs = this.#client.random.pick(RESULT_WAITS_MS);
+    const request: Request = {
+      operation: { kind: "result", queue: queue.name, messageId, waitMs },
+      request: { kind: "result", queueId: queue.id, id, waitMs },
+      group: partition === queue.id ? queue.group : PARTITIONED,
+    };
+    context.later(pauseMs, () =>
+      context.submit(this.#client, request, () => this.#awaitResult(queue, messageId, laterMs)),
+    );
+  }
+}
+
+function hasJobOptions({ priority, ttlMs, slot, keepResultMs }: NewJob): boolean {
+  return (priority ?? ttlMs ?? slot ?? keepResultMs) !== undefined;
+}

@@ -1,0 +1,98 @@
+/**
+ * A simulated consumer that uses job control. It reports progress, releases messages with a backoff or a hold of their
+ * group, and acknowledges them with results and follow-up messages. Occasionally it is late or abandons a message.
+ */
+import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
+import type { Client, WorkloadContext } from "../context.ts";
+import { receiptsOf } from "../worker.ts";
+import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
+import { FIRST_GROUP } from "./job-plan.ts";
+import { completeRequest, progressRequest, releaseJobRequest } from "./job-requests.ts";
+
+const WORK_MS = [0, 10, 40, 150];
+const EXTENSIONS_MS = [0, 100, 600];
+const HOLDS_MS = [50, 400, 1_200];
+const FAILURES = ["", "a time-out", "no such order"];
+/** A late worker finishes after this long, which exceeds every visibility timeout of the workload. */
+const LATE_MS = 700;
+
+/** Receives and processes messages until the workload begins to drain, which ordinary workers then do. */
+export class JobWorker {
+  readonly #context: WorkloadContext;
+  readonly #client: Client;
+  readonly #maker: JobMaker;
+
+  constructor(context: WorkloadContext, client: Client, maker: JobMaker) {
+    this.#context = context;
+    this.#client = client;
+    this.#maker = maker;
+  }
+
+  run(): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    if (context.isWellBehaved) return;
+    const { receiveMax, waitMsMax } = context.plan;
+    // Dead letters mostly stay in their queue, where operators find them.
+    const queue = random.pick(random.chance(1, 12) ? context.queues : context.workQueues);
+    const options = { limit: random.between(1, receiveMax), waitMs: random.pick([50, waitMsMax]) };
+    context.submit(this.#client, receiveRequest(queue, options, ids.next()), (result) => {
+      for (const receipt of receiptsOf(queue, result)) {
+        const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
+        context.later(workMs, () => this.#work(receipt));
+      }
+      context.later(random.pick(WORK_MS), () => this.run());
+    });
+  }
+
+  #work(receipt: HeldReceipt): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    const { rates } = context.plan;
+    const finish = (): void => context.submit(this.#client, this.#finish(receipt), () => undefined);
+    if (this.#happens(rates.abandon)) return;
+    if (!this.#happens(rates.extend)) {
+      finish();
+      return;
+    }
+    const extension = { ms: random.pick(EXTENSIONS_MS), progress: `at ${receipt.token}` };
+    context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
+      context.later(random.pick(WORK_MS), finish),
+    );
+  }
+
+  #finish(receipt: HeldReceipt): Request {
+    const { random, ids } = this.#client;
+    const { rates, jobs } = this.#context.plan;
+    if (this.#happens(rates.release)) return this.#release(receipt);
+    const length = this.#happens(jobs?.rates.followUp ?? 0) ? random.between(1, 3) : 0;
+    if (length === 0 && random.chance(1, 2))
+      return settleRequest("tombstone", receipt.queue, [receipt], ids.next());
+    const followUps = Array.from({ length }, () =>
+      this.#maker.make(random.pick(this.#context.workQueues), "follow-up"),
+    );
+    const result = `result of ${receipt.body} with token ${receipt.token}`;
+    return completeRequest(receipt, { result, followUps }, ids.next());
+  }
+
+  #release(receipt: HeldReceipt): Request {
+    const { random, ids } = this.#client;
+    const { queue, body } = receipt;
+    if (random.chance(1, 8)) return settleRequest("undelivered", queue, [receipt], ids.next());
+    const mayHold =
+      queue.jobs?.isPartitionable === false &&
+      (queue.fifo === undefined || body.endsWith(GROUP_MARK + FIRST_GROUP));
+    const holds = mayHold && this.#happens(this.#context.plan.jobs?.rates.hold ?? 0);
+    const release = {
+      ms: random.chance(1, 6) ? undefined : random.pick(DELAYS_MS),
+      usesRetryPolicy: random.chance(1, 2),
+      holdGroupMs: holds ? random.pick(HOLDS_MS) : 0,
+      failure: random.pick(FAILURES),
+    };
+    return releaseJobRequest(receipt, release, ids.next());
+  }
+
+  #happens(rate: number): boolean {
+    return !this.#context.isWellBehaved && this.#client.random.chance(rate, 10_000);
+  }
+}

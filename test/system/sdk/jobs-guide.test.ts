@@ -1,0 +1,30 @@
+/** Runs the Python snippets of docs/guides/jobs-python.md as one program, and checks the output of each print. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { startCluster } from "../harness/fixture.ts";
+import { requireTool } from "../tools/cache.ts";
+import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
+import { clientEnv, startProgram } from "./scenario.ts";
+
+const GUIDE = new URL("../../../docs/guides/jobs-python.md", import.meta.url);
+
+test("the boto3 snippets of the job control guide print what the guide says", async ({ skip }) => {
+  const python = join(requireTool(TOOLS.boto3, skip), "bin", "python");
+  const blocks = readFileSync(GUIDE, "utf8").matchAll(/^```python\n(.*?)^```$/gms);
+  const source = [...blocks].map(([, code]) => code).join("\n");
+  const expected = [...source.matchAll(/^ *print\(.*\) {2}# (.*)$/gm)].map(([, line]) => line);
+  expect(expected.length).toBeGreaterThan(0);
+
+  const cluster = await startCluster();
+  const url = cluster.url(await cluster.leader());
+  const program = startProgram([python, "-W", "ignore", "-c", source], {
+    cwd: sourceFolder("sdk/python"),
+    env: { ...clientEnv(url), KQUEUEY_ENDPOINT: url },
+  });
+  const code = await program.ended();
+  expect({ code, lines: program.output.trimEnd().split("\n") }).toEqual({
+    code: 0,
+    lines: expected,
+  });
+});
