@@ -45,7 +45,7 @@ function pageOf(route: Route): ReactNode {
     case "queue":
       return <Queue key={route.queue} {...route} />;
     case "message":
-      return <Message key={route.id} {...route} />;
+      return <Message key={`${route.queue} ${route.id}`} {...route} />;
     case "cluster":
       return <Cluster />;
     case "not-found":

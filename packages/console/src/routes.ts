@@ -2,7 +2,7 @@
 import { createStore } from "./store.ts";
 
 /** The tabs of the queue page. "now" is the statistics tab. */
-export const QUEUE_TABS = ["now", "messages", "dead-letters", "settings"] as const;
+export const QUEUE_TABS = ["now", "messages", "dead-letters", "schedules", "settings"] as const;
 /** The name of a tab of the queue page. */
 export type QueueTab = (typeof QUEUE_TABS)[number];
 

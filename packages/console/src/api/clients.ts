@@ -6,6 +6,7 @@ import {
   authorizationOf,
   ClusterService,
   InspectService,
+  JobService,
   QueueService,
 } from "@kqueuey/contract";
 import { createStore, type Store } from "../store.ts";
@@ -57,5 +58,7 @@ const transport = createConnectTransport({
 export const queueApi = createClient(QueueService, transport);
 /** The client for statistics and message inspection. */
 export const inspectApi = createClient(InspectService, transport);
+/** The client for actions on single messages, results and schedules. */
+export const jobApi = createClient(JobService, transport);
 /** The client for the cluster status. */
 export const clusterApi = createClient(ClusterService, transport);

@@ -1,4 +1,5 @@
 /** Form components, and functions that read their values. */
+import type { Range } from "@kqueuey/contract";
 import {
   cloneElement,
   type FormEvent,
@@ -8,6 +9,7 @@ import {
   useState,
 } from "react";
 import { problemOf } from "../api/problem.ts";
+import { count, duration, exactDuration } from "../text/format.ts";
 
 interface FormProps {
   /** The label of the submit button. */
@@ -18,7 +20,8 @@ interface FormProps {
   readonly onSubmit: (form: FormData) => Promise<string | undefined>;
   /** Undefined if the form cannot be cancelled. */
   readonly onCancel?: () => void;
-  readonly children: ReactNode;
+  readonly cancelLabel?: string;
+  readonly children?: ReactNode;
 }
 
 /** A form that is disabled while it submits and shows the error if submission fails. */
@@ -42,7 +45,7 @@ export function Form(props: FormProps): ReactNode {
       <div className="form__actions">
         {onCancel !== undefined && (
           <button type="button" className="button" onClick={onCancel}>
-            Cancel
+            {props.cancelLabel ?? "Cancel"}
           </button>
         )}
         <button
@@ -84,6 +87,44 @@ export function Field({ label, hint, children }: FieldProps): ReactNode {
   );
 }
 
+interface FieldGroupProps {
+  readonly legend: string;
+  readonly hint: string;
+  readonly children?: ReactNode;
+}
+
+/** Related fields under one heading. */
+export function FieldGroup({ legend, hint, children }: FieldGroupProps): ReactNode {
+  return (
+    <fieldset className="form__group">
+      <legend>{legend}</legend>
+      <small>{hint}</small>
+      {children}
+    </fieldset>
+  );
+}
+
+interface CheckProps {
+  readonly name: string;
+  readonly label: string;
+  readonly hint: string;
+  readonly isChecked: boolean;
+  readonly isDisabled?: boolean;
+}
+
+/** A checkbox with a label and a hint. `isChecked` is its initial state. */
+export function Check({ name, label, hint, isChecked, isDisabled }: CheckProps): ReactNode {
+  return (
+    <label className="check">
+      <input type="checkbox" name={name} defaultChecked={isChecked} disabled={isDisabled} />
+      <span>
+        {label}
+        <small>{hint}</small>
+      </span>
+    </label>
+  );
+}
+
 const UNITS = [
   ["d", "days", 86_400_000],
   ["h", "hours", 3_600_000],
@@ -93,17 +134,18 @@ const UNITS = [
 
 interface DurationProps extends LabelledProps {
   readonly name: string;
-  readonly ms: number;
+  /** Undefined leaves the input empty. */
+  readonly ms: number | undefined;
 }
 
 /** A duration input with a unit selector, for use inside a `Field`. */
 export function Duration({ name, ms: given, ...labelled }: DurationProps): ReactNode {
   // Freeze the initial value: a browser applies a changed default to an untouched input, but not to the unit selector.
   const [ms] = useState(given);
-  const [unit, , length] = UNITS.find(([, , one]) => ms >= one && ms % one === 0) ?? UNITS[3];
+  const [unit, , length] = UNITS.find(([, , one]) => ms && ms % one === 0) ?? UNITS[3];
   return (
     <span className="field__pair">
-      <input {...labelled} name={name} inputMode="decimal" defaultValue={ms / length} />
+      <input {...labelled} name={name} inputMode="decimal" defaultValue={ms && ms / length} />
       <select name={`${name}-unit`} defaultValue={unit} aria-label="Unit">
         {UNITS.map(([key, words]) => (
           <option key={key} value={key}>
@@ -122,12 +164,42 @@ export function durationIn(form: FormData, name: string): number {
   return Math.round(numberIn(form, name) * length);
 }
 
+/** Reads a `Duration` input that may be empty. Returns an error message if the duration is not within `range`. */
+export function optionalDurationIn(
+  form: FormData,
+  name: string,
+  label: string,
+  { min, max }: Range,
+): number | string | undefined {
+  if (textIn(form, name).trim() === "") return undefined;
+  const ms = durationIn(form, name);
+  if (Number.isNaN(ms)) return `${label} must be a number, such as 30.`;
+  if (ms >= min && ms <= max) return ms;
+  return `${label} must be from ${exactDuration(min)} to ${duration(max)}.`;
+}
+
 /** Matches a number with commas as thousands separators, as the console prints them. `0,500` does not match. */
 const GROUPED = /^[1-9]\d{0,2}(,\d{3})+(\.\d*)?$/;
 
 /** Reads a number. A comma may separate thousands (`1,000`) or decimals (`1,5`). */
 export function numberIn(form: FormData, name: string): number {
-  const text = textIn(form, name).trim();
+  return numberOf(textIn(form, name));
+}
+
+/** Parses a whole number that may be empty. Returns an error message if the number is not within `range`. */
+export function wholeNumberOf(
+  text: string,
+  label: string,
+  { min, max }: Range,
+): number | string | undefined {
+  if (text.trim() === "") return undefined;
+  const value = numberOf(text);
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  return `${label} must be a whole number from ${count(min)} to ${count(max)}.`;
+}
+
+function numberOf(typed: string): number {
+  const text = typed.trim();
   if (text === "") return Number.NaN;
   return Number(GROUPED.test(text) ? text.replaceAll(",", "") : text.replace(",", "."));
 }

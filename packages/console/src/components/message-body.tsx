@@ -12,8 +12,14 @@ const VIEWS: readonly (readonly [BodyView, string])[] = [
   ["hex", "Hex"],
 ];
 
+interface MessageBodyProps {
+  readonly message: Pick<PeekedMessage, "body" | "bodyLength" | "isLost">;
+  /** The accessible name of the content. */
+  readonly label?: string;
+}
+
 /** Shows a body as text, JSON or hex. The content is always rendered as plain text, never as HTML. */
-export function MessageBody({ message }: { readonly message: PeekedMessage }): ReactNode {
+export function MessageBody({ message, label = "Body" }: MessageBodyProps): ReactNode {
   const [chosen, setChosen] = useState<BodyView>();
   const body = bodyOf(message.body);
   const { text } = body;
@@ -26,19 +32,19 @@ export function MessageBody({ message }: { readonly message: PeekedMessage }): R
       <div className="body__head">
         <ToggleGroup
           className="segments"
-          aria-label="Show the body as"
+          aria-label={`Show the ${label.toLowerCase()} as`}
           value={[view]}
           onValueChange={([next]) => next !== undefined && setChosen(next)}
         >
-          {VIEWS.map(([name, label]) => (
+          {VIEWS.map(([name, title]) => (
             <Toggle key={name} value={name} disabled={shown[name] === undefined}>
-              {label}
+              {title}
             </Toggle>
           ))}
         </ToggleGroup>
         <span className="quiet">{bytes(message.bodyLength)}</span>
       </div>
-      <textarea className="code body__text" aria-label="Body" readOnly value={shown[view]} />
+      <textarea className="code body__text" aria-label={label} readOnly value={shown[view]} />
       {message.bodyLength > body.bytes.length && (
         <p className="quiet">The first {bytes(body.bytes.length)} are shown.</p>
       )}

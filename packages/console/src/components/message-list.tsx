@@ -1,43 +1,63 @@
 /** The expandable list of peeked messages. */
-import type { PeekedMessage } from "@kqueuey/contract";
-import { type ReactNode, useState } from "react";
+import type { JobDetails, PeekedMessage } from "@kqueuey/contract";
+import { type ReactNode, useEffect, useState } from "react";
+import { inspectApi } from "../api/clients.ts";
 import { duration, plural, timestamp } from "../text/format.ts";
+import { bodyOf } from "./body-views.ts";
 import { failureOf, sourceOf } from "./dead-letter.ts";
 import { Fact } from "./fact.tsx";
 import { Link } from "./link.tsx";
 import { MessageBody } from "./message-body.tsx";
+
+/** How much of a body an expanded entry shows. */
+export const LIST_BODY_BYTES = 65_536;
+
+/** The controls on both sides of a list entry. */
+export interface RowControls {
+  readonly before: ReactNode;
+  readonly after: ReactNode;
+}
 
 interface MessageListProps {
   /** The queue that holds the messages. */
   readonly queue: string;
   readonly messages: readonly PeekedMessage[];
   readonly nowMs: number;
+  readonly controlsOf?: ((message: PeekedMessage) => RowControls) | undefined;
 }
 
 /** Lists messages. Each entry expands to show its details and body. */
-export function MessageList({ queue, messages, nowMs }: MessageListProps): ReactNode {
+export function MessageList({ messages, ...shared }: MessageListProps): ReactNode {
   return (
     <ul className="messages">
       {messages.map((message) => (
-        <Entry key={message.messageId} queue={queue} message={message} nowMs={nowMs} />
+        <Entry key={message.messageId} message={message} {...shared} />
       ))}
     </ul>
   );
 }
 
-interface EntryProps extends Pick<MessageListProps, "queue" | "nowMs"> {
+interface EntryProps extends Omit<MessageListProps, "messages"> {
   readonly message: PeekedMessage;
 }
 
 /** One list entry. A body can be large, so it is rendered only while the entry is expanded. */
-function Entry({ queue, message, nowMs }: EntryProps): ReactNode {
+function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
+  const controls = controlsOf?.(message);
+  const priority = message.job?.priority;
   return (
     <li>
+      {controls?.before}
       <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
         <summary>
           <span className={`tag tag--${message.state}`}>{stateOf(message)}</span>
-          <span className="messages__text">{excerptOf(message)}</span>
+          <span className="messages__text">
+            {(priority === "high" || priority === "low") && (
+              <span className="tag">{priority} priority</span>
+            )}
+            {excerptOf(message)}
+          </span>
           <span className="messages__age">
             {duration(nowMs - Number(message.sentAtMs))} <span className="unseen">old</span>
           </span>
@@ -48,18 +68,44 @@ function Entry({ queue, message, nowMs }: EntryProps): ReactNode {
         {isOpen && (
           <div className="messages__all">
             <MessageFacts message={message} />
-            <MessageBody message={message} />
+            <ExpandedBody queue={queue} message={message} />
             <Link to={{ page: "message", queue, id: message.messageId }}>View timeline</Link>
           </div>
         )}
       </details>
+      {controls?.after}
     </li>
   );
 }
 
+/** Shows a body, and loads more of it if the list holds only its start. */
+function ExpandedBody({ queue, message }: Pick<EntryProps, "queue" | "message">): ReactNode {
+  const [loaded, setLoaded] = useState<PeekedMessage>();
+  useEffect(() => {
+    const { body, bodyLength, messageId, sequence } = message;
+    if (bodyOf(body).bytes.length >= Math.min(bodyLength, LIST_BODY_BYTES)) return undefined;
+    const loading = new AbortController();
+    const request = {
+      queue,
+      state: "all",
+      after: sequence - 1n,
+      limit: 1,
+      bodyBytes: LIST_BODY_BYTES,
+    };
+    inspectApi.peekMessages(request, { signal: loading.signal }).then(
+      ({ messages }) => setLoaded(messages.find((found) => found.messageId === messageId)),
+      // The start of the body stays on the page, with a note that it is incomplete.
+      () => undefined,
+    );
+    return () => loading.abort();
+  }, [queue, message]);
+  return <MessageBody message={loaded ?? message} />;
+}
+
 const EXCERPT = 160;
 
-function excerptOf({ body, isLost }: PeekedMessage): string {
+/** Returns the start of a body as one line. */
+export function excerptOf({ body, isLost }: PeekedMessage): string {
   if (isLost) return "(lost)";
   if (body.case === "text") return body.value.slice(0, EXCERPT).replace(/\s+/g, " ");
   return "(binary data)";
@@ -79,7 +125,8 @@ const STATES: Readonly<Record<string, string>> = {
   moving: "moving",
 };
 
-function stateOf({ state, remainingMs }: PeekedMessage): string {
+/** Names a message's state, with the time left on its delay or lease. */
+export function stateOf({ state, remainingMs }: PeekedMessage): string {
   const name = STATES[state] ?? state;
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
 }
@@ -97,10 +144,8 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
   if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
   if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
+  facts.push(...jobDetailsOf(message.job));
   if (traceHeader !== undefined) facts.push(["Trace", traceHeader]);
-  for (const { name, value } of attributes) {
-    facts.push([name, value.case === "text" ? value.value : "(bytes)"]);
-  }
   return (
     <dl className="facts facts--close">
       {facts.map(([name, value]) => (
@@ -108,6 +153,22 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
           {value}
         </Fact>
       ))}
+      {attributes.map(({ name, value }) => (
+        <Fact key={name} name={name}>
+          {value.case === "text" ? value.value : "(bytes)"}
+        </Fact>
+      ))}
     </dl>
   );
+}
+
+function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
+  if (job === undefined) return [];
+  const { priority, slot, expiresInMs, progress, keepsResult } = job;
+  const facts: [string, string][] = [["Priority", priority]];
+  if (slot !== undefined) facts.push(["Slot", slot]);
+  if (expiresInMs !== undefined) facts.push(["Expires", `in ${duration(Number(expiresInMs))}`]);
+  if (progress !== undefined) facts.push(["Progress", progress]);
+  if (keepsResult) facts.push(["Result", "kept after the message ends"]);
+  return facts;
 }

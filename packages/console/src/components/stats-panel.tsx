@@ -1,14 +1,20 @@
 /** The statistics panel for one queue or for all queues together. */
+import { Toggle } from "@base-ui/react/toggle";
+import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { QueueStats } from "@kqueuey/contract";
-import type { ReactNode } from "react";
-import type { Point } from "../stats/history.ts";
-import { count, duration, rate, shortCount } from "../text/format.ts";
+import { type ReactNode, useState } from "react";
+import { failureRateOf } from "../stats/failure-rate.ts";
+import { ALL_QUEUES } from "../stats/history.ts";
+import { useHistory } from "../stats/stored-history.ts";
+import { count, duration, plural, rate, shortCount } from "../text/format.ts";
+import { Link } from "./link.tsx";
 import { type Line, TimeChart } from "./time-chart.tsx";
 
 const RATES: readonly Line[] = [
   { label: "Sent", series: "sent", of: (point) => point.sent },
   { label: "Received", series: "received", of: (point) => point.received },
   { label: "Acknowledged", series: "deleted", of: (point) => point.deleted },
+  { label: "Failed", series: "failed", of: (point) => point.failed },
 ];
 
 const DEPTHS: readonly Line[] = [
@@ -17,41 +23,109 @@ const DEPTHS: readonly Line[] = [
   { label: "Delayed", series: "delayed", of: (point) => point.delayed },
 ];
 
+/** The time spans to which the charts can be narrowed. */
+const SPANS = [
+  { label: "5 min", ms: 300_000 },
+  { label: "15 min", ms: 900_000 },
+] as const;
+const WHOLE_HISTORY = "All";
+
 interface StatsPanelProps {
   readonly label: string;
+  /** The name of the queue, or `ALL_QUEUES`. */
+  readonly queue: string;
   readonly stats: QueueStats | undefined;
-  readonly points: readonly Point[];
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
 }
 
-/** Shows the current message counts, and charts of their history since the page was opened. */
-export function StatsPanel({ label, stats, points, queueCount }: StatsPanelProps): ReactNode {
+/** Shows the current statistics, and charts of their history. */
+export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
+  const { receivesWaiting = 0, failedPerSecond = 0 } = stats ?? {};
   return (
     <section className="panel" aria-label={label}>
       <dl className="figures">
-        {queueCount !== undefined && <Stat name="Queues" value={count(queueCount)} />}
-        <Stat name="Available" value={numberIn(stats?.available)} />
-        <Stat name="In flight" value={numberIn(stats?.inFlight)} />
-        <Stat name="Delayed" value={numberIn(stats?.delayed)} />
-        <Stat name="Oldest message" value={stats === undefined ? "–" : oldest} />
-        <Stat name="Waiting receives" value={numberIn(stats?.receivesWaiting)} />
+        {queueCount !== undefined && <Stat name="Queues">{count(queueCount)}</Stat>}
+        <Stat name="Available">{numberIn(stats?.available)}</Stat>
+        <Stat name="In flight">{numberIn(stats?.inFlight)}</Stat>
+        <Stat name="Delayed">{numberIn(stats?.delayed)}</Stat>
+        <Stat name="Oldest message">{stats === undefined ? "–" : oldest}</Stat>
+        {queue === ALL_QUEUES ? (
+          <Stat name="Waiting receives">{numberIn(stats?.receivesWaiting)}</Stat>
+        ) : (
+          <Stat name="Workers (estimate)" note={plural(receivesWaiting, "waiting receive")}>
+            {numberIn(stats?.workers)}
+          </Stat>
+        )}
+        <Stat
+          name="Failure rate"
+          note={failedPerSecond > 0 && `${rate(failedPerSecond)} per second`}
+        >
+          {stats === undefined ? "–" : failureRateOf(stats)}
+        </Stat>
+        {stats?.deadLetterQueue !== undefined && (
+          <Stat name="Dead letters">
+            <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
+              {count(stats.deadLetters)}
+              <span className="unseen"> dead letters</span>
+            </Link>
+          </Stat>
+        )}
       </dl>
-      <div className="charts">
-        <TimeChart title="Messages per second" points={points} lines={RATES} format={rate} />
-        <TimeChart title="Messages" points={points} lines={DEPTHS} format={shortCount} />
-      </div>
+      <Charts queue={queue} />
     </section>
   );
 }
 
-function Stat({ name, value }: { readonly name: string; readonly value: string }): ReactNode {
+/** Charts the whole history, and offers the shorter spans once the history exceeds them. */
+function Charts({ queue }: { readonly queue: string }): ReactNode {
+  const [chosen, setChosen] = useState(WHOLE_HISTORY);
+  const history = useHistory(queue);
+  const endMs = history.at(-1)?.atMs ?? 0;
+  const historyMs = endMs - (history[0]?.atMs ?? endMs);
+  const spans = SPANS.filter(({ ms }) => ms < historyMs);
+  const span = spans.find(({ label }) => label === chosen);
+  const points =
+    span === undefined ? history : history.filter(({ atMs }) => atMs >= endMs - span.ms);
+  return (
+    <>
+      <div className="charts">
+        <TimeChart title="Messages per second" points={points} lines={RATES} format={rate} />
+        <TimeChart title="Messages" points={points} lines={DEPTHS} format={shortCount} />
+      </div>
+      {spans.length > 0 && (
+        <ToggleGroup
+          className="segments charts__spans"
+          aria-label="Time span of the charts"
+          value={[span?.label ?? WHOLE_HISTORY]}
+          onValueChange={([next]) => next !== undefined && setChosen(next)}
+        >
+          {[...spans.map(({ label }) => label), WHOLE_HISTORY].map((label) => (
+            <Toggle key={label} value={label}>
+              {label}
+            </Toggle>
+          ))}
+        </ToggleGroup>
+      )}
+    </>
+  );
+}
+
+interface StatProps {
+  readonly name: string;
+  /** A line of small print below the value. */
+  readonly note?: string | false;
+  readonly children: ReactNode;
+}
+
+function Stat({ name, note, children }: StatProps): ReactNode {
   return (
     <div className="figure">
       <dt>{name}</dt>
-      <dd>{value}</dd>
+      <dd>{children}</dd>
+      {note && <dd className="figure__note">{note}</dd>}
     </div>
   );
 }

@@ -2,14 +2,14 @@
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { HISTORY_MS, isGap, type Point } from "../stats/history.ts";
+import { isGap, type Point } from "../stats/history.ts";
 import { onThemeChange } from "../theme.ts";
 
 /** One series of the chart. */
 export interface Line {
   readonly label: string;
   /** Selects the CSS class that sets the colour, such as `series--sent`. */
-  readonly series: "sent" | "received" | "deleted" | "available" | "flight" | "delayed";
+  readonly series: "sent" | "received" | "deleted" | "failed" | "available" | "flight" | "delayed";
   readonly of: (point: Point) => number;
 }
 
@@ -22,7 +22,7 @@ interface TimeChartProps {
 
 const HEIGHT = 168;
 
-/** Charts the samples of the last minutes. The time axis grows until it spans the whole history. */
+/** Charts the samples on a time axis that spans all of them. */
 export function TimeChart({ title, points, lines, format }: TimeChartProps): ReactNode {
   const [at, setAt] = useState<number | null>(null);
   const columns = useMemo(() => columnsOf(points, lines), [points, lines]);
@@ -74,17 +74,17 @@ type Columns = [number[], ...(number | null)[][]];
 function columnsOf(points: readonly Point[], lines: readonly Line[]): Columns {
   const times: number[] = [];
   const values: (number | null)[][] = lines.map(() => []);
-  let beforeMs = points[0]?.atMs ?? 0;
+  let before: Point | undefined;
   for (const point of points) {
-    if (isGap(beforeMs, point.atMs)) {
-      times.push(beforeMs / 1_000 + 1);
+    if (before !== undefined && isGap(before.atMs, point.atMs, before.gapMs ?? point.gapMs)) {
+      times.push(before.atMs / 1_000 + 1);
       for (const column of values) column.push(null);
     }
     times.push(point.atMs / 1_000);
     lines.forEach(({ of }, line) => {
       values[line]?.push(of(point));
     });
-    beforeMs = point.atMs;
+    before = point;
   }
   return [times, ...values];
 }
@@ -124,7 +124,7 @@ function optionsOf(
         grid: { show: false },
         space: 70,
         size: 26,
-        incrs: [10, 30, 60, 120],
+        incrs: [10, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 21_600],
         values: clockTimes,
       },
       {
@@ -157,17 +157,20 @@ const SPAN_MIN = 30;
 function spanOf(times: ArrayLike<number>): [number, number] {
   const last = times[times.length - 1] ?? Date.now() / 1_000;
   const first = times[0] ?? last;
-  return [Math.min(Math.max(first, last - HISTORY_MS / 1_000), last - SPAN_MIN), last];
+  return [Math.min(first, last - SPAN_MIN), last];
 }
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const CLOCK_MINUTES = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
 
 /** Half the width of a label in pixels. Labels closer to the edge would be clipped and are omitted. */
 const LABEL_MARGIN = 26;
 
 function clockTimes(chart: uPlot, splits: readonly number[]): string[] {
   const width = chart.over.clientWidth;
+  const clock =
+    splits.length > 1 && splits.every((second) => second % 60 === 0) ? CLOCK_MINUTES : CLOCK;
   return splits.map((second) =>
-    chart.valToPos(second, "x") > width - LABEL_MARGIN ? "" : CLOCK.format(second * 1_000),
+    chart.valToPos(second, "x") > width - LABEL_MARGIN ? "" : clock.format(second * 1_000),
   );
 }

@@ -2,6 +2,7 @@
 import {
   type ConditionSeverity,
   dataGroupsOf,
+  describeBacklogLimit,
   describeCondition,
   diagnoseBacklog,
   type GroupStatus,
@@ -182,6 +183,13 @@ function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | u
         title: `${queue} may have a blocked message group`,
         advice: `${backlog}. One slow or failing message holds back the rest of its group.`,
         route: route("messages"),
+      };
+    case "limited":
+      return {
+        severity: "info",
+        title: `${queue} is held back by ${describeBacklogLimit(stats)}`,
+        advice: `${backlog}. Raise the limit if they must be delivered sooner.`,
+        route: route("now"),
       };
     case "paused":
       return {

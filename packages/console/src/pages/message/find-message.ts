@@ -1,15 +1,20 @@
 /** Finds one message by its id, in its queue or in the dead-letter queue. */
-import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { inspectApi, queueApi } from "../../api/clients.ts";
+import type { ExplainMessageResponse, GetResultResponse, PeekedMessage } from "@kqueuey/contract";
+import { inspectApi, jobApi, queueApi } from "../../api/clients.ts";
 import { problemOf } from "../../api/problem.ts";
 
 interface Found {
   readonly message: PeekedMessage | undefined;
   readonly receivesMax: number | undefined;
+  /** Why the access key may not read the message. */
+  readonly denial?: string;
 }
 
-interface Lookup extends Found {
+/** Everything that the cluster tells the user about a message. */
+export interface Lookup extends Found {
   readonly explained: ExplainMessageResponse;
+  /** Undefined if the message still exists, the key may not read results, or the cluster has no job control. */
+  readonly result: GetResultResponse | undefined;
 }
 
 const NOT_FOUND: Found = { message: undefined, receivesMax: undefined };
@@ -23,10 +28,28 @@ export async function findMessage(
   const explained = await inspectApi.explainMessage({ queue, messageId }, { signal });
   const found = await read(queue, messageId, { explained, signal }).catch((error: unknown) => {
     // A user who may not read the dead-letter queue still gets the explanation.
-    if (problemOf(error).kind === "denied") return NOT_FOUND;
+    const { kind, message } = problemOf(error);
+    if (kind === "denied") return { denial: message, ...NOT_FOUND };
     throw error;
   });
-  return { explained, ...found };
+  const result =
+    explained.reason === "gone" ? await readResult(queue, messageId, signal) : undefined;
+  return { explained, result, ...found };
+}
+
+async function readResult(
+  queue: string,
+  messageId: string,
+  signal: AbortSignal,
+): Promise<GetResultResponse | undefined> {
+  try {
+    return await jobApi.getResult({ queue, messageId }, { signal });
+  } catch (error) {
+    // The explanation is still worth showing if this user or cluster has no results.
+    const { kind } = problemOf(error);
+    if (kind === "denied" || kind === "unsupported" || kind === "no-queue") return undefined;
+    throw error;
+  }
 }
 
 async function read(

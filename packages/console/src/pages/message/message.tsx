@@ -5,8 +5,12 @@ import { Link } from "../../components/link.tsx";
 import { MessageBody } from "../../components/message-body.tsx";
 import { MessageFacts } from "../../components/message-list.tsx";
 import { Loading } from "../../components/notice.tsx";
+import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
+import { Attempts, Result } from "./job-panels.tsx";
+import { MessageActions } from "./message-actions.tsx";
+import { choicesOf } from "./message-choices.ts";
 import { headlineOf, timelineOf } from "./timeline.ts";
 
 interface MessageProps {
@@ -14,10 +18,11 @@ interface MessageProps {
   readonly id: string;
 }
 
-/** Shows why the message is not being delivered, its timeline and its content. */
+/** Shows why the message is not being delivered, its timeline, failed attempts, content and result. */
 export function Message({ queue, id }: MessageProps): ReactNode {
   const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
-  const { value, problem } = usePolling(load);
+  const { value, problem, refresh } = usePolling(load);
+  const whyNoJobControl = useWhyNoJobControl();
   const above = (
     <>
       <Link to={{ page: "queues" }}>Queues</Link>
@@ -32,7 +37,8 @@ export function Message({ queue, id }: MessageProps): ReactNode {
       </Page>
     );
   }
-  const { explained, message, receivesMax } = value;
+  const { explained, message, receivesMax, result, denial } = value;
+  const choices = choicesOf(queue, value, whyNoJobControl);
   const { blockedBy } = explained;
   return (
     <Page title="Message" breadcrumbs={above}>
@@ -55,7 +61,11 @@ export function Message({ queue, id }: MessageProps): ReactNode {
             ))}
           </ol>
         )}
+        {choices !== undefined && <MessageActions id={id} choices={choices} onChange={refresh} />}
       </section>
+      {result !== undefined && <Result response={result} />}
+      <Attempts attempts={(message?.job ?? explained.job)?.attempts ?? []} />
+      {denial !== undefined && <p className="quiet">The content is not shown. {denial}</p>}
       {message !== undefined && (
         <section className="panel" aria-label="Content">
           <MessageFacts message={message} />

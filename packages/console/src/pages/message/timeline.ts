@@ -11,8 +11,8 @@ export interface Step {
 }
 
 /**
- * Returns the sentence that summarises a message of `queue`. The node explains a message of a dead-letter queue like any
- * other, as ready to be received, but the reader wants to know why it is there.
+ * Returns the sentence that summarises a message of `queue`. The node explains a message of a dead-letter queue like
+ * any other, as ready to be received, but the reader wants to know why it is there.
  */
 export function headlineOf(
   queue: string,
@@ -55,7 +55,7 @@ export function timelineOf(
   return next === undefined ? steps : [...steps, next];
 }
 
-const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full"]);
+const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "limited", "slot"]);
 
 function currentStep(
   { state }: PeekedMessage,

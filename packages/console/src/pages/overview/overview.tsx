@@ -17,7 +17,7 @@ import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
-import { ALL_QUEUES, historyOf, recordSample } from "../../stats/history.ts";
+import { ALL_QUEUES, recordSample } from "../../stats/history.ts";
 import { count, duration, plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { ClusterDiagram } from "./cluster-diagram.tsx";
@@ -58,7 +58,7 @@ export function Overview(): ReactNode {
       <StatsPanel
         label="Totals of all queues"
         stats={stats?.total}
-        points={historyOf(ALL_QUEUES)}
+        queue={ALL_QUEUES}
         queueCount={stats?.queueCount}
       />
       {stats !== undefined && <OldestMessages queues={stats.queues} />}

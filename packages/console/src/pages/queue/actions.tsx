@@ -54,6 +54,9 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
               <Item icon={isPaused ? "play" : "pause"} onChoose={() => void togglePause()}>
                 {isPaused ? "Resume" : "Pause"}
               </Item>
+              <Item icon="clock" onChoose={() => goTo({ page: "queue", queue, tab: "schedules" })}>
+                Schedules
+              </Item>
               <Item icon="edit" onChoose={() => goTo({ page: "queue", queue, tab: "settings" })}>
                 Settings
               </Item>

@@ -53,7 +53,7 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
 }
 
 /** Shows the messages loaded so far, and a button to load more. */
-export function PeekedMessages({ peek, isBusy, more }: PeekControls): ReactNode {
+function PeekedMessages({ peek, isBusy, more }: PeekControls): ReactNode {
   if (peek === undefined) return null;
   return (
     <>

@@ -2,6 +2,7 @@
 import { isFifoQueueName } from "@kqueuey/contract";
 import { queueApi } from "../../api/clients.ts";
 import { durationIn, textIn } from "../../components/form.tsx";
+import { jobOptionsIn, type NewJobOptions } from "../../jobs/job-options.tsx";
 import { sentence } from "../../text/format.ts";
 import { attributesOf, type TextAttribute } from "./message-attributes.ts";
 
@@ -10,6 +11,7 @@ interface NewMessage {
   readonly attributes: TextAttribute[];
   readonly delayMs?: number;
   readonly groupId?: string;
+  readonly job?: NewJobOptions;
 }
 
 /** Submits the form and returns the message id, or an error message. */
@@ -40,11 +42,10 @@ function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
   if (text === "") return "The body must not be empty.";
   const attributes = attributesOf(textIn(form, "attributes"));
   if (typeof attributes === "string") return attributes;
-  const message = { body: { case: "text", value: text }, attributes } as const;
-  if (isFifo) {
-    const groupId = textIn(form, "group");
-    return groupId === "" ? message : { ...message, groupId };
-  }
+  const options = jobOptionsIn(form);
+  if (typeof options === "string") return options;
+  const message = { body: { case: "text", value: text }, attributes, ...options } as const;
+  if (isFifo) return message;
   const delayMs = durationIn(form, "delay");
   // Always send the delay: otherwise the queue's default would apply even if the user typed 0.
   return delayMs >= 0 ? { ...message, delayMs } : "Delay must be a number, such as 0.";

@@ -8,6 +8,7 @@ import { inspectApi } from "../../api/clients.ts";
 import { REFRESH_MS, valueAfterError } from "../../api/live.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { type RepeatHandle, repeat } from "../../api/repeat.ts";
+import { LIST_BODY_BYTES } from "../../components/message-list.tsx";
 
 /** The message states that can be listed. */
 export type PeekState = "next" | "in_flight" | "delayed" | "all" | "dead_letters";
@@ -36,21 +37,28 @@ export interface PeekControls extends PeekResult {
   readonly more: () => void;
 }
 
+/** Loads the messages that follow a cursor. */
+type FetchMessages = (query: PeekQuery, signal: AbortSignal) => Promise<Peek>;
+
 const PAGE_SIZE = 20;
 /** A page may be empty although more messages follow. After this many empty pages the user must ask for more. */
 const EMPTY_PAGES_MAX = 20;
 
 const LOADING: PeekResult = { peek: undefined, problem: undefined, isBusy: true };
 
-/** Loads the messages of `queue` that are in `state`. */
-export function usePeek(queue: string, state: PeekState): PeekControls {
+/** Loads the messages of `queue` that are in `state`, by default one short page at a time. */
+export function usePeek(
+  queue: string,
+  state: PeekState,
+  fetchMessages: FetchMessages = fetchPage,
+): PeekControls {
   const [result, setResult] = useState(LOADING);
   const loader = useRef<PeekLoader>(undefined);
   useEffect(() => {
-    const started = startPeekLoader({ queue, state }, setResult);
+    const started = startPeekLoader({ queue, state }, setResult, fetchMessages);
     loader.current = started;
     return () => started.stop();
-  }, [queue, state]);
+  }, [queue, state, fetchMessages]);
   const again = useCallback(() => loader.current?.again(), []);
   const more = useCallback(() => loader.current?.more(), []);
   return { ...result, again, more };
@@ -67,6 +75,7 @@ export interface PeekLoader {
 export function startPeekLoader(
   query: Pick<PeekQuery, "queue" | "state">,
   onChange: (result: PeekResult) => void,
+  fetchMessages: FetchMessages = fetchPage,
 ): PeekLoader {
   let result = LOADING;
   let running: RepeatHandle | undefined;
@@ -79,7 +88,7 @@ export function startPeekLoader(
     change({ isBusy: true });
     const once = async (signal: AbortSignal): Promise<void> => {
       try {
-        const next = await fetchPage({ ...query, after: before?.nextAfter ?? 0n }, signal);
+        const next = await fetchMessages({ ...query, after: before?.nextAfter ?? 0n }, signal);
         if (signal.aborted) return;
         running?.stop();
         const peek = { ...next, messages: [...(before?.messages ?? []), ...next.messages] };
@@ -96,7 +105,8 @@ export function startPeekLoader(
   return { again: () => load(), more: () => load(result.peek), stop: () => running?.stop() };
 }
 
-interface PeekQuery {
+/** Selects the messages of a queue that are in a state and follow a cursor. */
+export interface PeekQuery {
   readonly queue: string;
   readonly state: PeekState;
   readonly after: bigint;
@@ -105,7 +115,7 @@ interface PeekQuery {
 async function fetchPage(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
   let { after } = query;
   for (let attempt = 1; ; attempt++) {
-    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: 65_536 };
+    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: LIST_BODY_BYTES };
     const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
     if (messages.length > 0 || nextAfter === undefined || attempt === EMPTY_PAGES_MAX) {
       return { messages, nextAfter, queue, atMs: Date.now() };

@@ -9,9 +9,11 @@ import { Link } from "../../components/link.tsx";
 import { Loading } from "../../components/notice.tsx";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
 import { recordSample } from "../../stats/history.ts";
+import { shortCount } from "../../text/format.ts";
+import { DeadLetters } from "../dead-letters/dead-letters.tsx";
 import { Page } from "../page.tsx";
+import { Schedules } from "../schedules/schedules.tsx";
 import { Actions } from "./actions.tsx";
-import { DeadLetters } from "./dead-letters.tsx";
 import { Messages } from "./messages.tsx";
 import { Settings } from "./settings.tsx";
 import { StatsTab } from "./stats-tab.tsx";
@@ -20,6 +22,7 @@ const TAB_NAMES: Readonly<Record<QueueTab, string>> = {
   now: "Statistics",
   messages: "Messages",
   "dead-letters": "Dead letters",
+  schedules: "Schedules",
   settings: "Settings",
 };
 
@@ -28,7 +31,7 @@ interface QueueProps {
   readonly tab: QueueTab;
 }
 
-/** Shows a queue's actions and its tabs: statistics, messages, dead letters and settings. */
+/** Shows a queue's actions and its tabs: statistics, messages, dead letters, schedules and settings. */
 export function Queue({ queue, tab }: QueueProps): ReactNode {
   const watch = useCallback(
     (signal: AbortSignal) =>
@@ -49,6 +52,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     );
   }
   const { description } = value;
+  const deadLetters = value.stats[0]?.deadLetters;
   const isPaused = description.pausedAtMs !== undefined;
   const marks = (
     <>
@@ -63,13 +67,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
         value={tab}
         onValueChange={(next: QueueTab) => goTo({ page: "queue", queue, tab: next })}
       >
-        <Tabs.List className="tabs">
-          {QUEUE_TABS.map((name) => (
-            <Tabs.Tab key={name} value={name} className="tab">
-              {TAB_NAMES[name]}
-            </Tabs.Tab>
-          ))}
-        </Tabs.List>
+        <TabList current={tab} deadLetters={deadLetters} schedules={description.jobs?.schedules} />
         <Tabs.Panel value="now">
           <StatsTab {...value} />
         </Tabs.Panel>
@@ -77,13 +75,42 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
           <Messages queue={queue} />
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
-          <DeadLetters description={description} />
+          <DeadLetters description={description} reported={deadLetters} onChange={refresh} />
+        </Tabs.Panel>
+        <Tabs.Panel value="schedules">
+          <Schedules description={description} onChange={refresh} />
         </Tabs.Panel>
         <Tabs.Panel value="settings">
           <Settings description={description} onChange={refresh} />
         </Tabs.Panel>
       </Tabs.Root>
     </Page>
+  );
+}
+
+interface TabListProps {
+  readonly current: QueueTab;
+  readonly deadLetters: number | undefined;
+  readonly schedules: number | undefined;
+}
+
+/** A queue without schedules has no tab for them, and its actions menu leads there instead. */
+function TabList({ current, deadLetters = 0, schedules = 0 }: TabListProps): ReactNode {
+  const counts: Partial<Record<QueueTab, number>> = { "dead-letters": deadLetters, schedules };
+  const tabs = QUEUE_TABS.filter(
+    (name) => name !== "schedules" || name === current || schedules > 0,
+  );
+  return (
+    <Tabs.List className="tabs">
+      {tabs.map((name) => {
+        const total = counts[name] ?? 0;
+        return (
+          <Tabs.Tab key={name} value={name} className="tab">
+            {TAB_NAMES[name]} {total > 0 && <span className="tag">{shortCount(total)}</span>}
+          </Tabs.Tab>
+        );
+      })}
+    </Tabs.List>
   );
 }
 

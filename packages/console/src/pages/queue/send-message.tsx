@@ -4,6 +4,7 @@ import { type DescribeQueueResponse, isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { Dialog } from "../../components/dialog.tsx";
 import { Duration, Field, Form } from "../../components/form.tsx";
+import { JobOptionFields } from "../../jobs/job-options.tsx";
 import { goTo } from "../../routes.ts";
 import { createSender } from "./new-message.ts";
 
@@ -30,10 +31,11 @@ export function SendMessage({ isOpen, ...rest }: SendMessageProps): ReactNode {
 }
 
 function MessageForm({
-  description: { queue, attributes },
+  description,
   onClose,
   onSent,
 }: Omit<SendMessageProps, "isOpen">): ReactNode {
+  const { queue, attributes } = description;
   const toasts = Toast.useToastManager();
   const [sendForm] = useState(() => createSender(queue));
   const send = async (form: FormData): Promise<string | undefined> => {
@@ -66,6 +68,7 @@ function MessageForm({
       <Field label="Attributes" hint="One per line, such as source: console">
         <textarea name="attributes" rows={2} spellCheck={false} className="code" />
       </Field>
+      <JobOptionFields description={description} />
     </Form>
   );
 }

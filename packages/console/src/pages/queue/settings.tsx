@@ -7,17 +7,20 @@ import { Dialog } from "../../components/dialog.tsx";
 import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
+import { jobFactsOf } from "../../jobs/job-attributes.ts";
 import { bytes, exactDuration, timestamp } from "../../text/format.ts";
 import { AttributeFields, attributesIn, deadLetterQueueIn } from "../queues/attributes.tsx";
+import { JobSettings } from "./job-settings.tsx";
 
 interface SettingsProps {
   readonly description: DescribeQueueResponse;
   readonly onChange: () => void;
 }
 
-/** Shows a queue's attributes and tags, with a dialog to edit the attributes. */
+/** Shows a queue's attributes and tags, with dialogs to edit the attributes. */
 export function Settings({ description, onChange }: SettingsProps): ReactNode {
-  const [isEditing, setEditing] = useState(false);
+  const [open, setOpen] = useState<"attributes" | "jobs">();
+  const dialog = { description, onChange, onClose: () => setOpen(undefined) };
   return (
     <section className="panel" aria-label="Settings">
       <dl className="facts">
@@ -28,16 +31,18 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
           </div>
         ))}
       </dl>
-      <button type="button" className="button" onClick={() => setEditing(true)}>
-        <Icon name="edit" />
-        Change settings
-      </button>
-      <Edit
-        description={description}
-        onChange={onChange}
-        isOpen={isEditing}
-        onClose={() => setEditing(false)}
-      />
+      <div className="buttons">
+        <button type="button" className="button" onClick={() => setOpen("attributes")}>
+          <Icon name="edit" />
+          Change settings
+        </button>
+        <button type="button" className="button" onClick={() => setOpen("jobs")}>
+          <Icon name="retry" />
+          Retries and limits
+        </button>
+      </div>
+      <Edit {...dialog} isOpen={open === "attributes"} />
+      <JobSettings {...dialog} isOpen={open === "jobs"} />
     </section>
   );
 }
@@ -75,6 +80,7 @@ function factsOf({
       facts.push(["Deduplicate within", "each message group"]);
   }
   if (partitions !== undefined) facts.push(["Partitions", partitions]);
+  facts.push(...jobFactsOf(attributes?.jobs));
   for (const [name, value] of Object.entries(tags)) facts.push([`Tag ${name}`, value]);
   facts.push(
     ["Created", timestamp(Number(createdAtMs))],

@@ -4,8 +4,8 @@ import type { ReactNode } from "react";
 import { Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
-import { historyOf } from "../../stats/history.ts";
 import { plural } from "../../text/format.ts";
+import { JobStatus } from "./job-status.tsx";
 import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
 
@@ -26,7 +26,8 @@ export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps
   return (
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
-      <StatsPanel label="Statistics" stats={stats[0]} points={historyOf(queue)} />
+      <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
+      <JobStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
       {partitions.length > 0 ? (
         <Partitions partitions={partitions} />
       ) : (

@@ -2,7 +2,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type QueueAttributes, QueueAttributesSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { markupOf } from "../../testing/markup.ts";
+import { submittedForm } from "../../testing/form-data.ts";
 import { AttributeFields, attributesIn } from "./attributes.tsx";
 
 type Others = Omit<MessageInitShape<typeof QueueAttributesSchema>, "deadLetter" | "$typeName">;
@@ -15,23 +15,7 @@ function attributes(other: Others = {}): QueueAttributes {
 
 /** Returns the form data that a browser would submit after the user entered `typed`. */
 function formOf(now: QueueAttributes, typed: Readonly<Record<string, string>> = {}): FormData {
-  const form = new FormData();
-  const page = markupOf(AttributeFields, { now });
-  for (const [, field = ""] of page.matchAll(/<input ([^>]*)>/g)) {
-    form.set(partOf(field, "name"), partOf(field, "value"));
-  }
-  for (const [, name = "", options = ""] of page.matchAll(
-    /<select name="([^"]*)"(.*?)<\/select>/g,
-  )) {
-    const chosen = options.split("<option ").find((option) => option.includes("selected"));
-    form.set(name, partOf(chosen ?? "", "value"));
-  }
-  for (const [name, value] of Object.entries(typed)) form.set(name, value);
-  return form;
-}
-
-function partOf(tag: string, name: string): string {
-  return new RegExp(`${name}="([^"]*)"`).exec(tag)?.[1] ?? "";
+  return submittedForm(AttributeFields, { now }, typed);
 }
 
 test("an untouched form changes no attribute, even for durations that are not whole seconds", () => {

@@ -4,9 +4,10 @@ import type { ReactNode } from "react";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Sparkline } from "../../components/sparkline.tsx";
+import { failureRateOf } from "../../stats/failure-rate.ts";
 import { historyOf } from "../../stats/history.ts";
 import { useStore } from "../../store.ts";
-import { age, count, rate } from "../../text/format.ts";
+import { age, count, rate, shortCount } from "../../text/format.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
 import type { RowWindow } from "./row-window.ts";
 
@@ -14,17 +15,26 @@ import type { RowWindow } from "./row-window.ts";
 export const ROW_HEIGHT = 41;
 
 interface Column {
-  readonly sort: Sort;
+  /** Undefined if the node cannot sort by the column. */
+  readonly sort?: Sort;
   readonly name: string;
   /** Whether the column is hidden on narrow screens. */
   readonly isExtra?: boolean;
+  /** Whether the heading or the values need more than the usual width. */
+  readonly isWide?: boolean;
   readonly of: (queue: QueueStats) => string;
 }
 
 const COLUMNS: readonly Column[] = [
-  { sort: "available", name: "Available", of: (queue) => count(queue.available) },
+  { sort: "available", name: "Available", isWide: true, of: (queue) => count(queue.available) },
   { sort: "in_flight", name: "In flight", isExtra: true, of: (queue) => count(queue.inFlight) },
-  { sort: "delayed", name: "Delayed", isExtra: true, of: (queue) => count(queue.delayed) },
+  {
+    sort: "delayed",
+    name: "Delayed",
+    isWide: true,
+    isExtra: true,
+    of: (queue) => count(queue.delayed),
+  },
   {
     sort: "oldest",
     name: "Oldest",
@@ -34,9 +44,18 @@ const COLUMNS: readonly Column[] = [
   {
     sort: "received",
     name: "Received/s",
+    isWide: true,
     isExtra: true,
     of: (queue) => rate(queue.receivedPerSecond),
   },
+  { name: "Failed", isExtra: true, of: failureRateOf },
+  {
+    name: "Dead letters",
+    isWide: true,
+    isExtra: true,
+    of: (queue) => (queue.deadLetterQueue === undefined ? "" : shortCount(queue.deadLetters)),
+  },
+  { name: "Workers", isExtra: true, of: (queue) => count(queue.workers) },
 ];
 
 interface QueueTableProps {
@@ -56,7 +75,7 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
         <tr aria-rowindex={1}>
           <Head sort="name" name="Queue" />
           {COLUMNS.map((column) => (
-            <Head key={column.sort} {...column} />
+            <Head key={column.name} {...column} />
           ))}
           <th className="extra table__spark">Trend</th>
         </tr>
@@ -82,14 +101,16 @@ function Gap({ rows }: { readonly rows: number }): ReactNode {
   );
 }
 
-function Head({ sort, name, isExtra }: Pick<Column, "sort" | "name" | "isExtra">): ReactNode {
+function Head(column: Omit<Column, "of">): ReactNode {
+  const { sort, name } = column;
   const now = useStore(view);
+  if (sort === undefined) return <th className={classes(column)}>{name}</th>;
   const isSorted = now.sort === sort;
   const order = now.descending ? "descending" : "ascending";
   // Numeric columns sort in descending order first.
   const descending = isSorted ? !now.descending : sort !== "name";
   return (
-    <th aria-sort={isSorted ? order : "none"} className={classes(sort, isExtra)}>
+    <th aria-sort={isSorted ? order : "none"} className={classes(column)}>
       <button type="button" onClick={() => view.set({ ...now, sort, descending })}>
         {name}
         {isSorted && <Icon name={now.descending ? "down" : "up"} />}
@@ -120,10 +141,13 @@ function Row({
         </Link>
         {queue.isPaused && <span className="tag tag--warn">paused</span>}
       </td>
-      {COLUMNS.map(({ sort, isExtra, of }) => {
-        const text = of(queue);
+      {COLUMNS.map((column) => {
+        const text = column.of(queue);
         return (
-          <td key={sort} className={`${classes(sort, isExtra)} ${text === "0" ? "quiet" : ""}`}>
+          <td
+            key={column.name}
+            className={`${classes(column)} ${text === "0" || text === "0%" ? "quiet" : ""}`}
+          >
             {text}
           </td>
         );
@@ -135,6 +159,7 @@ function Row({
   );
 }
 
-function classes(sort: Sort, isExtra = false): string {
-  return `${sort === "name" ? "table__name" : "number"}${isExtra ? " extra" : ""}`;
+function classes({ sort, isExtra, isWide }: Omit<Column, "of">): string {
+  if (sort === "name") return "table__name";
+  return `number${isExtra ? " extra" : ""}${isWide ? " number--wide" : ""}`;
 }

@@ -1,37 +1,42 @@
 /** The dead letters tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse, MoveTask } from "@kqueuey/contract";
-import { type ReactNode, useCallback, useRef } from "react";
+import { type ReactNode, useCallback, useRef, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { errorToastOf } from "../../api/problem.ts";
-import { redriveDestinationOf, sourceOf } from "../../components/dead-letter.ts";
+import { redriveDestinationOf } from "../../components/dead-letter.ts";
+import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { goTo } from "../../routes.ts";
-import { count, timestamp } from "../../text/format.ts";
-import { PeekedMessages } from "./messages.tsx";
-import { type Peek, type PeekControls, usePeek } from "./peek.ts";
+import { count, plural, timestamp } from "../../text/format.ts";
+import { type Peek, type PeekControls, usePeek } from "../queue/peek.ts";
+import { LetterBrowser } from "./letter-browser.tsx";
 import { allComeFrom } from "./redrive-check.ts";
+import { scanDeadLetters } from "./scan.ts";
 
-/** Lists a queue's dead letters and offers to redrive them. */
-export function DeadLetters({
-  description,
-}: {
+interface DeadLettersProps {
   readonly description: DescribeQueueResponse;
-}): ReactNode {
-  const { queue, attributes } = description;
+  /** The number of messages in the queue's dead-letter queue, according to the statistics. */
+  readonly reported: number | undefined;
+  readonly onChange: () => void;
+}
+
+/** Lists a queue's dead letters, and offers to retry, delete or redrive them. */
+export function DeadLetters({ description, reported = 0, onChange }: DeadLettersProps): ReactNode {
+  const { queue, attributes, available, inFlight, delayed } = description;
   const target = attributes?.deadLetter?.queue;
   // A queue without a dead-letter queue may itself be the dead-letter queue of others.
-  const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters");
+  const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters", scanDeadLetters);
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
+  // A dead-letter queue that the user has just emptied must not turn into an ordinary queue.
+  const [hadLetters, setHadLetters] = useState(false);
   if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
-  const deadLetters =
-    target === undefined
-      ? peek.messages.filter((one) => sourceOf(one) !== undefined)
-      : peek.messages;
-  if (deadLetters.length === 0 && target === undefined && !tasks.value?.length) {
+  const loaded = peek.messages.length;
+  if (loaded > 0 && !hadLetters) setHadLetters(true);
+  if (loaded === 0 && !hadLetters && target === undefined && !tasks.value?.length) {
     return (
       <Empty title="This queue has no dead-letter queue">
         <p>
@@ -48,10 +53,16 @@ export function DeadLetters({
       </Empty>
     );
   }
+  const stored = target === undefined ? available + inFlight + delayed : reported;
   return (
     <DeadLetterList
       peeking={peeking}
-      peek={{ ...peek, messages: deadLetters }}
+      peek={peek}
+      total={peek.nextAfter === undefined ? loaded : Math.max(loaded, stored)}
+      onChange={() => {
+        peeking.again();
+        onChange();
+      }}
       tasks={tasks}
       where={target ?? queue}
       isHere={target === undefined}
@@ -61,14 +72,17 @@ export function DeadLetters({
 
 interface DeadLetterListProps {
   readonly peeking: PeekControls;
-  /** The peeked messages that are dead letters. */
   readonly peek: Peek;
+  /** The number of dead letters, including those that are not loaded. */
+  readonly total: number;
+  readonly onChange: () => void;
   readonly tasks: Live<readonly MoveTask[]>;
   readonly where: string;
   readonly isHere: boolean;
 }
 
-function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListProps): ReactNode {
+function DeadLetterList(props: DeadLetterListProps): ReactNode {
+  const { peeking, peek, total, tasks, where, isHere, onChange } = props;
   const toasts = Toast.useToastManager();
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
@@ -94,41 +108,52 @@ function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListP
     <section className="panel" aria-label="Dead letters">
       <div className="panel__head">
         <p>
-          {isHere ? "This queue holds dead letters of other queues." : "Dead-letter queue: "}
+          <strong>{plural(total, "dead letter")}</strong> {isHere ? "from other queues" : "in "}
           {!isHere && <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>}
         </p>
-        <button
-          type="button"
-          className="button"
-          disabled={isMoving || peek.messages.length === 0}
-          title={
-            destination === undefined
-              ? "Moves each message back to its source queue"
-              : `Moves all messages to ${destination}`
-          }
-          onClick={() => void redrive()}
-        >
-          {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
-        </button>
+        <div className="buttons">
+          <button
+            type="button"
+            className="button"
+            onClick={peeking.again}
+            disabled={peeking.isBusy}
+          >
+            <Icon name="refresh" />
+            Refresh
+          </button>
+          <button
+            type="button"
+            className="button"
+            disabled={isMoving || peek.messages.length === 0}
+            title={
+              destination === undefined
+                ? "Moves each message back to its source queue"
+                : `Moves all messages to ${destination}`
+            }
+            onClick={() => void redrive()}
+          >
+            {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
+          </button>
+        </div>
       </div>
       <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />
       {problem !== undefined && <LoadError problem={problem} />}
-      {peek.messages.length === 0 ? (
+      {peek.messages.length === 0 && peek.nextAfter === undefined ? (
         <Empty title="No dead letters" />
       ) : (
-        <PeekedMessages {...peeking} peek={peek} />
+        <LetterBrowser peeking={peeking} peek={peek} onChange={onChange} />
       )}
     </section>
   );
 }
 
-/** Polls the queue's move tasks, newest first, and calls `onMoved` when they have made progress. */
+/** Polls the queue's move tasks, newest first, and calls `onMoved` when one has started or ended. */
 function useMoveTasks(queue: string, onMoved: () => void): Live<readonly MoveTask[]> {
   const lastProgress = useRef<string>(undefined);
   const load = useCallback(
     async (signal: AbortSignal) => {
       const { tasks } = await queueApi.listMoveTasks({ queue }, { signal });
-      const moved = tasks.map(({ taskId, moved }) => `${taskId} ${moved}`).join();
+      const moved = tasks.map(({ taskId, status }) => `${taskId} ${status}`).join();
       if (lastProgress.current !== undefined && lastProgress.current !== moved) onMoved();
       lastProgress.current = moved;
       return tasks;

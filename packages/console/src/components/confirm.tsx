@@ -1,0 +1,34 @@
+/** The confirmation dialog for deleting messages or a schedule. `ConfirmByName` guards the larger losses. */
+import type { ReactNode } from "react";
+import { Dialog } from "./dialog.tsx";
+import { Form } from "./form.tsx";
+
+interface ConfirmProps {
+  readonly isOpen: boolean;
+  readonly onClose: () => void;
+  readonly title: string;
+  readonly text: string;
+  readonly action: string;
+  /** A returned string or a thrown error is shown, and keeps the dialog open. */
+  readonly onConfirm: () => Promise<string | undefined>;
+}
+
+/** Asks before it runs a destructive action. */
+export function Confirm({ action, onConfirm, ...dialog }: ConfirmProps): ReactNode {
+  const confirm = async (): Promise<string | undefined> => {
+    const error = await onConfirm();
+    if (error === undefined) dialog.onClose();
+    return error;
+  };
+  return (
+    <Dialog {...dialog}>
+      <Form
+        action={action}
+        cancelLabel="Keep"
+        isDangerous
+        onSubmit={confirm}
+        onCancel={dialog.onClose}
+      />
+    </Dialog>
+  );
+}

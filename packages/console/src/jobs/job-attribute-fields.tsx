@@ -1,0 +1,128 @@
+/** The form fields for the job control attributes of a queue. `jobChangesIn` reads them. */
+import type { DescribeQueueResponse, JobAttributes, Limit } from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { Check, Duration, Field, FieldGroup } from "../components/form.tsx";
+import { restrictionsOf } from "./availability.ts";
+import { overridesText, textsOf } from "./limit-text.ts";
+
+/** Renders the fields with the queue's current attributes. An empty field turns its feature off. */
+export function JobAttributeFields({
+  description,
+}: {
+  readonly description: DescribeQueueResponse;
+}): ReactNode {
+  const { jobs, deadLetter } = description.attributes ?? {};
+  const { limits, maxMessages, priority } = restrictionsOf(description);
+  const expiryHint = "Otherwise a message is deleted when its time to live ends.";
+  return (
+    <>
+      <RetryFields retry={jobs?.retry} />
+      {limits === undefined ? (
+        <LimitsFields jobs={jobs} />
+      ) : (
+        <FieldGroup legend="Limits" hint={limits} />
+      )}
+      <Field label="Maximum length" hint={maxMessages ?? "A full queue refuses sends."}>
+        <input
+          name="max-messages"
+          inputMode="numeric"
+          defaultValue={jobs?.maxMessages}
+          disabled={maxMessages !== undefined}
+        />
+      </Field>
+      <Check
+        name="deadLetterExpired"
+        label="Dead-letter expired messages"
+        hint={deadLetter === undefined ? "This needs a dead-letter queue." : expiryHint}
+        isChecked={jobs?.deadLetterExpired === true}
+      />
+      <Check
+        name="strictPriority"
+        label="Strict priority order"
+        hint={priority ?? "Otherwise every tenth delivery is the oldest message of any priority."}
+        isChecked={jobs?.strictPriority === true}
+        isDisabled={priority !== undefined}
+      />
+    </>
+  );
+}
+
+function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): ReactNode {
+  return (
+    <FieldGroup legend="Retry policy" hint="Each failure multiplies the delay by the factor.">
+      <div className="form__row form__row--wide">
+        <Field label="First delay">
+          <Duration name="retry-initial" ms={retry?.initialMs} />
+        </Field>
+        <Field label="Longest delay">
+          <Duration name="retry-max" ms={retry?.maxMs} />
+        </Field>
+      </div>
+      <div className="form__row">
+        <Field label="Factor">
+          <input
+            name="retry-factor"
+            inputMode="decimal"
+            placeholder="2"
+            defaultValue={retry?.factor}
+          />
+        </Field>
+        <Field label="Jitter in percent">
+          <input
+            name="retry-jitter"
+            inputMode="numeric"
+            placeholder="20"
+            defaultValue={retry?.jitterPercent}
+          />
+        </Field>
+      </div>
+    </FieldGroup>
+  );
+}
+
+function LimitsFields({ jobs }: { readonly jobs: JobAttributes | undefined }): ReactNode {
+  return (
+    <>
+      <FieldGroup legend="Queue limit" hint="For all workers together. Write a rate as 10/s.">
+        <LimitFields name="limit" limit={jobs?.limit} />
+      </FieldGroup>
+      <FieldGroup legend="Limit per group" hint="For each message group separately.">
+        <LimitFields name="groupLimit" limit={jobs?.groupLimit} />
+        <Field
+          label="Groups with their own limit"
+          hint="One per line, such as acme rate=50/s burst=100 in-flight=5, or acme unlimited"
+        >
+          <textarea
+            name="overrides"
+            rows={2}
+            spellCheck={false}
+            className="code"
+            defaultValue={overridesText(jobs?.groupOverrides?.groups ?? {})}
+          />
+        </Field>
+      </FieldGroup>
+    </>
+  );
+}
+
+interface LimitFieldsProps {
+  readonly name: "limit" | "groupLimit";
+  readonly limit: Limit | undefined;
+}
+
+function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
+  const { rate, burst, inFlight } = textsOf(limit);
+  return (
+    <div className="form__row">
+      <Field label="Rate">
+        <input name={`${name}-rate`} defaultValue={rate} spellCheck={false} autoComplete="off" />
+      </Field>
+      <Field label="Burst">
+        <input name={`${name}-burst`} inputMode="numeric" defaultValue={burst} />
+      </Field>
+      <Field label="In flight">
+        <input name={`${name}-in-flight`} inputMode="numeric" defaultValue={inFlight} />
+      </Field>
+    </div>
+  );
+}

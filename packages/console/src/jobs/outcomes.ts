@@ -1,0 +1,17 @@
+/** Explains why a request to cancel, reschedule or retry a message had no effect. */
+
+const REASONS: ReadonlyMap<string, string> = new Map([
+  ["in_flight", "A worker is processing the message, and is never interrupted."],
+  ["moving", "The message is being moved to another queue."],
+  ["gone", "The message is no longer in the queue."],
+  ["not_dead_letter", "The cluster has no source queue on record for the message."],
+  ["dead_letter", "The message is a dead letter. Retry it instead."],
+]);
+
+const EFFECTIVE: ReadonlySet<string> = new Set(["cancelled", "rescheduled", "retried"]);
+
+/** Returns the reason for the outcome of a `ChangeMessageResponse`, or undefined if the request took effect. */
+export function whyUnchanged(outcome: string): string | undefined {
+  if (EFFECTIVE.has(outcome)) return undefined;
+  return REASONS.get(outcome) ?? `The cluster responded with "${outcome}".`;
+}

@@ -1,0 +1,54 @@
+/** Tests the reports of retrying a selection of dead letters. */
+import { afterEach, expect, test, vi } from "vitest";
+import { changeAll } from "./bulk-change.ts";
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+});
+
+/** Retries messages whose ids are the outcomes or HTTP statuses that the cluster responds with. */
+async function retry(ids: readonly string[], stopAfter = Number.POSITIVE_INFINITY) {
+  let calls = 0;
+  vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
+    calls++;
+    const { messageId } = await new Response(body).json();
+    const status = Number(messageId);
+    return status > 0 ? Response.json({}, { status }) : Response.json({ outcome: messageId });
+  });
+  const stopping = new AbortController();
+  const report = await changeAll(
+    { action: "retry", queue: "dead", ids },
+    stopping.signal,
+    (done) => {
+      if (done >= stopAfter) stopping.abort();
+    },
+  );
+  return { calls, ...report };
+}
+
+const MANY = Array.from({ length: 20 }, () => "retried");
+
+test("a bulk retry counts the messages that it changed, and says why it skipped others", async () => {
+  expect(await retry(MANY)).toMatchObject({ title: "20 dead letters retried", type: "done" });
+  expect(await retry(["gone", "retried", "gone"])).toMatchObject({
+    title: "1 of 3 dead letters retried",
+    description: "The message is no longer in the queue.",
+    type: "rejected",
+  });
+});
+
+test("a bulk retry ends at the first failed call and reports its error", async () => {
+  expect(await retry(["403", ...MANY])).toMatchObject({
+    calls: 3,
+    title: "2 of 21 dead letters retried",
+    description: "Your access key does not allow this.",
+  });
+  expect(await retry(["502", ...MANY])).toMatchObject({
+    title: "The outcome is unknown",
+    description: "At least 2 of 21 dead letters retried. This node is unreachable.",
+  });
+});
+
+test("a stopped bulk retry makes no further calls", async () => {
+  expect(await retry(MANY, 6)).toMatchObject({ calls: 6, title: "6 of 20 dead letters retried" });
+});

@@ -1,0 +1,87 @@
+/** Retries or deletes a selection of dead letters, with one call per message, and reports what happened. */
+import { Toast } from "@base-ui/react/toast";
+import { useEffect, useRef, useState } from "react";
+import { jobApi } from "../../api/clients.ts";
+import { errorToastOf } from "../../api/problem.ts";
+import { whyUnchanged } from "../../jobs/outcomes.ts";
+import { count, plural } from "../../text/format.ts";
+
+/** What to do with which messages of a dead-letter queue. */
+export interface BulkChange {
+  readonly action: "retry" | "delete";
+  readonly queue: string;
+  readonly ids: readonly string[];
+}
+
+/** The toast that reports a finished change. */
+export interface BulkReport {
+  readonly title: string;
+  readonly description: string;
+  readonly type: "done" | "rejected";
+}
+
+/** A browser opens six connections per node, and the page needs some of them for its streams. */
+const CALLS_AT_ONCE = 3;
+
+/**
+ * Changes the messages in order, until `signal` is aborted or a call fails. A failure, such as a missing right, would
+ * repeat for every message. Calls in flight are never aborted, so that the report is exact.
+ */
+export async function changeAll(
+  { action, queue, ids }: BulkChange,
+  signal: AbortSignal,
+  onProgress: (attempted: number) => void,
+): Promise<BulkReport> {
+  const call = (messageId: string): Promise<{ readonly outcome: string }> =>
+    action === "retry"
+      ? jobApi.retryMessage({ queue, messageId })
+      : jobApi.cancelMessage({ queue, target: { case: "messageId", value: messageId } });
+  const outcomes: string[] = [];
+  const errors: unknown[] = [];
+  for (let at = 0; at < ids.length && errors.length === 0 && !signal.aborted; at += CALLS_AT_ONCE) {
+    for (const result of await Promise.allSettled(ids.slice(at, at + CALLS_AT_ONCE).map(call))) {
+      if (result.status === "fulfilled") outcomes.push(result.value.outcome);
+      else errors.push(result.reason);
+    }
+    onProgress(outcomes.length + errors.length);
+  }
+  const reasons = outcomes.flatMap((outcome) => whyUnchanged(outcome) ?? []);
+  const changed = outcomes.length - reasons.length;
+  const all = `${plural(ids.length, "dead letter")} ${action === "retry" ? "retried" : "deleted"}`;
+  if (changed === ids.length) return { title: all, description: "", type: "done" };
+  const title = `${count(changed)} of ${all}`;
+  if (errors.length > 0) {
+    const toast = errorToastOf(errors[0], title);
+    if (toast.title === title) return toast;
+    return { ...toast, description: `At least ${title}. ${toast.description}` };
+  }
+  const description = [...new Set(reasons)].join(" ") || "The others were left as they are.";
+  return { title, description, type: reasons.length > 0 ? "rejected" : "done" };
+}
+
+/** The state of the running change, with functions to start and stop one. */
+export interface BulkControls {
+  /** Undefined unless a change is running. */
+  readonly progress: { readonly attempted: number; readonly total: number } | undefined;
+  readonly start: (change: BulkChange) => void;
+  readonly stop: () => void;
+}
+
+/** Runs one change at a time and calls `onEnd` after each. Leaving the page stops the change. */
+export function useBulkChange(onEnd: () => void): BulkControls {
+  const toasts = Toast.useToastManager();
+  const [progress, setProgress] = useState<BulkControls["progress"]>();
+  const running = useRef<AbortController>(undefined);
+  useEffect(() => () => running.current?.abort(), []);
+  const run = async (change: BulkChange): Promise<void> => {
+    if (running.current !== undefined) return;
+    running.current = new AbortController();
+    const show = (attempted: number): void => setProgress({ attempted, total: change.ids.length });
+    show(0);
+    toasts.add(await changeAll(change, running.current.signal, show));
+    running.current = undefined;
+    setProgress(undefined);
+    onEnd();
+  };
+  return { progress, start: (change) => void run(change), stop: () => running.current?.abort() };
+}

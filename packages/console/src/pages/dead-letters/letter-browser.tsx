@@ -1,0 +1,121 @@
+/** Narrows the loaded dead letters by a search and by their failure reason. */
+import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
+import { Icon } from "../../components/icon.tsx";
+import { Empty } from "../../components/notice.tsx";
+import { bytes, count, plural } from "../../text/format.ts";
+import type { Peek, PeekControls } from "../queue/peek.ts";
+import { type BulkControls, useBulkChange } from "./bulk-change.ts";
+import { LetterList } from "./letter-list.tsx";
+import { groupByReason, type ReasonGroup, SCAN_BODY_BYTES, searchLetters } from "./scan.ts";
+
+const REASONS_SHOWN = 6;
+
+interface LetterBrowserProps {
+  readonly peeking: PeekControls;
+  readonly peek: Peek;
+  /** Called after messages were retried or deleted. */
+  readonly onChange: () => void;
+}
+
+/** Shows the search field, the reasons and the matching dead letters, and says if they are not all loaded. */
+export function LetterBrowser({ peeking, peek, onChange }: LetterBrowserProps): ReactNode {
+  const [typed, setTyped] = useState("");
+  const [reason, setReason] = useState<string>();
+  const bulk = useBulkChange(onChange);
+  const search = useDeferredValue(typed);
+  const found = useMemo(() => searchLetters(peek.messages, search), [peek, search]);
+  const groups = useMemo(() => groupByReason(found), [found]);
+  const chosen = groups.find((group) => group.reason === reason);
+  const messages = chosen?.letters ?? found;
+  const hasLongBodies = peek.messages.some(({ bodyLength }) => bodyLength > SCAN_BODY_BYTES);
+  return (
+    <div className="letters">
+      {peek.nextAfter !== undefined && (
+        <div className="task">
+          <p>
+            Only the oldest {plural(peek.messages.length, "dead letter")} are loaded. The search,
+            the reasons and the selection leave out the others.
+          </p>
+          <button type="button" className="button" onClick={peeking.more} disabled={peeking.isBusy}>
+            Load more
+          </button>
+        </div>
+      )}
+      <label className="search">
+        <Icon name="search" />
+        <span className="unseen">Search dead letters</span>
+        <input
+          type="search"
+          placeholder="Search bodies, errors and ids"
+          value={typed}
+          autoComplete="off"
+          spellCheck={false}
+          onChange={({ target }) => setTyped(target.value)}
+        />
+      </label>
+      {search !== "" && hasLongBodies && (
+        <p className="quiet">Only the first {bytes(SCAN_BODY_BYTES)} of each body are searched.</p>
+      )}
+      <Reasons groups={groups} chosen={chosen} onChoose={setReason} />
+      <Progress {...bulk} />
+      <div>
+        {messages.length === 0 ? (
+          <Empty title="No dead letter matches the search" />
+        ) : (
+          <LetterList peek={{ ...peek, messages }} bulk={bulk} />
+        )}
+      </div>
+    </div>
+  );
+}
+
+interface ReasonsProps {
+  readonly groups: readonly ReasonGroup[];
+  readonly chosen: ReasonGroup | undefined;
+  readonly onChoose: (reason: string | undefined) => void;
+}
+
+function Reasons({ groups, chosen, onChoose }: ReasonsProps): ReactNode {
+  const [shown, setShown] = useState(REASONS_SHOWN);
+  if (groups.length === 0) return null;
+  const listed = groups.filter((group, index) => index < shown || group === chosen);
+  return (
+    <ul className="reasons" aria-label="Failure reasons">
+      {listed.map((group) => (
+        <li key={group.reason}>
+          <button
+            type="button"
+            aria-pressed={group === chosen}
+            title={group.reason}
+            onClick={() => onChoose(group === chosen ? undefined : group.reason)}
+          >
+            <strong>{count(group.letters.length)}</strong> <span>{group.reason}</span>
+          </button>
+        </li>
+      ))}
+      {groups.length > listed.length && (
+        <li>
+          <button type="button" onClick={() => setShown(shown * 4)}>
+            {plural(groups.length - listed.length, "more reason")} …
+          </button>
+        </li>
+      )}
+    </ul>
+  );
+}
+
+function Progress({ progress, stop }: BulkControls): ReactNode {
+  if (progress === undefined || progress.total === 1) return null;
+  const { attempted, total } = progress;
+  return (
+    <div className="task">
+      <p>
+        {count(attempted)} of {count(total)}
+      </p>
+      <progress max={total} value={attempted} aria-label="Dead letters processed" />
+      <button type="button" className="button" onClick={stop}>
+        Stop
+      </button>
+    </div>
+  );
+}

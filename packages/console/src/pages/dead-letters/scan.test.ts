@@ -1,0 +1,74 @@
+/** Tests loading, grouping and searching dead letters. */
+import { create } from "@bufbuild/protobuf";
+import { PeekedMessageSchema } from "@kqueuey/contract";
+import { afterEach, expect, test, vi } from "vitest";
+import type { PeekState } from "../queue/peek.ts";
+import { groupByReason, SCAN_MESSAGES_MAX, scanDeadLetters, searchLetters } from "./scan.ts";
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+});
+
+/** Scans a queue of `total` messages with the given fields, and counts the peeks. */
+async function scan(state: PeekState, total: number, fields: object) {
+  let peeks = 0;
+  vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
+    peeks++;
+    const { after = "0", limit } = await new Response(body).json();
+    const length = Math.min(limit, total - Number(after));
+    const last = Number(after) + length;
+    const messages = Array.from({ length }, () => fields);
+    return Response.json({ messages, ...(last < total && { nextAfter: String(last) }) });
+  });
+  const { signal } = new AbortController();
+  const { messages, nextAfter } = await scanDeadLetters({ queue: "q", state, after: 0n }, signal);
+  return { loaded: messages.length, nextAfter, peeks };
+}
+
+test("a scan of dead letters stops at its bound, and has a cursor only if some are left", async () => {
+  const loaded = SCAN_MESSAGES_MAX;
+  expect(await scan("dead_letters", loaded, {})).toMatchObject({ loaded, nextAfter: undefined });
+  expect(await scan("all", loaded + 1, { deadLetterSource: "orders" })).toMatchObject({
+    loaded,
+    nextAfter: BigInt(loaded),
+  });
+});
+
+test("a scan does not read the backlog of a queue that is not a dead-letter queue", async () => {
+  expect(await scan("all", 100_000, {})).toEqual({ loaded: 0, nextAfter: undefined, peeks: 1 });
+});
+
+test("a scan leaves out dead letters that are already on their way back", async () => {
+  expect(await scan("dead_letters", 3, { state: "moving" })).toMatchObject({ loaded: 0 });
+});
+
+test("reasons that differ only in an id or after their first line form one group, but HTTP statuses do not", () => {
+  const failures = [
+    "HTTP 500",
+    "HTTP 429",
+    "order 10001 is unknown\n  at a",
+    "order 10002 is unknown\n  at b",
+    "order 3f2a8c1e-0000-4000-8000-0123456789ab is unknown",
+    " ",
+  ];
+  const groups = groupByReason(
+    failures.map((lastFailure) => create(PeekedMessageSchema, { lastFailure })),
+  );
+  expect(groups.map(({ reason, letters }) => [reason, letters.length])).toEqual([
+    ["order … is unknown", 3],
+    ["HTTP 500", 1],
+    ["HTTP 429", 1],
+    ["No reason was reported", 1],
+  ]);
+});
+
+test("a search ignores case, and finds text in the body, an attribute or an earlier attempt", () => {
+  const text = { case: "text", value: "for ACME (.*)" } as const;
+  const letters = [
+    create(PeekedMessageSchema, { body: text }),
+    create(PeekedMessageSchema, { attributes: [{ name: "customer", value: text }] }),
+    create(PeekedMessageSchema, { job: { attempts: [{ failure: text.value }] } }),
+    create(PeekedMessageSchema, { lastFailure: "acme other" }),
+  ];
+  expect(searchLetters(letters, " acme (.*) ")).toEqual(letters.slice(0, 3));
+});

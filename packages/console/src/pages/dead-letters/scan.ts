@@ -1,0 +1,87 @@
+/**
+ * Loads dead letters in bulk, and groups and searches them. The cluster has no index of failure reasons or bodies, so
+ * the browser does this work on a bounded number of messages.
+ */
+import type { PeekedMessage } from "@kqueuey/contract";
+import { inspectApi } from "../../api/clients.ts";
+import { failureOf, sourceOf } from "../../components/dead-letter.ts";
+import type { Peek, PeekQuery } from "../queue/peek.ts";
+
+/** The number of messages that one scan loads. */
+export const SCAN_MESSAGES_MAX = 5_000;
+/** How much of each body a scan loads, and thus how much of it is searched. */
+export const SCAN_BODY_BYTES = 2_048;
+const PAGE_SIZE = 100;
+/** A page of large messages is shorter, because the leader reads at most 4 MiB for it. This bounds that reading. */
+const PAGES_MAX = SCAN_MESSAGES_MAX / PAGE_SIZE;
+
+/** Loads the dead letters after `query.after`, oldest first. The result has a cursor if the scan reached its bound. */
+export async function scanDeadLetters(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
+  const letters: PeekedMessage[] = [];
+  const isDeadLetterQueue = query.state === "dead_letters";
+  let { after } = query;
+  for (let pages = 1; ; pages++) {
+    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: SCAN_BODY_BYTES };
+    const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
+    const found = messages.filter((one) => isDeadLetterQueue || sourceOf(one) !== undefined);
+    // A message that is moving has already been retried or redriven.
+    letters.push(...found.filter(({ state }) => state !== "moving"));
+    // A queue that starts with ordinary messages is not a dead-letter queue, and its backlog is not worth reading.
+    const isOrdinary = after === 0n && messages.length > 0 && found.length === 0;
+    if (isOrdinary) return { messages: [], nextAfter: undefined, queue, atMs: Date.now() };
+    if (nextAfter === undefined || pages === PAGES_MAX) {
+      return { messages: letters, nextAfter, queue, atMs: Date.now() };
+    }
+    after = nextAfter;
+  }
+}
+
+/** The dead letters that failed for one reason. */
+export interface ReasonGroup {
+  readonly reason: string;
+  readonly letters: readonly PeekedMessage[];
+}
+
+/** Matches UUIDs and numbers of four or more digits. Shorter numbers, such as an HTTP status, tell failures apart. */
+const VARYING = /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\d{4,}/gi;
+
+/** Groups dead letters by the first line of their failure reason, ignoring ids in it. The largest group comes first. */
+export function groupByReason(letters: readonly PeekedMessage[]): readonly ReasonGroup[] {
+  const groups = new Map<string, PeekedMessage[]>();
+  for (const letter of letters) {
+    const [firstLine = ""] = (failureOf(letter) ?? "").trim().split("\n");
+    const reason = firstLine.trim().replace(VARYING, "…") || "No reason was reported";
+    const group = groups.get(reason) ?? [];
+    group.push(letter);
+    groups.set(reason, group);
+  }
+  return [...groups]
+    .map(([reason, members]) => ({ reason, letters: members }))
+    .sort((a, b) => b.letters.length - a.letters.length);
+}
+
+/** Returns the dead letters that contain `search`, ignoring case, in their id, body, errors, source or attributes. */
+export function searchLetters(
+  letters: readonly PeekedMessage[],
+  search: string,
+): readonly PeekedMessage[] {
+  const wanted = search.trim().toLowerCase();
+  if (wanted === "") return letters;
+  return letters.filter((letter) =>
+    textsOf(letter).some((text) => text?.toLowerCase().includes(wanted)),
+  );
+}
+
+function textsOf(letter: PeekedMessage): readonly (string | undefined)[] {
+  const { messageId, body, attributes, groupId, deadLetterSource, lastFailure, job } = letter;
+  return [
+    messageId,
+    groupId,
+    deadLetterSource,
+    lastFailure,
+    ...[body, ...attributes.map(({ value }) => value)].map((value) =>
+      value.case === "text" ? value.value : undefined,
+    ),
+    ...(job?.attempts ?? []).map(({ failure }) => failure),
+  ];
+}

@@ -1,0 +1,140 @@
+/** The buttons of the message page, which cancel, reschedule or retry the message. */
+import { Toast } from "@base-ui/react/toast";
+import { type ReactNode, useState } from "react";
+import { jobApi } from "../../api/clients.ts";
+import { errorToast, errorToastOf } from "../../api/problem.ts";
+import { Confirm } from "../../components/confirm.tsx";
+import { Dialog } from "../../components/dialog.tsx";
+import { Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { whyUnchanged } from "../../jobs/outcomes.ts";
+import { goTo } from "../../routes.ts";
+import type { MessageChoices } from "./message-choices.ts";
+
+interface ActionProps {
+  readonly id: string;
+  readonly choices: MessageChoices;
+  readonly onChange: () => void;
+}
+
+/** Offers retry and delete for a dead letter, and reschedule and cancel for any other message. */
+export function MessageActions(props: ActionProps): ReactNode {
+  const { source, disabledReason } = props.choices;
+  return (
+    <div className="message-actions">
+      <div className="buttons">
+        {source === undefined ? <Reschedule {...props} /> : <Retry {...props} source={source} />}
+        <Cancel {...props} />
+      </div>
+      {disabledReason !== undefined && <p className="quiet">{disabledReason}</p>}
+    </div>
+  );
+}
+
+function Retry({ id, choices, source, onChange }: ActionProps & { source: string }): ReactNode {
+  const toasts = Toast.useToastManager();
+  const [isBusy, setBusy] = useState(false);
+  const retry = async (): Promise<void> => {
+    setBusy(true);
+    try {
+      const { outcome } = await jobApi.retryMessage({ queue: choices.queue, messageId: id });
+      const reason = whyUnchanged(outcome);
+      if (reason === undefined) {
+        toasts.add({ title: "Message retried", description: `It returns to ${source}.` });
+        goTo({ page: "message", queue: source, id });
+      } else toasts.add(errorToast(false, "Message not retried", reason));
+    } catch (error) {
+      toasts.add(errorToastOf(error, "Message not retried"));
+    }
+    setBusy(false);
+    onChange();
+  };
+  return (
+    <button
+      type="button"
+      className="button"
+      disabled={isBusy || choices.disabledReason !== undefined}
+      onClick={() => void retry()}
+    >
+      <Icon name="retry" />
+      Retry
+    </button>
+  );
+}
+
+/** The delay of a request has 32 bits. The cluster also checks it against the retention period. */
+const DELAY_MS = { min: 0, max: 4_294_967_295 };
+
+function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
+  const toasts = Toast.useToastManager();
+  const [isOpen, setOpen] = useState(false);
+  const close = (): void => setOpen(false);
+  const reschedule = async (form: FormData): Promise<string | undefined> => {
+    const delayMs = optionalDurationIn(form, "delay", "Delay", DELAY_MS) ?? "Enter a delay.";
+    if (typeof delayMs === "string") return delayMs;
+    const target = { case: "messageId", value: id } as const;
+    const { outcome } = await jobApi.rescheduleMessage({ queue: choices.queue, target, delayMs });
+    onChange();
+    const reason = whyUnchanged(outcome);
+    if (reason !== undefined) return reason;
+    toasts.add({ title: "Message rescheduled" });
+    close();
+    return undefined;
+  };
+  return (
+    <>
+      <button
+        type="button"
+        className="button"
+        disabled={choices.disabledReason !== undefined}
+        onClick={() => setOpen(true)}
+      >
+        <Icon name="clock" />
+        Reschedule …
+      </button>
+      <Dialog isOpen={isOpen} onClose={close} title="Reschedule the message">
+        <Form action="Reschedule" onSubmit={reschedule} onCancel={close}>
+          <Field label="Delay" hint="Counted from now. 0 makes the message available at once.">
+            <Duration name="delay" ms={0} />
+          </Field>
+        </Form>
+      </Dialog>
+    </>
+  );
+}
+
+function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
+  const toasts = Toast.useToastManager();
+  const [isOpen, setOpen] = useState(false);
+  const [verb, done] =
+    choices.source === undefined ? ["Cancel", "cancelled"] : ["Delete", "deleted"];
+  const cancel = async (): Promise<string | undefined> => {
+    const target = { case: "messageId", value: id } as const;
+    const { outcome } = await jobApi.cancelMessage({ queue: choices.queue, target });
+    onChange();
+    const reason = whyUnchanged(outcome);
+    if (reason === undefined) toasts.add({ title: `Message ${done}` });
+    return reason;
+  };
+  return (
+    <>
+      <button
+        type="button"
+        className="button"
+        disabled={choices.disabledReason !== undefined}
+        onClick={() => setOpen(true)}
+      >
+        <Icon name="trash" />
+        {verb} …
+      </button>
+      <Confirm
+        isOpen={isOpen}
+        onClose={() => setOpen(false)}
+        title={`${verb} the message`}
+        text="The message is removed and cannot be restored."
+        action={`${verb} message`}
+        onConfirm={cancel}
+      />
+    </>
+  );
+}

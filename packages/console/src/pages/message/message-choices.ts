@@ -1,0 +1,29 @@
+/** Decides which actions the message page offers, and gives the reason if they are unavailable. */
+import { whyUnchanged } from "../../jobs/outcomes.ts";
+import type { Lookup } from "./find-message.ts";
+
+/** What can be done with a message that exists. */
+export interface MessageChoices {
+  /** The queue to name in a request. */
+  readonly queue: string;
+  /** For a dead letter, the queue to which a retry returns it. */
+  readonly source: string | undefined;
+  readonly disabledReason: string | undefined;
+}
+
+/** Returns the choices for a message that was looked up in `queue`, or undefined if the message is gone. */
+export function choicesOf(
+  queue: string,
+  { explained, message }: Pick<Lookup, "explained" | "message">,
+  whyNoJobControl: string | undefined,
+): MessageChoices | undefined {
+  if (explained.reason === "gone") return undefined;
+  // A key that may not read the message still gets the explanation.
+  const state = message?.state ?? explained.reason;
+  const isHeld = state === "in_flight" || state === "moving";
+  return {
+    queue,
+    source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
+    disabledReason: whyNoJobControl ?? (isHeld ? whyUnchanged(state) : undefined),
+  };
+}

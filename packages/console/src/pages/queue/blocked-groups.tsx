@@ -1,0 +1,65 @@
+/** Lists the FIFO message groups that wait for an earlier message, with the message that each one waits for. */
+import type { PeekedMessage } from "@kqueuey/contract";
+import { type ReactNode, useCallback, useState } from "react";
+import { inspectApi } from "../../api/clients.ts";
+import { usePolling } from "../../api/live.ts";
+import { Link } from "../../components/link.tsx";
+import { stateOf } from "../../components/message-list.tsx";
+import { Loading } from "../../components/notice.tsx";
+
+/** The oldest messages are examined, because the groups that have been blocked longest matter most. */
+const MESSAGES_PER_STATE = 100;
+const GROUPS_SHOWN = 20;
+
+/** A collapsed section, which reads messages only while it is open. */
+export function BlockedGroups({ queue }: { readonly queue: string }): ReactNode {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details className="more blocked" onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary>Show the messages that block groups</summary>
+      {isOpen && <Blockers queue={queue} />}
+    </details>
+  );
+}
+
+function Blockers({ queue }: { readonly queue: string }): ReactNode {
+  const load = useCallback((signal: AbortSignal) => loadBlockers(queue, signal), [queue]);
+  const { value: blockers, problem } = usePolling(load);
+  if (blockers === undefined) return <Loading text="Loading messages …" problem={problem} />;
+  return (
+    <>
+      <ul className="rows">
+        {blockers.map((message) => (
+          <li key={message.groupId}>
+            <Link to={{ page: "message", queue, id: message.messageId }}>{message.groupId}</Link>
+            <span className={`tag tag--${message.state}`}>{stateOf(message)}</span>
+            <span className="quiet">{message.lastFailure}</span>
+          </li>
+        ))}
+      </ul>
+      <p className="quiet panel__foot">
+        {blockers.length === 0
+          ? "No group waits for a message that is in flight or due for a retry."
+          : `A group waits while its first message is in flight or delayed. Up to ${GROUPS_SHOWN} groups are listed, starting with the oldest message.`}
+      </p>
+    </>
+  );
+}
+
+async function loadBlockers(queue: string, signal: AbortSignal): Promise<readonly PeekedMessage[]> {
+  const pages = await Promise.all(
+    ["in_flight", "delayed"].map((state) =>
+      inspectApi.peekMessages(
+        { queue, state, limit: MESSAGES_PER_STATE, bodyBytes: 0 },
+        { signal },
+      ),
+    ),
+  );
+  // A delayed message that was never received need not be the first of its group.
+  const received = pages.flatMap(({ messages }) => messages).filter((one) => one.receiveCount > 0);
+  const firstByGroup = new Map<string | undefined, PeekedMessage>();
+  for (const message of received.toSorted((a, b) => Number(a.sequence - b.sequence))) {
+    if (!firstByGroup.has(message.groupId)) firstByGroup.set(message.groupId, message);
+  }
+  return [...firstByGroup.values()].slice(0, GROUPS_SHOWN);
+}
