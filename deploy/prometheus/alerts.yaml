@@ -130,7 +130,7 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "The oldest message in queue {{ $labels.queue }} is {{ $value | humanizeDuration }} old."
-          description: The queue has no workers, or too few. Raise the threshold for queues in which a backlog is expected.
+          description: The queue has too few workers, or a rate or concurrency limit. Raise the threshold for queues in which a backlog is expected.
       - alert: KQueueyQueuePaused
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_paused) == 1
         for: 1h

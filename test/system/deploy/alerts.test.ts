@@ -64,6 +64,22 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     [{ ...LEADER, kqueuey_messages_expired_total: "0x10 1x20" }],
     ["KQueueyMessagesExpired"],
   ],
+  [
+    "an empty dead-letter queue",
+    [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "0x30" }],
+    [],
+  ],
+  [
+    "a queue whose messages reach their time to live",
+    [
+      {
+        ...LEADER,
+        kqueuey_messages_expired_total: "0x30",
+        'kqueuey_queue_job_events_total queue="q",event="ttl_expired"': "1+5x30",
+      },
+    ],
+    [],
+  ],
   ["a healthy data group", [{ ...LEADER, ...GROUP }], []],
   [
     "a data group without a leader",
