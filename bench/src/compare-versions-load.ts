@@ -7,9 +7,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { bodySource } from "./bodies.ts";
 import { openDriver } from "./drivers/open.ts";
-import type { Measurements } from "./load-protocol.ts";
+import type { Measurements, Target } from "./load-protocol.ts";
 import { RawSqsDriver } from "./sqs/raw-driver.ts";
-import type { Target } from "./systems/system.ts";
 import { latency } from "./workloads/latency.ts";
 
 /** The workloads that can be compared: batches, latency, single messages, and the SQS API over raw HTTP. */

@@ -7,15 +7,9 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
 import type { LoadCommand, WorkloadName } from "./compare-versions-load.ts";
 import { compile } from "./compile-load.ts";
-import type { Measurements } from "./load-protocol.ts";
+import type { Measurements, Target } from "./load-protocol.ts";
 import { median } from "./results.ts";
-import {
-  exitOnSignals,
-  killOnExit,
-  type RunningSystem,
-  type System,
-  type Target,
-} from "./systems/system.ts";
+import { exitOnSignals, killOnExit, type RunningSystem, type System } from "./systems/system.ts";
 import { LARGE_YOUNG_GENERATION_FLAG } from "./trial.ts";
 
 const HELP = `node scripts/run.mjs bench/src/compare-versions.ts OLDER NEWER [flags]

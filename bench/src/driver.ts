@@ -2,6 +2,10 @@
  * The minimal client interface that the workloads need from a queue system. Each driver is tuned as an experienced user
  * of that system would tune it, and its header says how.
  */
+import type { JobFeature } from "./load-protocol.ts";
+
+/** The jobs per second of a limit that no system reaches. It is the highest that KQueuey accepts. */
+export const UNREACHED_RATE = 100_000;
 
 /** The messages that one receive returned. */
 export interface Batch {
@@ -13,7 +17,7 @@ export interface Batch {
 /** A client of one queue system, bound to one queue. */
 export interface Driver {
   /** Creates the queue with the configured replication and durability, and prepares to send and receive. */
-  open(queue: string): Promise<void>;
+  open(queue: string, feature?: JobFeature): Promise<void>;
   /** Resolves when the server has confirmed every message. */
   send(bodies: readonly Uint8Array[]): Promise<void>;
   /** Returns at most `max` messages, or an empty batch after about `waitMs`. */

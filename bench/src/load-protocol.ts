@@ -1,6 +1,33 @@
 /** The messages between the benchmark's main process and a load process. Both directions are serialised as JSON. */
 import type { Credentials } from "./sqs/signer.ts";
-import type { Target, Tuning } from "./systems/system.ts";
+
+/** Tells a load process how to connect to a system. It is sent between processes as JSON. */
+export interface Target {
+  readonly driver:
+    | "kqueuey"
+    | "nats"
+    | "nats-lean"
+    | "rabbitmq"
+    | "redis-streams"
+    | "bullmq"
+    | "pg-boss"
+    | "beanstalkd"
+    | "kafka"
+    | "sqs";
+  /** Addresses in the driver's format, in order of preference. */
+  readonly addresses: readonly string[];
+  readonly replicas: number;
+}
+
+/** The batch size and concurrency with which a workload uses a driver. */
+export interface Tuning {
+  /** The number of messages per send, and the maximum per receive. */
+  readonly batch: number;
+  readonly senders: number;
+  readonly receivers: number;
+  /** The number of partitions of a Kafka topic. */
+  readonly partitions?: number;
+}
 
 /** The workload that a load process runs, with its parameters. */
 export type WorkloadSpec =
@@ -19,6 +46,7 @@ export type WorkloadSpec =
   /** W6: measures throughput across many queues. */
   | { readonly kind: "queues"; readonly seconds: number; readonly queues: number }
   | JobsSpec
+  | JobControlSpec
   | SqsSpec;
 
 /** W8: runs a handler for each job, using each library's own worker. */
@@ -30,6 +58,17 @@ export interface JobsSpec {
   readonly concurrency: number;
   /** Jobs per second in the latency phase. */
   readonly rate: number;
+  readonly feature?: JobFeature;
+}
+
+/** A feature that W8b or W8c uses: three priorities in turn, or a rate limit that is not reached. */
+export type JobFeature = "priorities" | "limit";
+
+/** W8d to W8f: measure KQueuey's rate limits and schedules. */
+export interface JobControlSpec {
+  readonly kind: "job-control";
+  readonly scenario: "rate" | "schedules" | "groups";
+  readonly seconds: number;
 }
 
 /** W7: measures the SQS API, one action at a time. */

@@ -8,6 +8,7 @@ import { openDriver } from "./drivers/open.ts";
 import type { Assignment, Measurements, Milestones, Report } from "./load-protocol.ts";
 import { failover } from "./workloads/failover.ts";
 import { fill, fillDrain } from "./workloads/fill.ts";
+import { jobControl } from "./workloads/job-control.ts";
 import { jobs } from "./workloads/jobs.ts";
 import { latency } from "./workloads/latency.ts";
 import { queues } from "./workloads/many-queues.ts";
@@ -35,8 +36,11 @@ async function main(assignment: Assignment): Promise<Measurements> {
   if (assignment.work.kind === "queues")
     return await queues(assignment, assignment.work, milestones);
   if (assignment.work.kind === "sqs") return await sqs(assignment, assignment.work, milestones);
+  if (assignment.work.kind === "job-control")
+    return await jobControl(assignment, assignment.work, milestones);
   const driver = await openDriver(assignment.target);
-  await driver.open(assignment.queue);
+  const feature = assignment.work.kind === "jobs" ? assignment.work.feature : undefined;
+  await driver.open(assignment.queue, feature);
   return await measure(driver, assignment, milestones);
 }
 
@@ -63,6 +67,7 @@ function measure(
       return jobs(driver, { ...assignment, ...work }, milestones);
     case "queues":
     case "sqs":
+    case "job-control":
       throw new Error(
         `the "${work.kind}" workload creates its own clients and cannot run on a driver`,
       );

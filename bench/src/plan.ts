@@ -1,134 +1,211 @@
-/** Defines the workloads W1 to W8 (see docs/benchmarks.md) and the systems that take part in each. */
+/** Defines the workloads (see docs/benchmarks.md) and the systems that take part in each. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Measurements, WorkloadSpec } from "./load-protocol.ts";
+import type { JobFeature, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
+import { elasticmq } from "./systems/elasticmq.ts";
+import { kafkaSystems } from "./systems/kafka.ts";
 import { kqueuey, kqueueyWith } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
 import { singleServerSystems } from "./systems/single-server.ts";
-import type { RunningSystem, System, Tuning } from "./systems/system.ts";
+import type { RunningSystem, System } from "./systems/system.ts";
 import { runLoad, runTrial, withSystem } from "./trial.ts";
 
-/** Every system configuration that the benchmark can run. */
+/** Every system configuration that the benchmark can run. A quick run prefers the peers that come first. */
 export const SYSTEMS: readonly System[] = [
   kqueuey,
+  ...kafkaSystems,
+  elasticmq,
   ...natsSystems,
   rabbitmq,
   ...singleServerSystems,
 ];
 
-/** The command-line settings that apply to all workloads. */
+/** The settings of a trial. */
 export interface Settings {
+  /** Whether the trial is part of a quick run. */
+  readonly quick: boolean;
   readonly seconds: number;
   readonly warmUpSeconds: number;
   /** The backlog sizes, in messages, that W5 measures. */
   readonly growth: readonly number[];
 }
 
+/** A metric on which systems are compared. */
+export interface ComparedMetric {
+  readonly name: string;
+  /** Says what the value is, including its unit. */
+  readonly label: string;
+  readonly moreIsBetter: boolean;
+}
+
 /** A workload at one size, which is run on each participating system. */
 export interface Workload {
   readonly name: string;
+  /** The short name, such as W1. */
+  readonly alias: string;
   readonly title: string;
+  /** Distinguishes the workloads that share a name. */
+  readonly size?: string;
   readonly bodyBytes: number;
+  /** The rows of the comparison table. A sweep maximises the first metric. */
+  readonly metrics: readonly [ComparedMetric, ...ComparedMetric[]];
+  /** Whether each system's tunings are tried first, to select the best one. */
+  readonly swept?: boolean;
+  /** Whether the workload is part of the default run. */
+  readonly quick?: boolean;
+  /** A warm-up that is part of the workload's definition, and that `--warm-up` does not change. */
+  readonly fixedWarmUpSeconds?: number;
   appliesTo(system: System): boolean;
   run(system: System, tuning: Tuning, settings: Settings): Promise<Measurements>;
-  /** The metric on which systems are compared. `moreIsBetter` gives its direction. */
-  readonly mainMetric: string;
-  readonly unit: string;
-  readonly moreIsBetter: boolean;
-  /** Whether each system's tunings are tried first, to select the best one. */
-  readonly swept: boolean;
+  /** Estimates the duration of one trial's load, including the warm-up. */
+  loadSeconds(settings: Settings): number;
 }
 
+const MESSAGE_RATE = higher("perSecond", "messages/s");
 const WINDOW = 20_000;
 const FILL_MESSAGES = 200_000;
+/** Messages per second, for estimating how long it takes to build a backlog. */
+const TYPICAL_FILL_RATE = 100_000;
 
 /** Returns all workloads in the order in which they run. */
 export function workloads(): readonly Workload[] {
   return [
-    throughputAt(128),
-    throughputAt(1_024),
+    { ...batches(128), quick: true },
+    batches(1_024),
     loadWorkload({
-      name: "W1b",
+      name: "fill-drain",
+      alias: "W1b",
       title: `fill with ${FILL_MESSAGES.toLocaleString("en-US")} messages, then drain`,
-      appliesTo: allSystems,
-      mainMetric: "drainPerSecond",
-      warmUpSeconds: 0,
+      appliesTo: hasNodeDriver,
+      metrics: [higher("drainPerSecond", "drained messages/s")],
+      fixedWarmUpSeconds: 0,
       work: () => ({ kind: "fill-drain", messages: FILL_MESSAGES }),
     }),
     loadWorkload({
-      name: "W2",
+      name: "latency",
+      alias: "W2",
       title: "latency at 500 messages/s",
-      appliesTo: allSystems,
-      mainMetric: "confirmP99Ms",
-      unit: "ms",
-      moreIsBetter: false,
-      // At this low rate, JIT-compiled servers need several seconds to reach their steady-state speed.
-      warmUpSeconds: 8,
+      appliesTo: hasNativeClient,
+      metrics: [lower("confirmP50Ms", "send p50, ms"), lower("confirmP99Ms", "send p99, ms")],
+      quick: true,
       work: ({ seconds }) => ({ kind: "latency", seconds, rate: 500 }),
     }),
     loadWorkload({
-      name: "W3",
+      name: "single-messages",
+      alias: "W3",
       title: "64 callers, one message per call",
-      appliesTo: allSystems,
-      mainMetric: "perSecond",
+      appliesTo: hasNodeDriver,
+      metrics: [MESSAGE_RATE],
+      quick: true,
       work: ({ seconds }) => ({ kind: "callers", seconds, callers: 64 }),
     }),
     loadWorkload({
-      name: "W4",
+      name: "failover",
+      alias: "W4",
       title: "leader failover at 2,000 messages/s",
-      appliesTo: replicated,
-      mainMetric: "confirmPauseMs",
-      unit: "ms",
-      moreIsBetter: false,
-      warmUpSeconds: 4,
+      appliesTo: only("kqueuey", "nats", "rabbitmq"),
+      metrics: [lower("confirmPauseMs", "pause in sends, ms")],
+      fixedWarmUpSeconds: 4,
       work: () => ({ kind: "failover", seconds: 20, rate: 2_000 }),
     }),
     backlogWorkload(),
-    ...[1, 100, 10_000].map((queues) =>
-      loadWorkload({
-        name: "W6",
-        title: `throughput across ${queues.toLocaleString("en-US")} ${queues === 1 ? "queue" : "queues"}`,
-        appliesTo: kqueueyOnly,
-        mainMetric: "perSecond",
-        work: ({ seconds }) => ({ kind: "queues", seconds, queues }),
-      }),
+    ...[1, 100, 10_000].map(manyQueues),
+    { ...sqsCalls({ name: "sqs", alias: "W7" }, "raw", false), quick: true },
+    sqsCalls({ name: "sqs-signed", alias: "W7b" }, "raw", true),
+    sqsCalls({ name: "sqs-sdk", alias: "W7c" }, "sdk", false),
+    sqsCalls({ name: "sqs-sdk-signed", alias: "W7d" }, "sdk", true),
+    jobs({ name: "jobs", alias: "W8" }, "job throughput and latency"),
+    jobs({ name: "jobs-priorities", alias: "W8b" }, "jobs with three priorities", "priorities"),
+    jobs(
+      { name: "jobs-limited", alias: "W8c" },
+      "jobs under a rate limit that is not reached",
+      "limit",
     ),
-    sqsCalls("W7", "raw", false),
-    sqsCalls("W7b", "raw", true),
-    sqsCalls("W7c", "sdk", false),
-    sqsCalls("W7d", "sdk", true),
-    jobs(),
+    ...jobControl(),
   ];
 }
 
-/** W8: compares KQueuey's worker with job libraries. */
-function jobs(): Workload {
+type Names = Pick<Workload, "name" | "alias">;
+
+function batches(bodyBytes: number): Workload {
   return loadWorkload({
-    name: "W8",
-    title: "job throughput and latency",
+    name: "batches",
+    alias: "W1",
+    title: "batched throughput",
+    size: `${bodyBytes} B`,
+    bodyBytes,
+    appliesTo: hasNativeClient,
+    metrics: [MESSAGE_RATE],
+    swept: true,
+    work: ({ seconds }) => ({ kind: "throughput", seconds, window: WINDOW }),
+  });
+}
+
+function manyQueues(queues: number): Workload {
+  const size = `${queues.toLocaleString("en-US")} ${queues === 1 ? "queue" : "queues"}`;
+  return loadWorkload({
+    name: "many-queues",
+    alias: "W6",
+    title: `throughput across ${size}`,
+    size,
+    appliesTo: only("kqueuey"),
+    metrics: [MESSAGE_RATE],
+    work: ({ seconds }) => ({ kind: "queues", seconds, queues }),
+  });
+}
+
+/** W8: compares KQueuey's worker with job libraries. */
+function jobs(names: Names, title: string, feature?: JobFeature): Workload {
+  const systems = ["kqueuey", "bullmq", ...(feature === undefined ? ["pg-boss"] : [])];
+  return loadWorkload({
+    ...names,
+    title,
     bodyBytes: 1_024,
-    appliesTo: ({ name }) => ["kqueuey", "bullmq", "pg-boss"].includes(name),
-    mainMetric: "perSecond",
-    unit: "jobs/s",
+    appliesTo: only(...systems),
+    metrics: [higher("perSecond", "jobs/s")],
     work: ({ seconds }) => ({
       kind: "jobs",
       seconds,
       window: WINDOW,
       concurrency: 50,
       rate: 500,
+      ...(feature !== undefined && { feature }),
     }),
   });
+}
+
+/** W8d to W8f: the accuracy of a rate limit, and the longest stall with many schedules or limited groups. */
+function jobControl(): Workload[] {
+  const stall = lower("longestStallWork", "longest stall, CPU ms");
+  const share = higher("achievedShare", "share of the limit");
+  const scenarios = [
+    ["rate-limit", "W8d", "rate", "500 jobs/s with 20 workers and a failover", share],
+    ["schedules", "W8e", "schedules", "100,000 schedules that are due together", stall],
+    ["limited-groups", "W8f", "groups", "10,000 limited message groups", stall],
+  ] as const;
+  return scenarios.map(([name, alias, scenario, title, metric]) =>
+    loadWorkload({
+      name,
+      alias,
+      title,
+      bodyBytes: 4,
+      appliesTo: only("kqueuey"),
+      metrics: [metric],
+      work: ({ seconds }) => ({ kind: "job-control", scenario, seconds }),
+    }),
+  );
 }
 
 const SQS_CALLERS = 64;
 /** At ten messages per call, this stays below the SQS limit on in-flight messages. */
 const SQS_CALLS = 10_000;
+const QUICK_SQS_CALLS = 3_000;
 const SQS_BODY_BYTES = 128;
 
 /** W7: calls the leader's SQS API with raw HTTP or the AWS SDK, with or without signature verification. */
-function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Workload {
+function sqsCalls(names: Names, generator: "raw" | "sdk", signed: boolean): Workload {
   const clientName = generator === "raw" ? "raw HTTP" : "@aws-sdk/client-sqs";
   const credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
   const server = kqueueyWith((folder) => {
@@ -138,97 +215,96 @@ function sqsCalls(name: string, generator: "raw" | "sdk", signed: boolean): Work
     return ["--auth", "keys", "--access-keys-file", file];
   });
   return {
-    name,
+    ...names,
     title: `SQS API, ${SQS_CALLERS} callers, ${clientName}, signatures ${signed ? "verified" : "not verified"}`,
     bodyBytes: SQS_BODY_BYTES,
-    appliesTo: kqueueyOnly,
-    mainMetric: "sendBatchLeaderCpuMicros",
-    unit: "µs per call",
-    moreIsBetter: false,
-    swept: false,
-    run: async (_system, tuning) => {
-      const plainServerCpuMicros = await plainServerMicros(SQS_CALLERS, SQS_BODY_BYTES);
+    // ElasticMQ does not verify signatures.
+    appliesTo: signed ? only("kqueuey") : only("kqueuey", "elasticmq"),
+    metrics: [higher("allCallsPerSecond", "calls/s")],
+    loadSeconds: ({ quick, warmUpSeconds }) =>
+      warmUpSeconds + (quick ? 10 : 40) * (generator === "raw" ? 1 : 3),
+    run: async (system, tuning, { quick, warmUpSeconds }) => {
+      const isKqueuey = system === kqueuey;
+      const baseline = isKqueuey &&
+        !quick && {
+          plainServerCpuMicros: await plainServerMicros(SQS_CALLERS, SQS_BODY_BYTES),
+        };
       const measurements = await runTrial({
-        system: server,
+        system: isKqueuey ? server : system,
         tuning,
         bodyBytes: SQS_BODY_BYTES,
-        warmUpSeconds: 0,
+        warmUpSeconds,
         work: {
           kind: "sqs",
           callers: SQS_CALLERS,
-          calls: SQS_CALLS,
+          calls: quick ? QUICK_SQS_CALLS : SQS_CALLS,
           generator,
           ...(signed ? { credentials } : {}),
         },
       });
-      return { ...measurements, plainServerCpuMicros };
+      return { ...measurements, ...baseline };
     },
   };
 }
 
-const allSystems = (): boolean => true;
-const replicated = (system: System): boolean =>
-  ["kqueuey", "nats", "rabbitmq"].includes(system.name);
-const kqueueyOnly = (system: System): boolean => system.name === "kqueuey";
+function only(...names: readonly string[]): (system: System) => boolean {
+  return (system) => names.includes(system.name);
+}
 
-interface LoadWorkload extends Pick<Workload, "name" | "title" | "appliesTo" | "mainMetric"> {
+/** ElasticMQ has only the SQS API. */
+function hasNativeClient(system: System): boolean {
+  return system !== elasticmq;
+}
+
+/** Kafka's load process is written in Java, and implements only `batches` and `latency`. */
+function hasNodeDriver(system: System): boolean {
+  return hasNativeClient(system) && !kafkaSystems.includes(system);
+}
+
+function higher(name: string, label: string): ComparedMetric {
+  return { name, label, moreIsBetter: true };
+}
+
+function lower(name: string, label: string): ComparedMetric {
+  return { name, label, moreIsBetter: false };
+}
+
+interface LoadWorkload extends Omit<Workload, "bodyBytes" | "run" | "loadSeconds"> {
   /** Defaults to 128. */
   readonly bodyBytes?: number;
-  readonly unit?: string;
-  readonly moreIsBetter?: boolean;
-  readonly swept?: boolean;
-  /** Defaults to `Settings.warmUpSeconds`. */
-  readonly warmUpSeconds?: number;
-  work(settings: Settings): WorkloadSpec;
+  readonly work: (settings: Settings) => WorkloadSpec;
 }
 
 /** Defines a workload that runs one load process against a new cluster. */
-function loadWorkload(definition: LoadWorkload): Workload {
-  const bodyBytes = definition.bodyBytes ?? 128;
+function loadWorkload({ work, bodyBytes = 128, ...definition }: LoadWorkload): Workload {
   return {
-    name: definition.name,
+    ...definition,
     title: `${definition.title}, ${bodyBytes} B`,
     bodyBytes,
-    appliesTo: definition.appliesTo,
-    mainMetric: definition.mainMetric,
-    unit: definition.unit ?? "messages/s",
-    moreIsBetter: definition.moreIsBetter ?? true,
-    swept: definition.swept ?? false,
+    loadSeconds: (settings) => settings.warmUpSeconds + measuredSeconds(work(settings)),
     run: (system, tuning, settings) => {
-      const warmUpSeconds = definition.warmUpSeconds ?? settings.warmUpSeconds;
-      return runTrial({
-        system,
-        tuning,
-        bodyBytes,
-        warmUpSeconds,
-        work: definition.work(settings),
-      });
+      const { warmUpSeconds } = settings;
+      return runTrial({ system, tuning, bodyBytes, warmUpSeconds, work: work(settings) });
     },
   };
 }
 
-function throughputAt(bodyBytes: number): Workload {
-  return loadWorkload({
-    name: "W1",
-    title: "batched throughput",
-    bodyBytes,
-    appliesTo: allSystems,
-    mainMetric: "perSecond",
-    swept: true,
-    work: ({ seconds }) => ({ kind: "throughput", seconds, window: WINDOW }),
-  });
+/** Estimates the duration of a load after its warm-up. */
+function measuredSeconds(work: WorkloadSpec): number {
+  if (work.kind === "jobs") return 2 * work.seconds;
+  return "seconds" in work ? work.seconds : 20;
 }
 
 function backlogWorkload(): Workload {
   return {
-    name: "W5",
+    name: "backlog",
+    alias: "W5",
     title: "throughput, memory and restart time with a backlog, 128 B",
     bodyBytes: 128,
-    appliesTo: kqueueyOnly,
-    mainMetric: "rateRatio",
-    unit: "",
-    moreIsBetter: true,
-    swept: false,
+    appliesTo: only("kqueuey"),
+    metrics: [higher("rateRatio", "rate relative to an empty queue")],
+    loadSeconds: ({ growth, warmUpSeconds, seconds }) =>
+      growth.length * (warmUpSeconds + seconds) + Math.max(...growth) / TYPICAL_FILL_RATE,
     run: (system, tuning, settings) =>
       withSystem(system, (running) => measureBacklogs(running, tuning, settings)),
   };
@@ -257,6 +333,6 @@ async function measureBacklogs(
     measurements[`residentMiBAt${target}`] = residentMiB;
     if (emptyQueueRate > 0) measurements["rateRatio"] = perSecond / emptyQueueRate;
   }
-  measurements["restartMs"] = await running.restart();
+  if (running.restart !== undefined) measurements["restartMs"] = await running.restart();
   return measurements;
 }

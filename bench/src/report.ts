@@ -14,6 +14,8 @@ const END = "<!-- results: end -->";
 
 const SYSTEM_NAMES: Readonly<Record<string, string>> = {
   kqueuey: "KQueuey",
+  kafka: "Kafka",
+  elasticmq: "ElasticMQ",
   nats: "NATS",
   rabbitmq: "RabbitMQ",
   "redis-streams": "Redis Streams",
@@ -49,6 +51,7 @@ const ROW_LABELS: ReadonlyMap<string, string> = new Map([
   ["serverCpuPerMillion", "Server CPU seconds per million messages"],
   ["driverCpuPerMillion", "Client CPU seconds per million messages"],
   ["diskBytesPerBodyByte", "Bytes written to disk per body byte"],
+  ["allCallsPerSecond", "All four actions, calls/s"],
   ...Object.entries(SQS_ACTIONS).flatMap(([phase, action]): [string, string][] => [
     [`${phase}CallsPerSecond`, `${action}, calls/s`],
     [`${phase}P99Ms`, `${action} latency p99, ms`],
@@ -111,8 +114,13 @@ function table(title: string, results: readonly Result[]): string {
   ].join("\n");
 }
 
+/** Returns the name of a system as its makers spell it. */
+export function displayName(system: string): string {
+  return SYSTEM_NAMES[system] ?? system;
+}
+
 function systemLabel({ system, variant }: Result): string {
-  return `${SYSTEM_NAMES[system] ?? system} (${variant})`;
+  return `${displayName(system)} (${variant})`;
 }
 
 /** Returns the label of a metric, or undefined if it is not published. W5's metric names contain the backlog size. */

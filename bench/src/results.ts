@@ -1,16 +1,20 @@
 /** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
-import type { Measurements } from "./load-protocol.ts";
+import type { Measurements, Tuning } from "./load-protocol.ts";
 import type { Machine } from "./machine.ts";
 import type { Workload } from "./plan.ts";
 import type { System } from "./systems/system.ts";
 
 /** One metric of one workload on one system: the value from every trial and their median. */
 export interface Result {
+  /** The short alias, such as W1. */
   readonly workload: string;
+  readonly name: string;
   readonly title: string;
   readonly bodyBytes: number;
   readonly system: string;
   readonly variant: string;
+  readonly warmUpSeconds: number;
+  readonly tuning: Tuning;
   readonly metric: string;
   readonly unit: string;
   readonly median: number;
@@ -26,21 +30,31 @@ export interface Results {
   readonly skipped: readonly { readonly system: string; readonly why: string }[];
 }
 
+/** The trials of one workload on one system, and the conditions that they share. */
+export interface Series {
+  readonly trials: readonly Measurements[];
+  readonly tuning: Tuning;
+  readonly warmUpSeconds: number;
+}
+
 /** Aggregates the trials of one workload on one system into one result per metric. */
 export function summarize(
   workload: Workload,
   system: System,
-  trials: readonly Measurements[],
+  { trials, tuning, warmUpSeconds }: Series,
 ): Result[] {
   const metrics = new Set(trials.flatMap((measurements) => Object.keys(measurements)));
   return [...metrics].map((metric) => {
     const runs = trials.flatMap((measurements) => measurements[metric] ?? []);
     return {
-      workload: workload.name,
+      workload: workload.alias,
+      name: workload.name,
       title: workload.title,
       bodyBytes: workload.bodyBytes,
       system: system.name,
       variant: system.variant,
+      warmUpSeconds,
+      tuning,
       metric,
       unit: unitOf(metric),
       median: median(runs),

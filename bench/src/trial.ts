@@ -10,9 +10,16 @@ import { fileURLToPath } from "node:url";
 import { compileLoad } from "./compile-load.ts";
 import { calibrateCpuMicros } from "./cpu-calibration.ts";
 import { waitForIdleDisk } from "./idle-disk.ts";
-import type { Assignment, Measurements, Phase, Report, WorkloadSpec } from "./load-protocol.ts";
+import type {
+  Assignment,
+  Measurements,
+  Phase,
+  Report,
+  Tuning,
+  WorkloadSpec,
+} from "./load-protocol.ts";
 import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./resource-usage.ts";
-import { killOnExit, type RunningSystem, type System, type Tuning } from "./systems/system.ts";
+import { killOnExit, type RunningSystem, type System } from "./systems/system.ts";
 
 /** One run of one workload on one system. */
 export interface Trial {
@@ -85,9 +92,7 @@ export async function runLoad(
     warmUpSeconds: trial.warmUpSeconds,
     work: trial.work,
   };
-  const child = fork(await compileLoad(), { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
-  killOnExit(child);
-  child.send(assignment);
+  const program = await compileLoad();
   return await new Promise((resolve, reject) => {
     let before: Sample | undefined;
     let cost: Measurements = {};
@@ -97,7 +102,7 @@ export async function runLoad(
       load: usageOf([child.pid ?? 0]),
       diskBytes: deviceBytesWritten(running.folder),
     });
-    child.on("message", (report: Report) => {
+    const onReport = (report: Report): void => {
       if (report.kind === "begin") before = sample();
       else if (report.kind === "end" && before !== undefined) {
         const { phase } = report;
@@ -106,25 +111,40 @@ export async function runLoad(
           phase === undefined
             ? costOf(before, after)
             : { ...cost, ...costPerCall(phase, before, after) };
-      } else if (report.kind === "steady") void running.killLeader(assignment.queue);
+      } else if (report.kind === "steady") void running.killLeader?.(assignment.queue);
       else if (report.kind === "done") {
         const residentMiB = largestResidentMiB(running.pids);
         const { replicas } = running.target;
         const bodyBytes = trial.bodyBytes * replicas;
         resolve(perMillion({ ...report.measurements, ...cost, residentMiB }, bodyBytes));
       }
-    });
+    };
+    const child =
+      running.startLoad?.(assignment, onReport) ?? startNodeLoad(program, assignment, onReport);
+    killOnExit(child);
     const limit = setTimeout(() => {
       child.kill("SIGKILL");
       reject(
         new Error(`the load process did not finish within ${LOAD_TIMEOUT_MS / 60_000} minutes`),
       );
     }, LOAD_TIMEOUT_MS);
-    child.once("exit", (code, signal) => {
+    // Unlike "exit", "close" follows the last report on standard output.
+    child.once("close", (code, signal) => {
       clearTimeout(limit);
       reject(new Error(`the load process exited early with ${signal ?? `status ${code}`}`));
     });
   });
+}
+
+function startNodeLoad(
+  program: string,
+  assignment: Assignment,
+  onReport: (report: Report) => void,
+): ChildProcess {
+  const child = fork(program, { execArgv: [LARGE_YOUNG_GENERATION_FLAG] });
+  child.on("message", onReport);
+  child.send(assignment);
+  return child;
 }
 
 /** Cumulative resource usage at one point in time. */

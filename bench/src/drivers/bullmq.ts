@@ -5,7 +5,8 @@
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES } from "../driver.ts";
+import { NO_MESSAGES, UNREACHED_RATE } from "../driver.ts";
+import type { JobFeature } from "../load-protocol.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 const CONCURRENCY = 500;
@@ -21,6 +22,7 @@ export class BullmqDriver implements Driver {
   readonly #deliveries = new DeliveryBuffer<ActiveJob>();
   #queue: Queue | undefined;
   #worker: Worker | undefined;
+  #feature: JobFeature | undefined;
 
   constructor(url: string) {
     this.#url = url;
@@ -30,7 +32,8 @@ export class BullmqDriver implements Driver {
     return new Redis(this.#url, { maxRetriesPerRequest: null });
   }
 
-  open(queue: string): Promise<void> {
+  open(queue: string, feature?: JobFeature): Promise<void> {
+    this.#feature = feature;
     this.#queue = new Queue(queue, { connection: this.#connection() });
     return Promise.resolve();
   }
@@ -38,10 +41,10 @@ export class BullmqDriver implements Driver {
   async send(bodies: readonly Uint8Array[]): Promise<void> {
     const opts = { removeOnComplete: true };
     await this.#queue?.addBulk(
-      bodies.map((body) => ({
+      bodies.map((body, i) => ({
         name: "m",
         data: Buffer.from(body.buffer, body.byteOffset, body.length).toString("base64"),
-        opts,
+        opts: this.#feature === "priorities" ? { priority: 1 + (i % 3), ...opts } : opts,
       })),
     );
   }
@@ -70,13 +73,18 @@ export class BullmqDriver implements Driver {
   }
 
   work(concurrency: number, handle: (body: Uint8Array) => void): Promise<void> {
+    const limiter = { max: UNREACHED_RATE, duration: 1_000 };
     this.#worker = new Worker(
       this.#queue?.name ?? "",
       (job) => {
         handle(Buffer.from(String(job.data), "base64"));
         return Promise.resolve();
       },
-      { connection: this.#connection(), concurrency },
+      {
+        connection: this.#connection(),
+        concurrency,
+        ...(this.#feature === "limit" && { limiter }),
+      },
     ).on("error", (error) => {
       throw error;
     });

@@ -4,12 +4,14 @@
  */
 import { type Client, createClient, type Message, type Queue, type Worker } from "@kqueuey/client";
 import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES } from "../driver.ts";
+import { NO_MESSAGES, UNREACHED_RATE } from "../driver.ts";
+import type { JobFeature } from "../load-protocol.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 /** Exceeds the number of receiving callers, because every running handler holds a message for one caller. */
 const CONCURRENCY = 64;
 const PREFETCH = 1_000;
+const PRIORITIES = ["high", "normal", "low"] as const;
 
 /** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
 interface ActiveMessage {
@@ -23,20 +25,25 @@ export class KqueueyDriver implements Driver {
   #queue: Queue;
   readonly #deliveries = new DeliveryBuffer<ActiveMessage>();
   #worker: Worker | undefined;
+  #hasPriorities = false;
 
   constructor(endpoints: readonly string[]) {
     this.#client = createClient({ endpoints, name: "bench", timeoutMs: 60_000 });
     this.#queue = this.#client.queue("bench");
   }
 
-  async open(name: string): Promise<void> {
-    await this.#client.createQueue(name);
+  async open(name: string, feature?: JobFeature): Promise<void> {
+    const attributes = feature === "limit" ? { limit: { rate: { count: UNREACHED_RATE } } } : {};
+    this.#hasPriorities = feature === "priorities";
+    await this.#client.createQueue(name, { attributes });
     this.#queue = this.#client.queue(name);
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
     const [only] = bodies;
-    if (bodies.length === 1 && only !== undefined) await this.#queue.send(only);
+    if (this.#hasPriorities)
+      await this.#queue.sendBatch(bodies.map((body, i) => ({ body, priority: PRIORITIES[i % 3] })));
+    else if (bodies.length === 1 && only !== undefined) await this.#queue.send(only);
     else await this.#queue.sendBatch([...bodies]);
   }
 

@@ -1,6 +1,6 @@
 /** Selects the driver for a system. Drivers are imported on demand, because their client libraries are slow to load. */
 import type { Driver } from "../driver.ts";
-import type { Target } from "../systems/system.ts";
+import type { Target } from "../load-protocol.ts";
 
 /** Creates the driver that `target` names. The caller then opens a queue with it. */
 export async function openDriver(target: Target): Promise<Driver> {
@@ -22,5 +22,8 @@ export async function openDriver(target: Target): Promise<Driver> {
       return new (await import("./pg-boss.ts")).PgBossDriver(first);
     case "beanstalkd":
       return new (await import("./beanstalkd.ts")).BeanstalkdDriver(Number(first));
+    case "kafka":
+    case "sqs":
+      throw new Error(`there is no general driver for "${target.driver}"`);
   }
 }

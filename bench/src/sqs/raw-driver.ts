@@ -33,6 +33,15 @@ export class RawSqsDriver implements SqsDriver {
     return new RawSqsDriver(await RawConnection.open(url), queueUrl, credentials);
   }
 
+  /** Creates the queue that the driver's queue URL names. */
+  async createQueue(visibilityTimeoutSeconds: number): Promise<void> {
+    const input = {
+      QueueName: this.#queueUrl.slice(this.#queueUrl.lastIndexOf("/") + 1),
+      Attributes: { VisibilityTimeout: String(visibilityTimeoutSeconds) },
+    };
+    await this.#post("CreateQueue", JSON.stringify(input));
+  }
+
   async send(body: string): Promise<void> {
     await this.#call("SendMessage", `"MessageBody":"${body}"`);
   }
@@ -59,7 +68,10 @@ export class RawSqsDriver implements SqsDriver {
   }
 
   #call(action: string, members: string): Promise<string> {
-    const body = `{"QueueUrl":"${this.#queueUrl}",${members}}`;
+    return this.#post(action, `{"QueueUrl":"${this.#queueUrl}",${members}}`);
+  }
+
+  #post(action: string, body: string): Promise<string> {
     const target = `AmazonSQS.${action}`;
     const { host } = this.#connection;
     const signature = this.#signer?.sign({ contentType: CONTENT_TYPE, host, target, body }) ?? "";
@@ -71,5 +83,6 @@ export class RawSqsDriver implements SqsDriver {
 }
 
 function checkBatch(response: string): void {
-  if (response.includes('"Failed"')) throw new Error(response);
+  // Some servers always include the list of failed entries, even if it is empty.
+  if (/"Failed":\s*\[\s*\{/.test(response)) throw new Error(response);
 }

@@ -14,9 +14,12 @@ const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
 const BASE: Omit<System, "start"> = {
   name: "kqueuey",
   variant: "3 nodes, fsync on a quorum",
+  fsync: true,
+  startSeconds: 4,
   tunings: [
-    { batch: 100, senders: 8, receivers: 8 },
+    { batch: 1_000, senders: 8, receivers: 8 },
     { batch: 500, senders: 8, receivers: 8 },
+    { batch: 100, senders: 8, receivers: 8 },
   ],
   unavailableReason: () => undefined,
 };

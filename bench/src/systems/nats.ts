@@ -2,11 +2,13 @@
  * Runs a three-server NATS JetStream cluster, with either the default sync interval or an fsync before every
  * acknowledgement.
  */
+import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { RunningSystem, System, Target, Tuning } from "./system.ts";
+import type { Target, Tuning } from "../load-protocol.ts";
+import type { RunningSystem, System } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
 
 const TUNINGS: readonly Tuning[] = [
@@ -30,10 +32,20 @@ function natsSystem(
   return {
     name: "nats",
     variant,
+    fsync: options.fsync,
+    startSeconds: 3,
     tunings: TUNINGS,
-    unavailableReason: () => (program === undefined ? "nats-server is not installed" : undefined),
+    unavailableReason: () => unavailableReason(program),
     start: (folder) => start(program ?? "nats-server", folder, options),
   };
+}
+
+function unavailableReason(program: string | undefined): string | undefined {
+  if (program === undefined) return "nats-server is not installed";
+  const { stdout } = spawnSync(program, ["--version"], { encoding: "utf8" });
+  // Earlier versions, such as that of Debian 12, do not start with `sync_interval`.
+  const [old] = /v(1\.\d+|2\.\d)\.\d+/.exec(stdout) ?? [];
+  return old && `${program} is ${old}, and the benchmark needs 2.10 or later`;
 }
 
 async function start(

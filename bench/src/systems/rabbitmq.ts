@@ -15,6 +15,8 @@ const COOKIE = "KQUEUEYBENCH";
 export const rabbitmq: System = {
   name: "rabbitmq",
   variant: "3 nodes, quorum queue",
+  fsync: true,
+  startSeconds: 25,
   tunings: [
     { batch: 100, senders: 4, receivers: 1 },
     { batch: 250, senders: 4, receivers: 1 },

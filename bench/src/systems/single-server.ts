@@ -1,8 +1,8 @@
 /** Runs the peers that have no consensus-based replication. Each is one server that fsyncs every write. */
 import { mkdirSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
+import type { Target, Tuning } from "../load-protocol.ts";
 import {
   postgresArgs,
   postgresFolders,
@@ -10,8 +10,8 @@ import {
   postgresUrl,
   preparePostgres,
 } from "./postgres.ts";
-import type { System, Target, Tuning } from "./system.ts";
-import { eventually, findProgram, startServer, stopServer } from "./system.ts";
+import type { System } from "./system.ts";
+import { acceptsConnections, eventually, findProgram, startServer, stopServer } from "./system.ts";
 
 const TUNINGS: readonly Tuning[] = [
   { batch: 100, senders: 8, receivers: 4 },
@@ -74,6 +74,8 @@ function singleServer(name: string, variant: string, server: ServerDefinition): 
   return {
     name,
     variant,
+    fsync: true,
+    startSeconds: 2,
     tunings: TUNINGS,
     unavailableReason: () =>
       program === undefined ? `${server.program} is not installed` : undefined,
@@ -112,16 +114,4 @@ function singleServer(name: string, variant: string, server: ServerDefinition): 
       };
     },
   };
-}
-
-function acceptsConnections(port: number): Promise<true | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: "127.0.0.1", port });
-    const end = (ok: true | undefined): void => {
-      socket.destroy();
-      resolve(ok);
-    };
-    socket.once("connect", () => end(true));
-    socket.once("error", () => end(undefined));
-  });
 }

@@ -4,25 +4,11 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
-import { existsSync, openSync } from "node:fs";
+import { existsSync, openSync, readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
-
-/** Tells a load process how to connect to a system. It is sent between processes as JSON. */
-export interface Target {
-  readonly driver:
-    | "kqueuey"
-    | "nats"
-    | "nats-lean"
-    | "rabbitmq"
-    | "redis-streams"
-    | "bullmq"
-    | "pg-boss"
-    | "beanstalkd";
-  /** Addresses in the driver's format, in order of preference. */
-  readonly addresses: readonly string[];
-  readonly replicas: number;
-}
+import type { Assignment, Report, Target, Tuning } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
 export interface RunningSystem {
@@ -31,10 +17,12 @@ export interface RunningSystem {
   readonly pids: readonly number[];
   /** The folder that holds the servers' data. */
   readonly folder: string;
-  /** Kills the leader of `queue` with SIGKILL and returns its name. */
-  killLeader(queue: string): Promise<string>;
-  /** Kills and restarts all servers. Returns the time in ms from the restart until the system is available. */
-  restart(): Promise<number>;
+  /** Kills the leader of `queue` with SIGKILL and returns its name. Only `failover` needs it. */
+  killLeader?(queue: string): Promise<string>;
+  /** Kills and restarts all servers, and returns the ms until the system is available. Only `backlog` needs it. */
+  restart?(): Promise<number>;
+  /** Starts the system's own load process instead of `load.ts`, for a client that does not run on Node. */
+  startLoad?(assignment: Assignment, onReport: (report: Report) => void): ChildProcess;
   /** Returns additional system-specific measurements by name. */
   stats?(): Promise<Readonly<Record<string, number>>>;
   stop(): Promise<void>;
@@ -44,19 +32,19 @@ export interface RunningSystem {
 export interface System {
   readonly name: string;
   readonly variant: string;
-  /** The tunings to try. The best result is reported. */
+  /** Whether a send is confirmed only after an fsync. */
+  readonly fsync: boolean;
+  /** The typical time until the system is ready on two cores. It is used only to estimate the duration of a run. */
+  readonly startSeconds: number;
+  /** The warm-up that the system needs, if longer than the default. The systems it is compared with get it too. */
+  readonly warmUpSeconds?: number;
+  /** The tunings that a sweep tries. Without a sweep, the first one is used. */
   readonly tunings: readonly Tuning[];
   /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
   unavailableReason(): string | undefined;
+  /** Downloads the system if necessary. Returns the reason for a failure, or undefined if the system is ready. */
+  install?(): Promise<string | undefined>;
   start(folder: string): Promise<RunningSystem>;
-}
-
-/** The batch size and concurrency with which a workload uses a driver. */
-export interface Tuning {
-  /** The number of messages per send, and the maximum per receive. */
-  readonly batch: number;
-  readonly senders: number;
-  readonly receivers: number;
 }
 
 /** Searches `folders` and then PATH for a program, and returns its path. */
@@ -128,4 +116,31 @@ export async function eventually<T>(
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
   throw new Error(`timed out after two minutes waiting for ${what}`, { cause: lastError });
+}
+
+/** Waits until a server accepts connections. If it exits first, the error contains the end of its log. */
+export async function waitForListener(
+  name: string,
+  server: { readonly child: ChildProcess; readonly port: number; readonly log: string },
+): Promise<void> {
+  const { child, port, log } = server;
+  const hasExited = (): boolean => child.exitCode !== null || child.signalCode !== null;
+  await eventually(`${name} to accept connections`, async () =>
+    hasExited() ? true : await acceptsConnections(port),
+  );
+  if (!hasExited()) return;
+  throw new Error(`${name} exited during startup:\n${readFileSync(log, "utf8").slice(-2_000)}`);
+}
+
+/** Resolves to true if a loopback port accepts a connection, and otherwise to undefined, as `eventually` expects. */
+export function acceptsConnections(port: number): Promise<true | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: "127.0.0.1", port });
+    const end = (ok: true | undefined): void => {
+      socket.destroy();
+      resolve(ok);
+    };
+    socket.once("connect", () => end(true));
+    socket.once("error", () => end(undefined));
+  });
 }

@@ -2,8 +2,7 @@
 
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import type { Measurements } from "../load-protocol.ts";
-import type { Tuning } from "../systems/system.ts";
+import type { Measurements, Tuning } from "../load-protocol.ts";
 
 interface FillOptions {
   readonly tuning: Tuning;

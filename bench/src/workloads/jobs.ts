@@ -7,9 +7,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import hdr from "hdr-histogram-js";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import type { JobsSpec, Measurements, Milestones } from "../load-protocol.ts";
+import type { JobsSpec, Measurements, Milestones, Tuning } from "../load-protocol.ts";
 import { PreciseTimer } from "../precise-timer.ts";
-import type { Tuning } from "../systems/system.ts";
 
 interface Options extends JobsSpec {
   readonly tuning: Tuning;

@@ -3,7 +3,6 @@
  * time per action. The messages that one phase sends are received and deleted by the next phases. The queue therefore
  * ends empty, and the in-flight limit is never exceeded.
  */
-import { createClient } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
 import { textSource } from "../bodies.ts";
 import type { Assignment, Measurements, Milestones, SqsSpec } from "../load-protocol.ts";
@@ -11,30 +10,35 @@ import { BATCH, type SqsDriver } from "../sqs/driver.ts";
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
 import { SdkSqsDriver } from "../sqs/sdk-driver.ts";
 
-/** Unmeasured rounds that let V8 optimise the servers first. */
-const WARM_UP_ROUNDS = 3;
+/** Calls per phase during the warm-up. Short rounds make it end at about the same time for every system. */
+const WARM_UP_CALLS = 500;
+/** Long enough that no message is redelivered. */
+const VISIBILITY_TIMEOUT_SECONDS = 600;
 
-type Phase = "send" | "sendBatch" | "receive" | "deleteBatch";
+const PHASES = ["sendBatch", "receive", "deleteBatch", "send"] as const;
+type Phase = (typeof PHASES)[number];
 
-/** Runs W7 and returns the call rate and latency percentiles of each action. */
+/** Runs W7 and returns the call rate and latency percentiles of each action, and the call rate of all four together. */
 export async function sqs(
   assignment: Assignment,
   work: SqsSpec,
   milestones: Milestones,
 ): Promise<Measurements> {
   const [url = ""] = assignment.target.addresses;
-  const { queue } = assignment;
-  const client = createClient({ endpoints: assignment.target.addresses, name: "bench" });
-  await client.createQueue(queue, { attributes: { visibilityTimeoutMs: 600_000 } });
-  await client.close();
-  const drivers = await openDrivers(url, `${url}/000000000000/${queue}`, work);
+  const queueUrl = `${url}/000000000000/${assignment.queue}`;
+  const admin = await RawSqsDriver.open(url, queueUrl, work.credentials);
+  await admin.createQueue(VISIBILITY_TIMEOUT_SECONDS);
+  admin.close();
+  const drivers = await openDrivers(url, queueUrl, work);
   const bodies = textSource(assignment.bodyBytes);
-  for (let done = 0; done < WARM_UP_ROUNDS; done += 1) {
-    await round({ drivers, bodies, calls: work.calls });
-  }
+  const warmMs = performance.now() + assignment.warmUpSeconds * 1_000;
+  while (performance.now() < warmMs) await round({ drivers, bodies, calls: WARM_UP_CALLS });
   const measurements = await round({ drivers, bodies, calls: work.calls }, milestones);
   for (const driver of drivers) driver.close();
-  return measurements;
+  // Every phase makes the same number of calls, so the overall rate is the harmonic mean of their rates.
+  const secondsPerCall = PHASES.map((name) => 1 / (measurements[`${name}CallsPerSecond`] ?? 0));
+  const allCallsPerSecond = PHASES.length / secondsPerCall.reduce((sum, each) => sum + each);
+  return { allCallsPerSecond, ...measurements };
 }
 
 /** Returns one driver per caller. With the SDK, all callers share one client and its connection pool. */
@@ -64,7 +68,11 @@ async function round(options: Round, milestones?: Milestones): Promise<Measureme
   const received: (readonly string[])[] = [];
   const receive = async (driver: SqsDriver): Promise<void> => {
     const handles = await driver.receive();
-    if (handles.length > 0) received.push(handles);
+    // A short response would be cheaper than a full one, and the rates of two systems would not be comparable.
+    if (handles.length < BATCH) {
+      throw new Error(`ReceiveMessage returned ${handles.length} messages instead of ${BATCH}`);
+    }
+    received.push(handles);
   };
   const remove = async (driver: SqsDriver): Promise<void> => {
     const handles = received.pop();

@@ -5,8 +5,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { bodySource } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import type { Measurements, Milestones } from "../load-protocol.ts";
-import type { Tuning } from "../systems/system.ts";
+import type { Measurements, Milestones, Tuning } from "../load-protocol.ts";
+
+/** The part of the warm-up whose rate `earlyRateRatio` compares with the warm rate. */
+const EARLY_FROM_SECONDS = 3;
+const EARLY_UNTIL_SECONDS = 8;
 
 /** Runs W1 and returns the rate of acknowledged messages. */
 export async function throughput(
@@ -47,15 +50,26 @@ export async function throughput(
     ...Array.from({ length: receivers }, work),
   ];
   for (const one of all) one.catch(fail);
-  await pause(options.warmUpSeconds * 1_000);
+  const measure = async (seconds: number): Promise<{ messages: number; perSecond: number }> => {
+    const [doneBefore, startedMs] = [done, performance.now()];
+    await pause(seconds * 1_000);
+    const messages = done - doneBefore;
+    return { messages, perSecond: (messages * 1_000) / (performance.now() - startedMs) };
+  };
+  const [early] = await Promise.all([
+    options.warmUpSeconds < EARLY_UNTIL_SECONDS
+      ? undefined
+      : pause(EARLY_FROM_SECONDS * 1_000).then(() =>
+          measure(EARLY_UNTIL_SECONDS - EARLY_FROM_SECONDS),
+        ),
+    pause(options.warmUpSeconds * 1_000),
+  ]);
   milestones.begin();
-  const [doneBefore, startedMs] = [done, performance.now()];
-  await pause(options.seconds * 1_000);
-  const messages = done - doneBefore;
-  const tookMs = performance.now() - startedMs;
+  const warm = await measure(options.seconds);
   milestones.end();
   running = false;
-  return { messages, perSecond: (messages * 1_000) / tookMs };
+  if (early === undefined || warm.messages === 0) return warm;
+  return { ...warm, earlyRateRatio: early.perSecond / warm.perSecond };
 }
 
 function fail(error: unknown): void {
