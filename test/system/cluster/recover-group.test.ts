@@ -54,9 +54,12 @@ test("a group that lost two of its three nodes is recovered while the other queu
   const leader = await until(
     async () => {
       const status = await cluster.status(survivor);
+      // Recovery is refused until a surviving leader has noticed the loss of its quorum.
+      const led = status.groups.filter((group) => group.leader > 0).map(({ id }) => id);
+      if (lost.some(({ id }) => led.includes(id))) return undefined;
       return cluster.running.find((id) => id === status.leader);
     },
-    { what: "a leader of group 0" },
+    { what: "a leader of group 0, and none of the groups that lost their quorum" },
   );
   const at = ["--endpoint", cluster.url(cluster.otherThan(leader))];
   for (const name of unaffected) await client.queue(name).send("during");

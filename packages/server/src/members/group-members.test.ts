@@ -69,10 +69,32 @@ test.each([100, 3_000])(
     cluster.advance(downMs);
     await expect(membersOf(cluster).remove(one)).rejects.toMatchObject({
       code: "UNSAFE",
-      message: expect.stringContaining("voters of group"),
+      message: expect.stringMatching(/voters of group.*kqueuey recover --group/),
     });
   },
 );
+
+test("a refused removal suggests recovery even before the group's surviving leader has stepped down", async () => {
+  const cluster = new MemoryCluster({ nodes: 4 });
+  cluster.addNode();
+  cluster.advanceUntil("the replicas are spread over five nodes", () => {
+    const { engine } = cluster.leader;
+    const plan = engine.plan();
+    return (
+      engine.layout?.groups.length === 5 && plan?.running.length === 0 && plan.next.length === 0
+    );
+  });
+  const { engine, id: metadataLeader } = cluster.leader;
+  const { id: group, nodes } = must(engine.layout?.groups[0], "a group");
+  const followers = nodes.filter((id) => id !== engine.leaderOf(group));
+  expect(followers).not.toContain(metadataLeader);
+  for (const node of cluster.nodes) if (followers.includes(node.id)) cluster.crash(node);
+  cluster.advance(100);
+  expect(engine.groups.leaderOf(group)).toBeDefined();
+  await expect(membersOf(cluster).remove(followers[0] ?? 0)).rejects.toThrow(
+    `kqueuey recover --group ${group}`,
+  );
+});
 
 test("a transfer to a node that does not vote in group 0 is rejected, and the error lists the voters", async () => {
   const cluster = new MemoryCluster({ nodes: 5 });

@@ -96,8 +96,10 @@ export function requireQuorumsWithout(
       const why = `group ${group} is moving a replica and may need node ${removed.id} for its quorum`;
       throw new KQueueyError("UNAVAILABLE", `${why}: try again when the move is complete`);
     }
+    // A leader that has lost its quorum is still reported until it steps down, an election timeout later.
+    const hasQuorum = voters.filter(isHealthy).length >= majoritySize(voters.length);
     const orRecover =
-      groups.leaderOf(group) === undefined
+      !hasQuorum || groups.leaderOf(group) === undefined
         ? `, or run kqueuey recover --group ${group} if its nodes are permanently lost`
         : "";
     throw new KQueueyError(
