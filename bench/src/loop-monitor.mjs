@@ -5,7 +5,8 @@
  * has no TypeScript loader.
  */
 import { subscribe } from "node:diagnostics_channel";
-import { existsSync, openSync, readSync, renameSync, writeFileSync } from "node:fs";
+import { openSync, readSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
@@ -16,16 +17,22 @@ if (folder !== undefined) {
   const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   delays.enable();
   const ticks = watchTicks();
-  const write = () => {
+  // A synchronous write would itself stall the event loop, for several milliseconds on a busy disk.
+  const write = async () => {
     const longestMs = Math.max(0, delays.max / 1e6 - RESOLUTION_MS);
     const p99Ms = Math.max(0, delays.percentile(99) / 1e6 - RESOLUTION_MS);
     const file = join(folder, `loop-${process.pid}.json`);
-    // The folder may already have been deleted at shutdown. The rename below keeps readers from seeing a partial file.
-    if (!existsSync(folder)) return;
     const { longestWorkMs, longestInCheckpointMs, checkpoints } = ticks;
     const stats = { longestMs, longestWorkMs, longestInCheckpointMs, checkpoints, p99Ms };
-    writeFileSync(`${file}.new`, JSON.stringify(stats));
-    renameSync(`${file}.new`, file);
+    try {
+      // The rename keeps readers from seeing a partial file.
+      await writeFile(`${file}.new`, JSON.stringify(stats));
+      await rename(`${file}.new`, file);
+      setTimeout(() => void write(), 500).unref();
+    } catch (error) {
+      // The folder may already have been deleted at shutdown.
+      if (error.code !== "ENOENT") throw error;
+    }
   };
   // Discard the stalls caused by loading the program.
   setTimeout(() => {
@@ -33,8 +40,7 @@ if (folder !== undefined) {
     ticks.longestWorkMs = 0;
     ticks.longestInCheckpointMs = 0;
   }, 2_000).unref();
-  write();
-  setInterval(write, 500).unref();
+  await write();
 }
 
 /**
