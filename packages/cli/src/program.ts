@@ -41,6 +41,12 @@ import { addQueueShow } from "./commands/queue/show.ts";
 import { addScheduleControls } from "./commands/schedule/control.ts";
 import { addScheduleList, addScheduleShow } from "./commands/schedule/list.ts";
 import { addSchedulePut } from "./commands/schedule/put.ts";
+import {
+  type AddCommand,
+  loadCommands,
+  SERVER_COMMANDS,
+  serverCommandsIn,
+} from "./commands/server-commands.ts";
 import { addBench } from "./commands/tools/bench.ts";
 import { addCerts } from "./commands/tools/certs.ts";
 import { addCompletion } from "./commands/tools/completion.ts";
@@ -79,13 +85,10 @@ async function prepareProgram(
   const ordered = reorderArguments(program, args);
   const { path, words, unknown } = ordered;
   const called = unknown === undefined ? [path[0], words[0] === "help" ? words[1] : ""] : args;
-  if (!namesServerCommand(called)) return [program, ordered];
-  const full = await buildFullProgram(context);
-  return [full, reorderArguments(full, args)];
-}
-
-function namesServerCommand(words: readonly (string | undefined)[]): boolean {
-  return words.some((word) => Object.hasOwn(SERVER_COMMANDS, word ?? ""));
+  const needed = serverCommandsIn(called);
+  if (needed.length === 0) return [program, ordered];
+  const loaded = buildProgram(context, await loadCommands(needed));
+  return [loaded, reorderArguments(loaded, args)];
 }
 
 function hasJsonFlag(args: readonly string[]): boolean {
@@ -93,48 +96,13 @@ function hasJsonFlag(args: readonly string[]): boolean {
   return args.slice(0, end === -1 ? args.length : end).includes("--json");
 }
 
-const SERVER_COMMANDS = {
-  serve: "run one node of a cluster",
-  dev: "run a local three-node cluster for development",
-  apply: "create and update the queues and schedules of a YAML file",
-  backup: "back up a running cluster to a file, a folder or an S3 bucket",
-  backups: "list the backups in a folder or an S3 bucket",
-  verify: "check backups or a stopped node's data directory for corruption",
-  restore: "restore a backup into a node of a new cluster",
-  recover: "export a stopped node's data after a permanent loss of quorum",
-} as const;
-
 /** Builds the complete command tree, including the lazily loaded server commands. */
 export async function buildFullProgram(context: CliContext): Promise<Command> {
-  const [serve, dev, apply, backup, backups, verify, restore, recover] = await Promise.all([
-    import("./commands/node/serve.ts"),
-    import("./commands/node/dev.ts"),
-    import("./commands/apply/apply.ts"),
-    import("./commands/backup/backup.ts"),
-    import("./commands/backup/list.ts"),
-    import("./commands/backup/verify.ts"),
-    import("./commands/backup/restore.ts"),
-    import("./commands/backup/recover.ts"),
-  ]);
-  return buildProgram(context, [
-    serve.addServe,
-    dev.addDev,
-    apply.addApply,
-    backup.addBackup,
-    backups.addBackups,
-    verify.addVerify,
-    restore.addRestore,
-    recover.addRecover,
-  ]);
+  return buildProgram(context, await loadCommands(SERVER_COMMANDS));
 }
 
-/**
- * Builds the command tree. Without `serverCommands`, those commands are placeholders with only a name and a summary.
- */
-function buildProgram(
-  context: CliContext,
-  serverCommands?: readonly ((program: Command, context: CliContext) => void)[],
-): Command {
+/** Builds the command tree. A server command that is not in `loaded` is a placeholder with only a name and a summary. */
+function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddCommand>): Command {
   const program = new Command("kqueuey")
     .description("KQueuey: a Raft-replicated, SQS-compatible message queue.")
     .version(packageVersion(), "-v, --version", "print the version")
@@ -152,11 +120,10 @@ function buildProgram(
         "kqueuey receive orders --ack",
       ])}\n\n${EXIT_CODE_HELP}`,
     );
-  for (const add of serverCommands ?? []) add(program, context);
-  if (serverCommands === undefined) {
-    for (const [name, summary] of Object.entries(SERVER_COMMANDS)) {
-      program.command(name).summary(summary);
-    }
+  for (const { name, summary } of SERVER_COMMANDS) {
+    const add = loaded?.get(name);
+    if (add === undefined) program.command(name).summary(summary);
+    else add(program, context);
   }
   const queue = program
     .command("queue")
@@ -179,7 +146,7 @@ function buildProgram(
   for (const add of [addMessage, addSchedule, addDlq, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   addCompletion(program, context, async (words) =>
-    namesServerCommand(words) ? buildFullProgram(context) : program,
+    serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
   );
   addVersion(program, context);
   addStatefulSet(program, context);

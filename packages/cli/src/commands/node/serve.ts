@@ -17,6 +17,7 @@ import { readText } from "../../args/input/text-file.ts";
 import { CommandExit, exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { whenAborted } from "../../process/when-aborted.ts";
 import { renderJson } from "../../render/json.ts";
 import { packageVersion } from "../../version.ts";
 
@@ -110,13 +111,4 @@ async function serve(
   } finally {
     await logger.flush();
   }
-}
-
-/** Resolves with the abort reason once the signal is aborted. */
-export function whenAborted(signal: AbortSignal): Promise<string> {
-  return new Promise((resolve) => {
-    const onAbort = (): void => resolve(String(signal.reason));
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort, { once: true });
-  });
 }
