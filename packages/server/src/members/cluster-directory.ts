@@ -26,11 +26,12 @@ export interface DirectoryTrackerDeps {
   monotonicMs(): MonotonicMs;
 }
 
-/** Keeps the directory up to date, so that thousands of connections can check it for changes cheaply. */
+/** Caches the directory, so that thousands of connections can check it for changes cheaply. */
 export class DirectoryTracker {
   readonly #deps: DirectoryTrackerDeps;
   #current: ClusterDirectory = { identity: "", memberUrls: [] };
   #timer: NodeJS.Timeout | undefined;
+  #expiresMs = Number.NEGATIVE_INFINITY;
   #isCreatingIdentity = false;
 
   constructor(deps: DirectoryTrackerDeps) {
@@ -39,23 +40,28 @@ export class DirectoryTracker {
 
   /** The same object is returned until something in it changes. */
   get current(): ClusterDirectory {
+    const nowMs = this.#deps.monotonicMs();
+    if (nowMs >= this.#expiresMs) this.#refresh(nowMs);
     return this.#current;
   }
 
+  /** Polls until the cluster has an identity, and creates it if this node is the leader. */
   start(): void {
-    this.#refresh();
-    this.#timer = setInterval(() => this.#refresh(), REFRESH_INTERVAL_MS).unref();
+    this.#timer = setInterval(() => {
+      if (clusterIdentity(this.#deps.settings) === undefined) this.#createIdentity();
+      else this.stop();
+    }, REFRESH_INTERVAL_MS).unref();
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  #refresh(): void {
-    const { engine, monotonicMs, settings } = this.#deps;
+  #refresh(nowMs: MonotonicMs): void {
+    this.#expiresMs = nowMs + REFRESH_INTERVAL_MS;
+    const { engine, settings } = this.#deps;
     const identity = clusterIdentity(settings) ?? "";
-    if (identity === "") this.#createIdentity();
-    const memberUrls = engine.reports(monotonicMs()).map(({ clientUrl }) => clientUrl);
+    const memberUrls = engine.reports(nowMs).map(({ clientUrl }) => clientUrl);
     const known = this.#current;
     if (identity === known.identity && memberUrls.join() === known.memberUrls.join()) return;
     this.#current = { identity, memberUrls };
@@ -66,7 +72,7 @@ export class DirectoryTracker {
     if (this.#isCreatingIdentity || replica?.isLeader !== true) return;
     if (replica.machine.level < IDENTITY_LEVEL) return;
     this.#isCreatingIdentity = true;
-    // After a failure, the next refresh tries again.
+    // After a failure, the next poll tries again.
     const done = (): void => {
       this.#isCreatingIdentity = false;
     };
