@@ -86,7 +86,7 @@ test("a refused removal suggests recovery even before the group's surviving lead
   });
   const { engine, id: metadataLeader } = cluster.leader;
   const { id: group, nodes } = must(engine.layout?.groups[0], "a group");
-  const followers = nodes.filter((id) => id !== engine.leaderOf(group));
+  const followers: readonly number[] = nodes.filter((id) => id !== engine.leaderOf(group));
   expect(followers).not.toContain(metadataLeader);
   for (const node of cluster.nodes) if (followers.includes(node.id)) cluster.crash(node);
   cluster.advance(100);
