@@ -6,9 +6,8 @@
  * this happens several times a second and takes up to a third of the CPU time. Letting the total grow to five times the
  * heap removes most of that cost. Beyond 64 MiB of off-heap memory, the collector runs anyway.
  *
- * Compilation: the optimising compiler competes with the node for the cores, and most of its time goes into inlined
- * code. A small inlining budget therefore brings a node to its full speed much earlier. The loops over the messages of
- * a batch make few calls, so they do not need a larger one.
+ * Compilation: a replication round passes through long chains of small functions, on CPU caches that other processes
+ * have just used. By default V8 inlines only some of them, so the inlining budget is doubled.
  *
  * Pretenuring is disabled. V8 treats an allocation site as long-lived when nearly all its objects survive one
  * collection, which happens whenever all calls wait for a slow disk. V8 is slow to revert that decision. Until it does,
@@ -18,7 +17,7 @@ import { setFlagsFromString } from "node:v8";
 
 const HEAP_GROWING_PERCENT = 400;
 /** The maximum bytes of bytecode inlined into one function. V8's default is 920. */
-const INLINED_MAX = 460;
+const INLINED_MAX = 1_840;
 
 /** Applies the V8 flags to this process. */
 export function tuneV8(): void {
