@@ -66,22 +66,30 @@ const SHARED_DATA_BYTES = 4_096;
 const INCARNATION_MAX = 0xffff_ffff;
 /** Far above any real index. The limit keeps arithmetic on indexes from peers exact. */
 const INDEX_MAX = 2 ** 52;
+/** Encodes the messages without entries. Their copies are small enough for V8's heap, where allocation is cheap. */
+const reusedWriter = new ByteWriter();
 
 /** Encodes a message as consecutive chunks. Large entry data is shared rather than copied. */
 export function encodeRaftMessage(message: RaftMessage): Uint8Array[] {
+  if (message.kind !== "append-request") {
+    reusedWriter.truncate(0);
+    writeHead(reusedWriter, message);
+    writeBody(reusedWriter, message);
+    return [reusedWriter.take()];
+  }
   const chunks: Uint8Array[] = [];
   // Size the buffer for all copied bytes, so that it is allocated only once.
   const writer = new ByteWriter(HEAD_BYTES + copiedBytes(message));
+  writeHead(writer, message);
+  writeAppend(writer, message, chunks);
+  return chunks;
+}
+
+function writeHead(writer: ByteWriter, message: RaftMessage): void {
   writer.u8(TAGS[message.kind]);
   writer.u16(message.from);
   writer.u16(message.to);
   writer.varint(message.term);
-  if (message.kind === "append-request") writeAppend(writer, message, chunks);
-  else {
-    writeBody(writer, message);
-    chunks.push(writer.view());
-  }
-  return chunks;
 }
 
 /**
@@ -110,8 +118,7 @@ interface Head {
   readonly term: Term;
 }
 
-function copiedBytes(message: RaftMessage): number {
-  if (message.kind !== "append-request") return 0;
+function copiedBytes(message: AppendRequest): number {
   let bytes = 0;
   for (const { data } of message.entries) {
     bytes += ENTRY_HEAD_BYTES + (data.length < SHARED_DATA_BYTES ? data.length : 0);

@@ -3,14 +3,17 @@ import { assert } from "@kqueuey/base";
 
 /** From this size on, an uninitialised buffer is cheaper than a zero-filled one. */
 const UNINITIALIZED_MIN = 1_024;
+/** A frame may share the memory of a chunk that is at most this much larger than the frame. */
+const SHARED_SURPLUS_MAX = 128;
 
 /**
- * Splits a byte stream into frames, each preceded by its length as a little-endian u32. Every frame is copied into a
- * buffer of exactly its size, so no frame retains a socket's chunk.
+ * Splits a byte stream into frames, each preceded by its length as a little-endian u32. A frame that nearly fills
+ * its chunk is a view of it, so the caller must not reuse chunks. Any other frame is copied into a buffer of its own, so
+ * that it does not retain a much larger chunk.
  */
 export class FrameReader {
   readonly #frameBytesMax: number;
-  readonly #length = new Uint8Array(4);
+  #length = 0;
   #lengthFilled = 0;
   #frame: Uint8Array | undefined;
   #filled = 0;
@@ -26,13 +29,17 @@ export class FrameReader {
     let at = 0;
     while (at < chunk.length) {
       if (this.#frame === undefined) {
-        const byte = chunk[at++] ?? 0;
-        this.#length[this.#lengthFilled++] = byte;
+        this.#length |= (chunk[at++] ?? 0) << (8 * this.#lengthFilled++);
         if (this.#lengthFilled < 4) continue;
-        const [a = 0, b = 0, c = 0, d = 0] = this.#length;
-        const length = a + b * 0x100 + c * 0x1_0000 + d * 0x100_0000;
+        const length = this.#length >>> 0;
+        this.#length = 0;
         this.#lengthFilled = 0;
         if (length === 0 || length > this.#frameBytesMax) return false;
+        if (at + length <= chunk.length && chunk.buffer.byteLength - length <= SHARED_SURPLUS_MAX) {
+          onFrame(new Uint8Array(chunk.buffer, chunk.byteOffset + at, length));
+          at += length;
+          continue;
+        }
         this.#frame = uninitialized(length);
         this.#filled = 0;
       } else {

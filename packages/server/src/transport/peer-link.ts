@@ -19,6 +19,7 @@ import { lookup } from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
 import type { NodeId } from "@kqueuey/base";
 import type { Channel, Urgency } from "@kqueuey/replica";
+import { writeFrame } from "./frame-writer.ts";
 import type { Hello, HelloReply } from "./handshake.ts";
 import { decodeHelloReply, encodeHello, HELLO_REPLY_BYTES } from "./handshake.ts";
 import type { PeerSockets } from "./peer-sockets.ts";
@@ -166,10 +167,7 @@ export class PeerLink {
         socket.uncork();
       });
     }
-    const prefix = Buffer.allocUnsafe(4);
-    prefix.writeUInt32LE(length);
-    socket.write(prefix);
-    for (const chunk of chunks) socket.write(chunk);
+    writeFrame(socket, chunks, length);
   }
 
   #sendDeferrable(socket: Socket): void {

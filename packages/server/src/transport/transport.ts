@@ -91,8 +91,8 @@ export class Transport implements Net {
   readonly #sockets: PeerSockets;
   readonly #server: Server;
   #peers: readonly PeerAddress[];
-  readonly #links = new Map<string, PeerLink>();
-  readonly #incoming = new Map<string, Incoming>();
+  readonly #links = new Map<number, PeerLink>();
+  readonly #incoming = new Map<number, Incoming>();
   readonly #pendingHandshakes = new Set<Socket>();
   /**
    * All sockets that the server has open, including those still in the TLS handshake. `close` destroys them, because
@@ -357,6 +357,6 @@ export class Transport implements Net {
   }
 }
 
-function key(peer: NodeId, channel: Channel): string {
-  return `${peer}/${channel}`;
+function key(peer: NodeId, channel: Channel): number {
+  return 2 * peer + (channel === "main" ? 0 : 1);
 }
