@@ -25,12 +25,10 @@ import type { ResponseBudget } from "./receives/response-budget.ts";
 import { areErasDifferent, eraOfPlacement, eraOfTerm, startOfEra } from "./recovery/era.ts";
 import { refoundingOf } from "./recovery/refounding.ts";
 import { Replica } from "./replica.ts";
+import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createGroupSenders } from "./routing/group-senders.ts";
 import type { GroupTable } from "./routing/group-table.ts";
 import { filePortsOf, loadMachine, type RecoveredReplica } from "./startup/open-replica.ts";
-
-/** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
-const PUMP_BYTES = 128 * 1024;
 
 /** The parts of the engine that all replicas share. */
 export interface ReplicaSetDeps {
@@ -65,6 +63,7 @@ export class ReplicaSet {
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
+  readonly #scheduler = new ReplicaScheduler(this.#replicas);
   /** The replicas of an earlier era than the layout's. They do not run, and are kept until the new era has copies. */
   readonly #superseded = new Map<GroupId, Replica>();
   /** The last era that this process has begun in each group. It must not begin one twice. */
@@ -219,20 +218,13 @@ export class ReplicaSet {
 
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
-    for (const replica of this.#replicas.values()) {
-      replica.tick(nowMs, wallMs);
-      replica.pump(PUMP_BYTES);
-    }
+    this.#scheduler.tick(nowMs, wallMs);
   }
 
   /** Processes the replicas' pending work. Returns true if more work remains. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     this.#ticks.beginRun();
-    let more = false;
-    for (const replica of this.#replicas.values()) {
-      if (replica.run(nowMs, wallMs)) more = true;
-    }
-    return more;
+    return this.#scheduler.run(nowMs, wallMs);
   }
 
   #find(group: GroupId): Replica | undefined {
@@ -272,6 +264,7 @@ export class ReplicaSet {
     const { group } = store;
     const node = this.#deps;
     const { ports, events, peers, responseBudget } = node;
+    const recordInput = (): void => this.#replicas.get(group)?.recordInput();
     const net: Net = {
       send: (to, channel, frame, urgency) =>
         isOpen() && ports.net.send(to, channel, frame, urgency),
@@ -288,7 +281,10 @@ export class ReplicaSet {
         heartbeatSent: (to) => peers.onHeartbeatSent(to, node.nowMs()),
       }),
       understands: (peer, feature) => node.understands(peer, feature),
-      later: (task) => node.later(task),
+      later: (task) => {
+        node.later(task);
+        node.later(recordInput);
+      },
       call: node.call,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),

@@ -104,6 +104,8 @@ export class Replica {
   #role: SoftState;
   /** True from a refounding until the election that follows it. A snapshot would undo the refounding. */
   #isRefounding = false;
+  #hasInput = true;
+  #activeAtMs: MonotonicMs;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
 
@@ -122,6 +124,7 @@ export class Replica {
     this.#applier = this.#createApplier(recovered, now.ms);
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
     this.dedupSync = new DedupSync(() => this.machine, deps);
+    this.#activeAtMs = now.ms;
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
     const status = recovered.raft.status();
@@ -288,7 +291,22 @@ export class Replica {
     return Math.min(untilRaftMs, dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
 
+  /** When this replica last had a request, a write, a commit, a change of role or a snapshot transfer. */
+  get activeAtMs(): MonotonicMs {
+    return this.#activeAtMs;
+  }
+
+  /** True if an event since the last `run` may have left work for the next one. */
+  get hasInput(): boolean {
+    return this.#hasInput;
+  }
+
   // --- events -----------------------------------------------------------------------------------
+
+  /** Includes this replica in the engine's next run, even if it is idle. */
+  recordInput(): void {
+    this.#hasInput = true;
+  }
 
   /** Advances the clock. A request may close a log entry, which must not get a time from before a pause. */
   setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
@@ -299,6 +317,7 @@ export class Replica {
   /** Advances the clock and fires due timers. Call it every 10 to 100 ms. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.setTime(nowMs, wallMs);
+    this.#hasInput = true;
     this.#raft.tick(nowMs);
     this.#leadership?.tick(nowMs);
     this.#snapshotSender.tick(nowMs);
@@ -321,6 +340,7 @@ export class Replica {
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
+    this.#hasInput = true;
     if (this.group !== 0 && areErasDifferent(message.term, this.#raft.term)) return;
     // A delayed admission must not give an empty replica the vote of the one that this process dropped.
     if (message.kind === "readmit" && message.incarnation <= this.#deps.droppedIncarnation) return;
@@ -339,6 +359,7 @@ export class Replica {
   /** Processes a snapshot message, which also counts as contact with its sender. */
   onSnapshotMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
+    this.#activeAtMs = this.#nowMs;
     this.#raft.heardFrom(nowMs, from);
     if (message.kind === "want" || message.kind === "done") {
       this.#snapshotSender.onMessage(from, message, nowMs);
@@ -360,11 +381,13 @@ export class Replica {
 
   /** Reports that the connection to or from a peer has closed. */
   peerDown(peer: NodeId, nowMs: MonotonicMs): void {
+    this.#hasInput = true;
     this.#raft.peerDisconnected(nowMs, peer);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest): void {
+    this.#activeAtMs = this.#nowMs;
     if (this.#leadership === undefined)
       ticket.reply({ kind: "not-leader", leader: this.#role.leader });
     else this.#leadership.admission.submit(ticket, request, this.#nowMs);
@@ -382,11 +405,13 @@ export class Replica {
 
   /** Undoes a grant that could not be delivered, which makes its messages available again. */
   undo(grant: GrantedOutcome): void {
+    this.#hasInput = true;
     if (grant.count > 0) this.#leadership?.receives.undo(grant);
   }
 
   /** Ends all long polls without further waiting, for shutdown. */
   endPolls(): void {
+    this.#hasInput = true;
     this.#leadership?.receives.endAll();
     this.#leadership?.results.endAll();
   }
@@ -395,6 +420,7 @@ export class Replica {
    * Switches to the state machine loaded from an installed snapshot, which also ends any checkpoint of the old state.
    */
   replaceMachine(machine: QueueMachine, appliedTerm: Term): void {
+    this.#activeAtMs = this.#nowMs;
     this.#applier.replaceMachine(machine, appliedTerm);
     this.#clock.raiseFloor(machine.now);
     this.#consistency.reset();
@@ -424,6 +450,7 @@ export class Replica {
   /** Processes pending work. Returns true if more work remains, so that it should be called again immediately. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     this.setTime(nowMs, wallMs);
+    this.#hasInput = false;
     // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
     const isFull = this.#deps.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
@@ -480,6 +507,7 @@ export class Replica {
   }
 
   #write(ready: Ready, writeId: number): void {
+    this.#activeAtMs = this.#nowMs;
     this.#writes.began(this.#nowMs);
     this.#store.append({ hardState: ready.hardState, entries: ready.entries }, (result) =>
       this.#deps.later(() => {
@@ -506,6 +534,7 @@ export class Replica {
   }
 
   #roleChanged(state: SoftState): void {
+    this.#activeAtMs = this.#nowMs;
     const previous = this.#leadership;
     this.#role = state;
     this.#store.setLeading(state.role === "leader", state.term);
@@ -524,8 +553,12 @@ export class Replica {
   }
 
   #applySome(): boolean {
+    // Every node serves calls from its own copy of group 0, so that copy is never left behind.
+    const mayWait = this.group !== 0 && this.#role.role === "follower";
+    if (mayWait && !this.#applier.isBatchDue) return false;
     const last = this.#applier.run();
     if (last === undefined) return false;
+    this.#activeAtMs = this.#nowMs;
     this.holdSnapshot.onApplied();
     this.#leadership?.reads.serveUpTo(last);
     for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);

@@ -10,7 +10,7 @@ import {
 import type { Entry } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
 import { creationOf, encoded, entryOf, sendOf } from "../testing/manual-log.ts";
-import { Applier } from "./applier.ts";
+import { Applier, BATCH_BYTES, BATCH_MS } from "./applier.ts";
 
 const ORDERS = queueId(1);
 const NOW = monotonic(5);
@@ -100,6 +100,24 @@ describe("Applier", () => {
       "applied 3",
     ]);
     expect(applier.lastTerm).toBe(2);
+  });
+
+  test("a follower's batch is due after a quiet period, and stays due until it has been applied", () => {
+    commit([undefined, undefined]);
+    run(1);
+    expect(applier.isBatchDue).toBe(true);
+    run();
+    commit([undefined]);
+    expect(applier.isBatchDue).toBe(false);
+    applier.beginRun(monotonic(NOW + BATCH_MS), last);
+    expect(applier.isBatchDue).toBe(true);
+  });
+
+  test("a follower's batch is due at once when it is large", () => {
+    commit([undefined]);
+    run();
+    commit([entryOf([sendOf(ORDERS, ["x".repeat(BATCH_BYTES)])], 1_000)]);
+    expect(applier.isBatchDue).toBe(true);
   });
 
   test("entries beyond the iteration's index limit are not applied and cause no notifications", () => {

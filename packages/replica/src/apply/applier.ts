@@ -20,6 +20,12 @@ import { type ConsistencyChecker, HASH_EVERY_ENTRIES } from "./consistency-check
  */
 const BYTES_MAX = 1024 * 1024;
 const OPERATIONS_MAX = 1_024;
+/**
+ * A follower collects small entries for this long, or up to this size. Applying them together costs much less than
+ * applying each with cold CPU caches, while the leader waits for the follower's write.
+ */
+export const BATCH_MS = 20;
+export const BATCH_BYTES: number = 64 * 1024;
 
 /** The components of the replica that are notified of each applied entry. */
 interface EntryObservers {
@@ -57,6 +63,9 @@ export class Applier {
   #upTo = 0;
   #bytes = 0;
   #operations = 0;
+  /** When applying last caught up with the committed entries, and the size of those committed since. */
+  #caughtUpAtMs = Number.NEGATIVE_INFINITY;
+  #batchBytes = 0;
 
   constructor(
     state: ApplierState,
@@ -100,6 +109,12 @@ export class Applier {
   /** Queues a committed range from Raft. */
   add(committed: NonNullable<Ready["committed"]>): void {
     this.#committed.add(committed);
+    for (const { data } of committed.entries) this.#batchBytes += data.length;
+  }
+
+  /** False while a follower should collect more entries. The first entry after a quiet period never waits. */
+  get isBatchDue(): boolean {
+    return this.#batchBytes >= BATCH_BYTES || this.#nowMs - this.#caughtUpAtMs >= BATCH_MS;
   }
 
   /** Starts an event-loop iteration, in which no entry after `upTo` is applied. */
@@ -129,6 +144,10 @@ export class Applier {
       if (this.#machine.endedHold?.index === last) break;
     }
     if (last === undefined) return undefined;
+    if (this.#committed.isEmpty) {
+      this.#caughtUpAtMs = this.#nowMs;
+      this.#batchBytes = 0;
+    }
     this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesAdded(entry, count));
     for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
     this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesReleased(entry, count));

@@ -35,6 +35,10 @@ export class CommittedEntries {
     this.#deps = deps;
   }
 
+  get isEmpty(): boolean {
+    return this.#ranges.length === 0;
+  }
+
   add(range: Range): void {
     this.#ranges.push(range);
   }
