@@ -60,7 +60,8 @@ console.log(
 );
 
 function nameOf({ functionName, url, lineNumber }) {
-  const ours = /\/packages\/(\w+)\/dist\/(.*)\.js$/.exec(url);
+  // Node may report a workspace package by its link in node_modules.
+  const ours = /\/(?:packages|@kqueuey)\/(\w+)\/dist\/(.*)\.js$/.exec(url);
   const name = functionName || `line ${lineNumber + 1}`;
   if (ours !== null) return { name: `${name} · ${ours[2]}`, kind: ours[1] };
   if (name.startsWith("("))
