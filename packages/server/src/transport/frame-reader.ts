@@ -8,8 +8,8 @@ const SHARED_SURPLUS_MAX = 128;
 
 /**
  * Splits a byte stream into frames, each preceded by its length as a little-endian u32. A frame that nearly fills
- * its chunk is a view of it, so the caller must not reuse chunks. Any other frame is copied into a buffer of its own, so
- * that it does not retain a much larger chunk.
+ * its chunk is a view of it, so the caller must not reuse chunks. Any other frame is copied into a buffer of its own,
+ * so that it does not retain a much larger chunk.
  */
 export class FrameReader {
   readonly #frameBytesMax: number;
