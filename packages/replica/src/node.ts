@@ -460,7 +460,10 @@ export class NodeEngine {
       understands: (peer, feature) => this.#features.understands(peer, feature),
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
-      later: (task) => this.#later(task),
+      later: (task) => {
+        this.#idle.recordActivity();
+        this.#enqueue(task);
+      },
       call: (group, request, done) => this.call(group, request, done),
       isStorageFull: () => this.isStorageFull,
       roleChanged: (group, state) => {
@@ -575,9 +578,13 @@ export class NodeEngine {
     });
   }
 
+  /** Schedules a task that may give work to any replica, including an idle one. */
   #later(task: () => void): void {
     this.#idle.recordActivity();
-    this.#enqueue(task);
+    this.#enqueue(() => {
+      task();
+      this.#replicas.recordInput();
+    });
   }
 
   #enqueue(task: () => void): void {

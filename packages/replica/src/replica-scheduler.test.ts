@@ -124,6 +124,17 @@ test("an idle group transfers its leadership within a tick", () => {
   expect(it.pass(2 * TICK_EVERY_MS, () => !replica.isLeader)).toBe(true);
 });
 
+test("an idle group acts on a task of the node even if the clock is stopped", () => {
+  const it = new LoadedCluster();
+  const untilMs = it.cluster.now + 2 * IDLE_AFTER_MS;
+  it.pass(10_000, () => it.cluster.now === untilMs);
+  const leader = it.leaderOf(IDLE);
+  const replica = replicaOf(leader, IDLE);
+  leader.engine.schedule(() => replica.raft.stepDownFor("shutdown"));
+  it.pass(10_000, () => !replica.isLeader);
+  expect(it.cluster.now).toBe(untilMs);
+});
+
 test("a follower applies small entries in batches, and catches up when the load ends", () => {
   const it = new LoadedCluster();
   const leader = it.leaderOf(BUSY);

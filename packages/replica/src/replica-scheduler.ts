@@ -37,7 +37,7 @@ export class ReplicaScheduler {
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     let more = false;
     for (const replica of this.#replicas.values()) {
-      // The node's other components call Raft directly, for example to transfer leadership.
+      // The node's timers call Raft directly, for example to transfer leadership.
       const isDue =
         replica.hasInput || isBusy(replica, nowMs) || (this.#hasTicked && replica.raft.hasReady());
       if (!isDue || !replica.run(nowMs, wallMs)) continue;

@@ -88,7 +88,10 @@ export class ReplicaSet {
       calendar: ports.calendar,
       crc32: ports.crc32,
       log: (level, event, fields) => events.log(level, event, fields),
-      wake: () => ports.wake(),
+      wake: () => {
+        this.recordInput();
+        ports.wake();
+      },
     });
   }
 
@@ -216,6 +219,11 @@ export class ReplicaSet {
     for (const replica of this.#replicas.values()) replica.setTime(nowMs, wallMs);
   }
 
+  /** Includes every replica in the next run. */
+  recordInput(): void {
+    for (const replica of this.#replicas.values()) replica.recordInput();
+  }
+
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#scheduler.tick(nowMs, wallMs);
@@ -294,7 +302,11 @@ export class ReplicaSet {
       randomBytes: (count) => ports.randomBytes(count),
       roleChanged: (state) => node.roleChanged(group, state),
       checkpointing: (running) => events.checkpointing?.(group, running),
-      applied: (entry, machine) => events.applied?.(group, entry, machine),
+      applied: (entry, machine) => {
+        // The leaders of the data groups act on this node's copy of group 0.
+        if (group === METADATA_GROUP) this.recordInput();
+        events.applied?.(group, entry, machine);
+      },
       fatal: (reason) => {
         if (isOpen()) node.fatal(reason);
       },

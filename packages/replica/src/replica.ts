@@ -267,6 +267,7 @@ export class Replica {
 
   /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
   discardLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
+    this.#hasInput = true;
     this.#lost.discard(refs, done);
   }
 
@@ -376,6 +377,7 @@ export class Replica {
 
   /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
   snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
+    this.#hasInput = true;
     this.#checkpoints.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
   }
 
@@ -398,6 +400,7 @@ export class Replica {
    * leases are undone once it is applied.
    */
   cancel(ticket: Ticket): void {
+    this.#hasInput = true;
     ticket.cancelled = true;
     this.#leadership?.receives.cancel(ticket);
     this.#leadership?.results.cancel(ticket);
@@ -434,6 +437,7 @@ export class Replica {
 
   /** Makes this replica the only voter of its group's next era. If it returns false, call it again later. */
   refound(refounding: Refounding, nowMs: MonotonicMs): boolean {
+    this.#hasInput = true;
     this.#isRefounding = this.#raft.refound(nowMs, refounding);
     return this.#isRefounding;
   }
