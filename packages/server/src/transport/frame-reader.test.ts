@@ -37,12 +37,3 @@ test("an empty or oversized frame is rejected before a buffer is allocated", () 
   expect(new FrameReader(10).push(new Uint8Array(4).fill(255), (f) => seen.push(f))).toBe(false);
   expect(seen).toEqual([]);
 });
-
-test("a frame shares the memory of its chunk only if it nearly fills the chunk", () => {
-  const [small, large] = [new Uint8Array(20).fill(1), new Uint8Array(900).fill(2)];
-  const chunk = new Uint8Array(Buffer.concat([small, large, small].map(withLength)));
-  const seen: Uint8Array[] = [];
-  new FrameReader(1_000).push(chunk, (frame) => seen.push(frame));
-  expect(seen).toEqual([small, large, small]);
-  expect(seen.map(({ buffer }) => buffer === chunk.buffer)).toEqual([false, true, false]);
-});

@@ -3,17 +3,14 @@ import { assert } from "@kqueuey/base";
 
 /** From this size on, an uninitialised buffer is cheaper than a zero-filled one. */
 const UNINITIALIZED_MIN = 1_024;
-/** A frame may share the memory of a chunk that is at most this much larger than the frame. */
-const SHARED_SURPLUS_MAX = 128;
 
 /**
- * Splits a byte stream into frames, each preceded by its length as a little-endian u32. A frame that nearly fills
- * its chunk is a view of it, so the caller must not reuse chunks. Any other frame is copied into a buffer of its own,
- * so that it does not retain a much larger chunk.
+ * Splits a byte stream into frames, each preceded by its length as a little-endian u32. Every frame is copied into a
+ * buffer of exactly its size, so no frame retains a socket's chunk.
  */
 export class FrameReader {
   readonly #frameBytesMax: number;
-  #length = 0;
+  readonly #length = new Uint8Array(4);
   #lengthFilled = 0;
   #frame: Uint8Array | undefined;
   #filled = 0;
@@ -29,17 +26,13 @@ export class FrameReader {
     let at = 0;
     while (at < chunk.length) {
       if (this.#frame === undefined) {
-        this.#length |= (chunk[at++] ?? 0) << (8 * this.#lengthFilled++);
+        const byte = chunk[at++] ?? 0;
+        this.#length[this.#lengthFilled++] = byte;
         if (this.#lengthFilled < 4) continue;
-        const length = this.#length >>> 0;
-        this.#length = 0;
+        const [a = 0, b = 0, c = 0, d = 0] = this.#length;
+        const length = a + b * 0x100 + c * 0x1_0000 + d * 0x100_0000;
         this.#lengthFilled = 0;
         if (length === 0 || length > this.#frameBytesMax) return false;
-        if (at + length <= chunk.length && chunk.buffer.byteLength - length <= SHARED_SURPLUS_MAX) {
-          onFrame(new Uint8Array(chunk.buffer, chunk.byteOffset + at, length));
-          at += length;
-          continue;
-        }
         this.#frame = uninitialized(length);
         this.#filled = 0;
       } else {
