@@ -460,6 +460,7 @@ export class NodeEngine {
       understands: (peer, feature) => this.#features.understands(peer, feature),
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
+      // Unlike `#later`, this leaves the other replicas idle, because a replica's task concerns only that replica.
       later: (task) => {
         this.#idle.recordActivity();
         this.#enqueue(task);

@@ -117,8 +117,10 @@ test.each([2_030, 2_070])("an idle group redelivers a lease of %i ms on time", (
   expect(it.cluster.now - leasedMs - leaseMs).toBeLessThanOrEqual(TICK_EVERY_MS);
 });
 
-test("an idle group transfers its leadership within a tick", () => {
+// At least one of the two starting times falls between the idle group's own ticks.
+test.each([30, 70])("after %i ms, an idle group transfers its leadership within a tick", (ms) => {
   const it = new LoadedCluster();
+  it.pass(ms);
   const replica = replicaOf(it.leaderOf(IDLE), IDLE);
   replica.raft.stepDownFor("shutdown");
   expect(it.pass(2 * TICK_EVERY_MS, () => !replica.isLeader)).toBe(true);

@@ -15,6 +15,7 @@ export class ReplicaScheduler {
   readonly #replicas: ReadonlyMap<unknown, Replica>;
   /** When the idle replicas are ticked next, unless one has an earlier deadline. */
   #idleTickMs = 0;
+  /** True if the current engine run includes a tick. */
   #hasTicked = false;
 
   constructor(replicas: ReadonlyMap<unknown, Replica>) {

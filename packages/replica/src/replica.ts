@@ -557,7 +557,7 @@ export class Replica {
   }
 
   #applySome(): boolean {
-    // Every node serves calls from its own copy of group 0, so that copy is never left behind.
+    // Every node serves calls from its own copy of group 0, so its entries are applied without delay.
     const mayWait = this.group !== 0 && this.#role.role === "follower";
     if (mayWait && !this.#applier.isBatchDue) return false;
     const last = this.#applier.run();

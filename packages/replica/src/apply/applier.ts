@@ -21,7 +21,7 @@ import { type ConsistencyChecker, HASH_EVERY_ENTRIES } from "./consistency-check
 const BYTES_MAX = 1024 * 1024;
 const OPERATIONS_MAX = 1_024;
 /**
- * A follower collects small entries for this long, or up to this size. Applying them together costs much less than
+ * A follower collects small entries for this long, or up to this size. Applying them together costs less than
  * applying each with cold CPU caches, while the leader waits for the follower's write.
  */
 export const BATCH_MS = 20;
