@@ -202,10 +202,9 @@ export class EntryMap {
     for (let number = first; number <= last; number++) {
       const chunk = this.#chunks.get(number);
       if (chunk === undefined) continue;
-      for (let row = chunk.count - 1; row >= 0; row--) {
-        if (number * CHUNK_ENTRIES + chunk.slot(row) > index) continue;
-        if (chunk.total(row) === 0) this.#remove(chunk, row);
-      }
+      const { count, bytes } = chunk;
+      chunk.removeRowsWithoutBodies(index - number * CHUNK_ENTRIES);
+      this.#rowsRemoved(chunk, count - chunk.count, bytes);
     }
   }
 
@@ -338,7 +337,12 @@ export class EntryMap {
     assert(chunk.total(row) === 0, "an entry with bodies must not be removed");
     const bytesBefore = chunk.bytes;
     chunk.remove(row);
-    this.#entries -= 1;
+    this.#rowsRemoved(chunk, 1, bytesBefore);
+  }
+
+  /** Updates the totals after `count` rows were removed from the chunk, and drops the chunk if it is empty. */
+  #rowsRemoved(chunk: MapChunk, count: number, bytesBefore: number): void {
+    this.#entries -= count;
     this.#bytes += chunk.bytes - bytesBefore;
     if (chunk.count > 0) return;
     this.#bytes -= chunk.bytes;

@@ -90,9 +90,21 @@ export class MapChunk {
   remove(row: number): void {
     assert(row >= 0 && row < this.#count, "entry map row is in range");
     for (const column of this.#columns()) column.copyWithin(row, row + 1, this.#count);
-    this.#count -= 1;
-    const capacity = this.#slots.length;
-    if (capacity > 64 && this.#count * 4 < capacity) this.#resize(capacity >>> 1);
+    this.#shrinkTo(this.#count - 1);
+  }
+
+  /** Removes the rows up to slot `last` that have no bodies. Each remaining row moves at most once. */
+  removeRowsWithoutBodies(last: number): void {
+    const end = this.lowerBound(last + 1);
+    const columns = this.#columns();
+    let kept = 0;
+    for (let row = 0; row < end; row++) {
+      if (this.#total[row] === 0) continue;
+      if (kept < row) for (const column of columns) column[kept] = column[row] ?? 0;
+      kept += 1;
+    }
+    for (const column of columns) column.copyWithin(kept, end, this.#count);
+    this.#shrinkTo(kept + this.#count - end);
   }
 
   setLocation(row: number, location: ChunkLocation): void {
@@ -215,6 +227,14 @@ export class MapChunk {
     this.#slots[row] = slot;
     this.#count += 1;
     return row;
+  }
+
+  /** Reduces the number of rows, and frees memory if less than a quarter of the capacity is used. */
+  #shrinkTo(count: number): void {
+    this.#count = count;
+    let capacity = this.#slots.length;
+    while (capacity > 64 && count * 4 < capacity) capacity >>>= 1;
+    if (capacity < this.#slots.length) this.#resize(capacity);
   }
 
   #columns(): readonly (Uint8Array | Uint16Array | Uint32Array)[] {
