@@ -310,11 +310,11 @@ export class QueueMachine {
   }
 
   /**
-   * Archives a few more request records, and returns true if more remain. Each entry does the same, but an idle cluster
-   * has few entries, and a generation must be archived within the minute before the checkpointed state drops it.
+   * Archives a few request records if they are due at cluster time `now`, and returns true if more are due. Each entry
+   * does the same, but an idle cluster has few entries, and a generation must be archived before the state drops it.
    */
-  archiveStep(): boolean {
-    return this.#core.requests.archive.archiveStep();
+  archiveIfDue(now: number): boolean {
+    return this.#core.requests.archive.archiveIfDue(now);
   }
 
   /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */

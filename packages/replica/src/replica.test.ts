@@ -48,12 +48,16 @@ function sentTo(it: ReplicaHarness, peer: NodeId): string[] {
   return it.sent.splice(0).flatMap(({ message }) => (message.to === peer ? message.kind : []));
 }
 
-test("an idle replica archives request records one step per run, and asks to run again until none remain", () => {
+test("an idle replica archives request records one step per run, and asks to run again while more are due", () => {
   const it = leading(3);
-  const step = vi.spyOn(it.replica.machine, "archiveStep");
+  const step = vi.spyOn(it.replica.machine, "archiveIfDue");
   step.mockReturnValueOnce(true).mockReturnValueOnce(false);
   const run = (): boolean => it.replica.run(it.now, it.wall);
   expect([run(), run(), step.mock.calls.length]).toEqual([true, false, 2]);
+  // The schedule follows the cluster clock, which advances without entries.
+  const before = step.mock.lastCall?.[0] ?? Number.NaN;
+  it.passAcknowledged(200);
+  expect(step).toHaveBeenLastCalledWith(before + 200);
 });
 
 describe("a leader", () => {

@@ -468,7 +468,7 @@ export class Replica {
       if (!had && !applied) {
         if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs))
           this.#checkpoints.run(nowMs, this.#maintenanceContext());
-        return this.machine.archiveStep();
+        return this.machine.archiveIfDue(this.#clock.now(nowMs));
       }
     }
     return true;

@@ -33,6 +33,9 @@ export class IndexedRecords {
   readonly chunks: Uint8Array[] = [];
   readonly #index = new RecordIndex(this.chunks, HASH_BYTES);
   #bytes = 0;
+  /** The chunk and the offset of the first record that is not indexed yet. */
+  #nextChunk = 0;
+  #nextOffset = 0;
 
   get bytes(): number {
     return this.#bytes + this.#index.bytes;
@@ -56,19 +59,38 @@ export class IndexedRecords {
   add(records: Uint8Array): boolean {
     if (records.length > CHUNK_BYTES) return false;
     if (this.isFull) return true;
-    const offsets: number[] = [];
     const reader = new ByteReader(records);
-    while (reader.remaining > 0) {
-      offsets.push(reader.position);
-      reader.skip(HASH_BYTES);
-      const length = reader.u8();
-      if (length > 0) reader.skip(length);
-      else for (let i = 0; i < 3; i++) reader.varint();
-    }
+    while (reader.remaining > 0) skipRecord(reader);
     if (!reader.ok) return false;
+    this.append(records);
+    this.indexRecords(Number.POSITIVE_INFINITY);
+    return true;
+  }
+
+  /** Like `add`, for a chunk that is known to be valid. Its records are found only after `indexRecords` reaches them. */
+  append(records: Uint8Array): void {
+    if (this.isFull) return;
     this.chunks.push(records);
     this.#bytes += records.length;
-    for (const offset of offsets) this.#index.add(this.chunks.length - 1, offset);
+  }
+
+  /** Indexes about `bytes` of the appended records. Returns true if all records are indexed. */
+  indexRecords(bytes: number): boolean {
+    let budget = bytes;
+    while (this.#nextChunk < this.chunks.length) {
+      const chunk = must(this.chunks[this.#nextChunk], "the next chunk to index");
+      const reader = new ByteReader(chunk, this.#nextOffset);
+      const end = this.#nextOffset + budget;
+      while (reader.remaining > 0 && reader.position < end) {
+        this.#index.add(this.#nextChunk, reader.position);
+        skipRecord(reader);
+      }
+      budget = end - reader.position;
+      this.#nextOffset = reader.position;
+      if (reader.remaining > 0) return false;
+      this.#nextChunk += 1;
+      this.#nextOffset = 0;
+    }
     return true;
   }
 }
@@ -96,6 +118,13 @@ export class RecordChunker {
   end(): void {
     if (this.#open.length > 0) this.#onChunk(this.#open.take());
   }
+}
+
+function skipRecord(reader: ByteReader): void {
+  reader.skip(HASH_BYTES);
+  const length = reader.u8();
+  if (length > 0) reader.skip(length);
+  else for (let i = 0; i < 3; i++) reader.varint();
 }
 
 function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {

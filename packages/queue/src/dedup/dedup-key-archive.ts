@@ -62,16 +62,16 @@ export class DedupKeyArchive {
   add(generation: ArchivedGeneration): boolean {
     const { startedAt, chunks } = generation;
     if (this.has(startedAt)) return true;
-    if (!chunks.every((chunk) => this.addChunk(startedAt, chunk))) return false;
+    if (!chunks.every((chunk) => this.recordsFor(startedAt).add(chunk))) return false;
     this.end(generation);
     return true;
   }
 
-  /** Adds one chunk of a generation; call `end` after the last. Returns false if the chunk is malformed. */
-  addChunk(startedAt: number, chunk: Uint8Array): boolean {
+  /** Returns the records to which a generation's next chunk must be added. Call `end` after its last chunk. */
+  recordsFor(startedAt: number): IndexedRecords {
     const last = this.#lastOf(startedAt);
     const hour = last === undefined || last.records.isFull ? this.#open(startedAt) : last;
-    return hour.records.add(chunk);
+    return hour.records;
   }
 
   /** Marks a generation as complete after all its chunks have been added. */

@@ -3,8 +3,9 @@
  * incremental archiving, and restoring generations from disk or from peers.
  */
 import { ByteWriter, must } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { COMMAND } from "../commands/command.ts";
+import { RecordIndex } from "./record-index.ts";
 import { ARCHIVE_BYTES_MAX, type ClosedGeneration, RequestArchive } from "./request-archive.ts";
 import { asKeyHash } from "./request-hash.ts";
 
@@ -12,6 +13,7 @@ const RATE = 25_000;
 const GENERATION_MS = 60_000;
 const RETRY_WINDOW_MS = 5 * 60_000;
 const DAY_MS = 24 * 60 * 60_000;
+const ARCHIVING_MS = 10_000;
 const CHUNK_RECORDS = 1_800;
 /** The number of records of sends that one step archives. */
 const STEP_RECORDS = 249;
@@ -95,13 +97,13 @@ describe("RequestArchive", () => {
 
   test("with a size limit of 0, a generation is still found until it is completely archived", () => {
     const archive = new RequestArchive(0);
-    const closed = generation({ from: 0, end: 3 * STEP_RECORDS }, 0);
+    const closed = generation({ from: 0, end: STEP_RECORDS + 1 }, 0);
     archive.beginArchiving({ ...closed, find: () => sent(1) });
-    const isKnown = [1, 2, 3].map(() => {
-      archive.advance(GENERATION_MS);
+    const isKnown = [1, 2].map(() => {
+      archive.advance(GENERATION_MS + ARCHIVING_MS);
       return archive.find(hashOf(1)) !== undefined;
     });
-    expect([isKnown, archive.bytes]).toEqual([[true, true, false], 0]);
+    expect([isKnown, archive.bytes]).toEqual([[true, false], 0]);
   });
 
   test("a generation is evicted after the retry window", () => {
@@ -162,26 +164,44 @@ describe("RequestArchive", () => {
     expect(archive.find(keyed)).toBeUndefined();
   });
 
-  test("deduplication keys are indexed incrementally, a few per entry", () => {
+  test.each([
+    ["request ids", (hash: Uint8Array) => hash],
+    ["deduplication keys", asKeyHash],
+  ])("%s are indexed a few at a time, spread over ten seconds", (_, mark) => {
     const archive = new RequestArchive();
-    const closed = generation({ from: 0, end: 20 * CHUNK_RECORDS }, 0);
+    const count = 20 * CHUNK_RECORDS;
+    const closed = generation({ from: 0, end: count }, 0);
     for (const { records } of closed.chunks) {
       const bytes = records.view();
-      for (let at = 0; at < bytes.length; at += 33) {
-        bytes.set(asKeyHash(bytes.subarray(at, at + 16)), at);
-      }
+      for (let at = 0; at < bytes.length; at += 33) bytes.set(mark(bytes.slice(at, at + 16)), at);
     }
+    const index = vi.spyOn(RecordIndex.prototype, "add");
+    onTestFinished(() => index.mockRestore());
     archive.beginArchiving(closed);
-    const entries = closed.chunks.length * Math.ceil(CHUNK_RECORDS / STEP_RECORDS);
-    const grown = Array.from({ length: entries }, () => {
-      const before = archive.bytes;
-      archive.advance(GENERATION_MS);
-      return archive.bytes - before;
+    // One entry is applied every millisecond.
+    const indexed = Array.from({ length: ARCHIVING_MS + 20 }, (_, ms) => {
+      index.mockClear();
+      archive.advance(GENERATION_MS + ms);
+      return index.mock.calls.length;
     });
-    expect(Math.max(...grown)).toBeLessThan(2 * 64 * 1024);
-    for (const n of [0, 20 * CHUNK_RECORDS - 1]) {
-      expect(archive.find(asKeyHash(hashOf(n)))).toEqual(sent(n));
-    }
+    const fractionAfter = (ms: number): number =>
+      indexed.slice(0, ms).reduce((sum, each) => sum + each) / count;
+    expect(Math.max(...indexed)).toBeLessThanOrEqual(512);
+    expect(fractionAfter(ARCHIVING_MS / 2)).toBeGreaterThan(0.3);
+    expect(fractionAfter(ARCHIVING_MS / 2)).toBeLessThan(0.6);
+    expect(fractionAfter(indexed.length)).toBe(1);
+    for (let n = 0; n < count; n += 97) expect(archive.find(mark(hashOf(n)))).toEqual(sent(n));
+  });
+
+  test("an unfinished generation is archived without pauses once the next one has closed", () => {
+    const archive = new RequestArchive();
+    const count = 5 * CHUNK_RECORDS;
+    archive.beginArchiving(generation({ from: 0, end: count }, 0));
+    while (archive.archiveIfDue(GENERATION_MS)) {}
+    expect(archive.find(hashOf(count - 1))).toBeUndefined();
+    archive.beginArchiving(generation({ from: count, end: count + 1 }, 1));
+    while (archive.archiveIfDue(GENERATION_MS)) {}
+    expect(archive.find(hashOf(count - 1))).toEqual(sent(count - 1));
   });
 
   test("deduplication keys that a peer supplies during archiving are not stored twice", () => {

@@ -26,6 +26,11 @@ const LEDGER_HASH_BYTES = 16;
  * it is often not optimised, and a whole chunk would then block the event loop for tens of milliseconds.
  */
 const STEP_BYTES = 8 * 1024;
+/**
+ * The steps of one generation are spread over this time. All replicas start at the same entry, so steps without pauses
+ * would slow down a whole quorum. The generation must be on disk well before the ledger drops it, a minute later.
+ */
+const ARCHIVING_MS = 10_000;
 
 const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
   COMMAND.receive,
@@ -63,6 +68,8 @@ interface PendingGeneration {
   readonly keys: Uint8Array[];
   readonly calls: RecordChunker;
   readonly keyed: RecordChunker;
+  /** The destinations that have copied records left to index. */
+  readonly unindexed: Set<IndexedRecords>;
   /** The index of the next chunk to copy, and the offset of its next record. */
   next: number;
   offset: number;
@@ -148,24 +155,31 @@ export class RequestArchive {
     const into: IndexedGeneration = { startedAt, endedAt, records: new IndexedRecords() };
     const keys: Uint8Array[] = [];
     const hasKeys = this.#keys.has(startedAt);
+    const unindexed = new Set<IndexedRecords>();
+    const append = (records: IndexedRecords, chunk: Uint8Array): void => {
+      records.append(chunk);
+      unindexed.add(records);
+    };
     this.#insert(into);
     this.#pending.push({
       from,
       into,
       keys,
-      calls: new RecordChunker((chunk) => into.records.add(chunk)),
+      calls: new RecordChunker((chunk) => append(into.records, chunk)),
       keyed: new RecordChunker((chunk) => {
-        // Index each chunk as it is produced. Indexing all at the end would stall every replica at the same entry.
-        if (!hasKeys && this.#keys.addChunk(startedAt, chunk)) keys.push(chunk);
+        if (hasKeys) return;
+        append(this.#keys.recordsFor(startedAt), chunk);
+        keys.push(chunk);
       }),
+      unindexed,
       next: 0,
       offset: 0,
     });
   }
 
-  /** Called for every entry: archives some records and evicts what is too old or exceeds the size limit. */
+  /** Called for every entry: archives some records if they are due, and evicts what is too old or exceeds the size limit. */
   advance(now: number): void {
-    this.archiveStep();
+    this.archiveIfDue(now);
     this.#keys.evict(now);
     const [oldest] = this.#generations;
     if (oldest === undefined || oldest === this.#pending[0]?.into) return;
@@ -180,26 +194,43 @@ export class RequestArchive {
     return this.#pending.length > 0;
   }
 
-  /** The ledger calls this for each of its new chunks, so that archiving keeps pace with its growth. */
-  archiveNextChunk(): void {
-    this.#archive(Number.POSITIVE_INFINITY);
+  /** Archives a few records if they are due at cluster time `now`. Returns true if more are due. */
+  archiveIfDue(now: number): boolean {
+    return this.#isDue(now) && this.archiveStep() && this.#isDue(now);
   }
 
-  /** Archives about `bytes` of the current chunk. */
+  /**
+   * The ledger calls this for each of its new chunks, because a generation that fills up ends in less than a minute.
+   * `filled` is the size of its current generation as a fraction of the limit.
+   */
+  keepPace(filled: number): void {
+    if (this.#isBehind(2 * filled)) this.#archive(Number.POSITIVE_INFINITY);
+  }
+
+  #isDue(now: number): boolean {
+    const source = this.#pending[0];
+    // The first step is due at once, which completes a small generation.
+    return source !== undefined && this.#isBehind((now + 1 - source.from.endedAt) / ARCHIVING_MS);
+  }
+
+  /** Whether less than `fraction` of the newest closed generation is copied, or an older one is unfinished. */
+  #isBehind(fraction: number): boolean {
+    const source = this.#pending[0];
+    if (source === undefined) return false;
+    if (this.#pending.length > 1) return true;
+    const { from, next, offset } = source;
+    const chunkBytes = from.chunks[next]?.records.length ?? 0;
+    return chunkBytes === 0 || next + offset / chunkBytes < fraction * from.chunks.length;
+  }
+
+  /** Copies about `bytes` of the current chunk, and indexes as many bytes of the copied records. */
   #archive(bytes: number): void {
     const [source] = this.#pending;
     if (source === undefined) return;
-    const { from, keys, calls, keyed } = source;
-    const records = from.chunks[source.next]?.records.view();
-    if (records !== undefined) {
-      source.offset = copyRecords(records, bytes, source);
-      if (source.offset < records.length) return;
-    }
-    source.next += 1;
-    source.offset = 0;
-    if (source.next < from.chunks.length) return;
-    calls.end();
-    keyed.end();
+    const { from, keys, unindexed } = source;
+    const isCopied = copyStep(source, bytes);
+    for (const records of unindexed) if (records.indexRecords(bytes)) unindexed.delete(records);
+    if (!isCopied || unindexed.size > 0) return;
     const { startedAt, endedAt } = from;
     if (keys.length > 0) this.#keys.end({ of: "keys", startedAt, endedAt, chunks: keys });
     this.#pending.shift();
@@ -214,6 +245,22 @@ export class RequestArchive {
 /** Returns the record, or undefined if its command is safe to repeat. */
 export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
   return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
+}
+
+/** Copies about `bytes` of the generation's current chunk. Returns true if the whole generation is copied. */
+function copyStep(source: PendingGeneration, bytes: number): boolean {
+  const { chunks } = source.from;
+  const records = chunks[source.next]?.records.view();
+  if (records !== undefined) {
+    source.offset = copyRecords(records, bytes, source);
+    if (source.offset < records.length) return false;
+    source.next += 1;
+    source.offset = 0;
+  }
+  if (source.next < chunks.length) return false;
+  source.calls.end();
+  source.keyed.end();
+  return true;
 }
 
 /** Copies about `bytes` of a chunk's records from the generation's offset, and returns the offset after them. */

@@ -234,7 +234,7 @@ export class RequestLedger {
       chunk = new Chunk(this.#takeUnit());
       generation.chunks.push(chunk);
       this.#units.add(chunk);
-      this.archive.archiveNextChunk();
+      this.archive.keepPace(generation.bytes / bytesMax);
     } else {
       this.#units.touch(chunk);
     }

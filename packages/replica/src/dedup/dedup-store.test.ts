@@ -104,7 +104,7 @@ describe("DedupStore", () => {
     log.write();
     const disk = new MemoryDisk();
     const { store } = restart(disk);
-    while (log.machine.archiveStep()) {}
+    while (log.machine.archiveIfDue(log.nowMs + 10_000)) {}
     store.persist(log.machine);
     disk.run();
     const records = restart(disk).known.flatMap((generation) => generation.chunks);
