@@ -177,7 +177,7 @@ export class RequestArchive {
     });
   }
 
-  /** Called for every entry: archives some records if they are due, and evicts what is too old or exceeds the size limit. */
+  /** Called for every entry: archives some due records, and evicts what is too old or exceeds the size limit. */
   advance(now: number): void {
     this.archiveIfDue(now);
     this.#keys.evict(now);

@@ -72,6 +72,23 @@ function reloaded(ledger: RequestLedger): RequestLedger {
   return copy.ledger;
 }
 
+test("a generation is archived before the next one fills up, even if no time passes", () => {
+  const ledger = setUp();
+  const outcome = Uint8Array.of(COMMAND.send, ...new Uint8Array(237));
+  const recordsPerMiB = 4_096;
+  let next = 0;
+  const fill = (mebibytes: number, now: number): void => {
+    const at = { ...AT, now, hasNarrowWindow: true };
+    for (let i = 0; i < mebibytes * recordsPerMiB; i++) ledger.record(hashId(next++), outcome, at);
+  };
+  fill(2, 0);
+  ledger.advance(60_000);
+  fill(4, 60_000);
+  expect([...ledger.archive.generations()]).toHaveLength(0);
+  fill(5, 60_000);
+  expect([...ledger.archive.generations()]).toHaveLength(1);
+});
+
 test("archiving keeps pace when many request ids arrive in a single entry", () => {
   const ledger = setUp();
   const outcome = Uint8Array.of(COMMAND.send, ...new Uint8Array(81));
