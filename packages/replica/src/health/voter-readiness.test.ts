@@ -44,6 +44,19 @@ test("a voter whose boot number is too high for the log counts without a record"
   expect(whyNotCounted(voter, [], 2 ** 48)).toBeUndefined();
 });
 
+test.each([
+  ["a boot number that the log can record", 7],
+  ["a boot number that is too high for the log", 2 ** 48],
+  ["a leader that logs no boots", undefined],
+])(
+  "a readmitted node whose log still lists its old incarnation does not count, with %s",
+  (_, boot) => {
+    const status = { id: one, incarnation: incarnation(3), probation: false };
+    const readmitted = { ...status, membership: membershipOf("voter") };
+    expect(whyNotCounted(readmitted, [record(1, 2, 7)], boot)).toMatch(/^being readmitted/);
+  },
+);
+
 test("a node that is not a voter does not count, even if its boot is logged", () => {
   const named = [record(1, 2, 7)];
   const status = { id: one, incarnation: incarnation(2), probation: false };

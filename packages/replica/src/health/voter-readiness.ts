@@ -23,7 +23,11 @@ export function whyNotCounted(
   if (status.probation) {
     return "in probation: the data directory was empty, corrupt or stale, and the node has not been readmitted yet";
   }
-  const member = status.membership.members.find(({ id }) => id === status.id);
+  // A readmitted node learns its new incarnation before it receives the entry that demoted it. Until then, its log shows
+  // the role of its old incarnation.
+  const member = status.membership.members.find(
+    ({ id, incarnation }) => id === status.id && incarnation === status.incarnation,
+  );
   const hasRole = member?.role === "voter" || (mayBeLearner && member?.role === "learner");
   if (!hasRole) return "being readmitted: replicating data from the other nodes";
   if (boot === undefined) return undefined;
