@@ -23,8 +23,8 @@ export function whyNotCounted(
   if (status.probation) {
     return "in probation: the data directory was empty, corrupt or stale, and the node has not been readmitted yet";
   }
-  // A readmitted node learns its new incarnation before it receives the entry that demoted it. Until then, its log shows
-  // the role of its old incarnation.
+  // A readmitted node learns its new incarnation before it receives the entry that demoted it. Until then, its log
+  // shows the role of its old incarnation.
   const member = status.membership.members.find(
     ({ id, incarnation }) => id === status.id && incarnation === status.incarnation,
   );
