@@ -80,7 +80,7 @@ export function addSend(parent: Command, context: CliContext): void {
     'kqueuey send reindex "user 7" --slot user-7 --delay 30s --max-delay 5m',
     'kqueuey send reports "2030-01" --wait 1m',
     "seq 100000 | kqueuey send orders",
-    "kqueuey receive late --max 1000 --ack --json | kqueuey send orders --jsonl",
+    "kqueuey send orders --jsonl < orders.jsonl",
   ]).action((queue: string, message: string | undefined, options: Options) =>
     send(context, { queue, message, options }),
   );
