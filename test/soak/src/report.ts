@@ -35,7 +35,7 @@ export interface Result {
 /** Describes each failed check. The list is empty if the run passed. */
 export function listProblems(result: Result): readonly string[] {
   const counts: readonly (readonly [number, string])[] = [
-    [result.lost, "acknowledged messages were never delivered"],
+    [result.lost, "confirmed sends were never delivered"],
     [result.resurrected, "deliveries were granted after the message's tombstone"],
     [result.phantoms, "deliveries were of messages that were never sent"],
     [result.left, "messages could not be drained"],
@@ -109,7 +109,7 @@ an idle machine, see the [benchmarks](../benchmarks.md).
 - **Memory.** Memory and file descriptors are evaluated only for processes that ran through the whole second half. The
   heap is measured after a major garbage collection. A node that becomes leader for the first time fills caches that
   followers do not use, so its memory is evaluated from 90 seconds after that.
-- **Delivery.** At the end the queue is drained. A message is lost if its send was acknowledged and it was never
+- **Delivery.** At the end the queue is drained. A message is lost if its send was confirmed and it was never
   delivered. A delivery comes after the tombstone if its fencing token is higher than that of the delivery whose
   tombstone took effect.`;
 
@@ -131,11 +131,11 @@ function countRows(result: Result): string[][] {
     return values.length === 0 ? "–" : `${median(values).toFixed(1)} ms`;
   };
   return [
-    ["sends acknowledged", formatCount(result.acknowledged)],
+    ["sends confirmed", formatCount(result.acknowledged)],
     ["deliveries", formatCount(result.deliveries)],
     ["messages tombstoned", formatCount(result.tombstoned)],
     ["failed sends and calls", formatCount(result.failures)],
-    ["acknowledged but lost", formatCount(result.lost)],
+    ["confirmed but lost", formatCount(result.lost)],
     ["delivered after the tombstone", formatCount(result.resurrected)],
     ["delivered but never sent", formatCount(result.phantoms)],
     ["elections", formatCount(result.elections)],

@@ -41,7 +41,7 @@ export class BackupSource {
   }
 
   /**
-   * Calls `run` with a backup stream that includes every write acknowledged before the call. If the node aborts the
+   * Calls `run` with a backup stream that includes every write confirmed before the call. If the node aborts the
    * stream, `run` is called again with a new stream. The leader is used only if no follower is healthy. Among nodes
    * that have failed equally often, the node `preferred` is tried first.
    */

@@ -97,7 +97,7 @@ export function outageOf({ groups, leader, nodes }: StatusResponse): Finding | u
     const can = able + unreachable === voters.length ? "are reachable" : "can vote";
     const next =
       unreachable >= missing
-        ? `Start ${plural(missing, "more node")}. Acknowledged writes are safe, and clients retry automatically.`
+        ? `Start ${plural(missing, "more node")}. Confirmed writes are safe, and clients retry automatically.`
         : "Too many nodes lost their data. kqueuey recover exports the data of the remaining ones.";
     return {
       severity: "critical",
@@ -129,7 +129,7 @@ function metadataOutageOf(group: GroupStatus | undefined): Finding | undefined {
     : {
         severity: "critical",
         title: "Quorum lost: too few nodes are reachable to elect the cluster's leader",
-        advice: `Start the nodes that are down. ${effect} Acknowledged writes are safe.`,
+        advice: `Start the nodes that are down. ${effect} Confirmed writes are safe.`,
         route: CLUSTER,
       };
 }

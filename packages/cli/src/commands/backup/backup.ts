@@ -48,7 +48,7 @@ export function addBackup(program: Command, context: CliContext): void {
     .summary("back up a running cluster to a file, a folder or an S3 bucket")
     .description(
       "Takes a consistent point-in-time backup of queues, messages, leases and delays. It includes " +
-        "every write acknowledged before the command started. A follower serves the backup if one is " +
+        "every write confirmed before the command started. A follower serves the backup if one is " +
         "available. A folder or an S3 bucket is a repository of incremental backups: each one stores " +
         "only new data.",
     )
