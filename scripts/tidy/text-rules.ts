@@ -120,7 +120,45 @@ const fileHeaders: Rule = {
       .map((file) => found(file, 1, "start the file with a comment that says what it is")),
 };
 
-export const TEXT_RULES: readonly Rule[] = [fileHeaders, longLines, ...bans, bigFiles];
+/** The subjects that guides leave to other pages. A term may be wrapped over two lines. */
+const OPERATOR_SUBJECTS = [
+  {
+    pattern: /\b(raft|data)\s+groups?\b|\bgroup\s+0\b/gi,
+    instead: "describe the effect on a queue, and leave Raft groups to docs/operate/scaling.md",
+  },
+  {
+    pattern: /\bfeature\s+levels?\b|\blevel\s+\d+\b/gi,
+    instead: "describe the highest feature level, and leave the others to docs/operate/upgrade.md",
+  },
+  {
+    // The lookarounds exclude IP addresses and the names of packages, tarballs and images.
+    pattern: /(?<![\w.:@-])v?0\.\d+\.\d+(?!\.?\w)|\b(release|version|KQueuey)\s+0\.\d+(?!\.?\d)/gi,
+    instead: "describe the current release, and leave release numbers to docs/operate/upgrade.md",
+  },
+] as const;
+
+/** Guides and migration pages describe the current product to application developers. */
+const operatorSubjects: Rule = {
+  name: "operator-subject-in-guide",
+  check: (repo) =>
+    repo.files
+      .filter((file) => /^docs\/(guides|migrate)\/.*\.md$/.test(file.path))
+      .flatMap((file) =>
+        OPERATOR_SUBJECTS.flatMap(({ pattern, instead }) =>
+          [...file.text.matchAll(pattern)].map(({ index }) =>
+            found(file, file.text.slice(0, index).split("\n").length, instead),
+          ),
+        ),
+      ),
+};
+
+export const TEXT_RULES: readonly Rule[] = [
+  fileHeaders,
+  longLines,
+  ...bans,
+  bigFiles,
+  operatorSubjects,
+];
 
 /** Excludes the rules and their tests, which have to spell out the forbidden patterns. */
 function anywhere(file: RepoFile): boolean {

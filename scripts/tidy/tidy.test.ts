@@ -47,6 +47,7 @@ const BAD: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "trailing-space": { "scripts/a.ts": "const a = 1; \n" },
   "vague-file-name": { "packages/raft/src/utils.ts": "const a = 1;\n" },
   "big-file": { "docs/picture.md": "x".repeat(600_000) },
+  "operator-subject-in-guide": { "docs/guides/a.md": "Jobs need feature level 5.\n" },
   "guarantee-without-test": {
     "docs/internals/guarantee-tests.md": "## 1. Kept\n\nHeld by hope.\n",
   },
@@ -93,10 +94,28 @@ describe("repository rules", () => {
     expect(broken("no-heading")).toEqual(["dead-link"]);
   });
 
+  test.each([
+    "another Raft group",
+    "another Raft\n  group",
+    "Data groups",
+    "group 0",
+    "the feature level",
+    "below level 5",
+    "since 0.2.0",
+    "version 0.2.0",
+    "release 0.2",
+  ])("%j is reported with its line on a migration page, but not on the upgrade page", (words) => {
+    const page = `# Title\n\nSee ${words}.\n`;
+    const repo = repoOf({ "docs/migrate/a.md": page, "docs/operate/upgrade.md": page });
+    expect(runRules(repo, RULES)).toMatchObject([{ path: "docs/migrate/a.md", line: 3 }]);
+  });
+
   test("text that only resembles a violation passes", () => {
     expect(
       rulesBroken({
         "scripts/a.ts": "// TODO(#12): after the release\nconst skipped = test;\n",
+        "docs/guides/a.md": "A message group, three levels, `jitter: 0.3` and Zod 3.24.0.\n",
+        "docs/migrate/a.md": "Use 127.0.0.1, 0.0.0.0, kqueuey:0.5.0 or kqueuey-0.5.0.tgz.\n",
         "README.md": "See [the site](https://example.org) and [docs](docs).\n",
       }),
     ).toEqual([]);
