@@ -2,7 +2,11 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { V8_FLAGS } from "./packages/sim/src/campaign/v8-settings.ts";
-import { EXTENDED_TESTS } from "./scripts/checks/extended-tests.ts";
+import {
+  CAMPAIGN_TESTS,
+  CORE_SYSTEM_TESTS,
+  EXTENDED_TESTS,
+} from "./scripts/checks/test-selection.ts";
 
 /** By default `expect.poll` gives up after one second, which a busy machine can exceed. */
 const POLLING = { poll: { timeout: 60_000 } };
@@ -19,8 +23,11 @@ const LOADED_BY_VITE = [
 
 /** The slowest files. If they started last, they would run alone while the other cores are idle. */
 const LONGEST = [
+  "packages/sim/test/disks/uneven-disks.test.ts",
+  "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
+  "test/system/versions/upgrade.test.ts",
   "test/system/install/install.test.ts",
   "test/system/faults/",
   "test/system/console/",
@@ -58,7 +65,10 @@ const NATIVE = {
   expect: POLLING,
 };
 
-const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*.test.ts` : path));
+const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test.ts` : path);
+const CAMPAIGNS = CAMPAIGN_TESTS.map(globOf);
+const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
+const EXTENDED = EXTENDED_TESTS.map(globOf);
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
 const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
@@ -97,6 +107,7 @@ export default defineConfig({
           ],
           exclude: [
             ...LOADED_BY_VITE,
+            ...CAMPAIGNS,
             ...EXTENDED,
             "**/*.property.test.ts",
             "**/*.script.test.ts",
@@ -121,7 +132,17 @@ export default defineConfig({
           ...NATIVE,
           isolate: false,
           include: ["packages/**/*.property.test.ts"],
-          exclude: ["**/node_modules/**", "**/dist/**"],
+          exclude: [...CAMPAIGNS, "**/node_modules/**", "**/dist/**"],
+          testTimeout: 300_000,
+        },
+      },
+      {
+        ...dev,
+        test: {
+          name: "campaign",
+          ...NATIVE,
+          isolate: false,
+          include: CAMPAIGNS,
           testTimeout: 300_000,
         },
       },
@@ -129,8 +150,7 @@ export default defineConfig({
         ...dev,
         test: {
           name: "system",
-          include: ["test/system/**/*.test.ts"],
-          exclude: [...EXTENDED, "**/node_modules/**"],
+          include: CORE_SYSTEM,
           ...SYSTEM,
         },
       },
@@ -139,7 +159,7 @@ export default defineConfig({
         test: {
           name: "extended",
           include: EXTENDED,
-          exclude: [...LARGE, "**/node_modules/**"],
+          exclude: [...CORE_SYSTEM, ...LARGE, "**/node_modules/**"],
           ...SYSTEM,
         },
       },

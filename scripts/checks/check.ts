@@ -17,6 +17,8 @@ export interface Check {
   readonly steps: readonly (readonly string[])[];
   /** Where the check writes Vitest's JSON report. Its tests are then counted individually. */
   readonly reportPath?: string;
+  /** Where the check keeps a short text that says how far it is. */
+  readonly progressPath?: string;
   /** The Vitest projects of the check. Each must run at least one test, or the check fails. */
   readonly kinds?: readonly TestKind[];
   /** Whether to show the output while the check runs, instead of only after a failure. */
@@ -24,7 +26,7 @@ export interface Check {
 }
 
 /** The name of a project in `vitest.config.ts`. */
-export type TestKind = "unit" | "script" | "property" | "system" | "extended";
+export type TestKind = "unit" | "script" | "property" | "campaign" | "system" | "extended";
 
 export interface CheckRun {
   readonly outcome: "passed" | "failed" | "hung";

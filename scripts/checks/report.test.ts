@@ -3,12 +3,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { countFiles, kindOf, readReport } from "./report.ts";
+import { countFiles, kindOf, readReport, slowestOf } from "./report.ts";
 
 const ran = (name: string, status = "passed", message = "") => ({ name, status, message });
 
 const good = {
   name: "/r/packages/raft/src/a.test.ts",
+  durationMs: 0,
   status: "passed",
   message: "",
   tests: [ran("adds"), ran("takes away")],
@@ -30,6 +31,7 @@ describe("test reports", () => {
       skipped: 1,
       failures: ["/r/packages/raft/src/a.test.ts: divides: by zero"],
       problems: [],
+      files: [good, bad],
     });
   });
 
@@ -60,18 +62,30 @@ describe("test reports", () => {
       { fullName: "adds", status: "passed", failureMessages: [] },
       { fullName: "divides", status: "failed", failureMessages },
     ];
-    writeFileSync(path, JSON.stringify({ testResults: [{ ...good, assertionResults }] }));
+    writeFileSync(
+      path,
+      JSON.stringify({
+        testResults: [{ ...good, assertionResults, startTime: 100, endTime: 350 }],
+      }),
+    );
     expect(readReport(path, ["unit"])).toMatchObject({
       passed: 1,
       failed: 1,
       failures: [`${good.name}: divides: Error: by zero`],
+      files: [{ name: good.name, durationMs: 250 }],
     });
+  });
+
+  test("the ten slowest files are listed, slowest first", () => {
+    const files = Array.from({ length: 12 }, (_, durationMs) => ({ name: "a", durationMs }));
+    expect(slowestOf(files)).toEqual(files.slice(2).toReversed());
   });
 
   test("the project of a file is derived from its path", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
-    expect(kindOf("/r/test/system/cluster/kill.test.ts")).toBe("system");
+    expect(kindOf("/r/test/system/cluster/crash.test.ts")).toBe("system");
+    expect(kindOf("/r/packages/sim/src/run.property.test.ts")).toBe("campaign");
     expect(kindOf("/r/test/system/faults/power.test.ts")).toBe("extended");
     expect(kindOf("/r/scripts/checks/report.test.ts")).toBe("unit");
   });

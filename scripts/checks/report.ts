@@ -1,7 +1,7 @@
 /** Reads Vitest's JSON report and counts the passed, failed and skipped tests. */
 import { existsSync, readFileSync } from "node:fs";
 import type { TestKind } from "./check.ts";
-import { EXTENDED_TESTS } from "./extended-tests.ts";
+import { CAMPAIGN_TESTS, CORE_SYSTEM_TESTS, EXTENDED_TESTS } from "./test-selection.ts";
 
 export interface Counts {
   readonly passed: number;
@@ -11,10 +11,16 @@ export interface Counts {
   readonly failures: readonly string[];
   /** Failures that belong to no single test, such as a file that did not load. */
   readonly problems: readonly string[];
+  readonly files: readonly TimedFile[];
 }
 
-interface ReportedFile {
+/** A test file, and the time from the start of its first test to the end of its last. */
+export interface TimedFile {
   readonly name: string;
+  readonly durationMs: number;
+}
+
+interface ReportedFile extends TimedFile {
   readonly status: string;
   readonly message: string;
   readonly tests: readonly ReportedTest[];
@@ -58,24 +64,33 @@ export function countFiles(files: readonly ReportedFile[], kinds: readonly TestK
   }
   for (const kind of kinds) if (!seen.has(kind)) problems.push(`no ${kind} test ran`);
   const failed = failures.length + problems.length;
-  return { passed, failed, skipped, failures, problems };
+  return { passed, failed, skipped, failures, problems, files };
+}
+
+/** Returns the ten slowest files, slowest first. */
+export function slowestOf(files: readonly TimedFile[]): TimedFile[] {
+  return files.toSorted((a, b) => b.durationMs - a.durationMs).slice(0, 10);
 }
 
 /** Returns the Vitest project of a file. The report does not name it, so it is derived from the path. */
 export function kindOf(name: string): TestKind {
-  if (EXTENDED_TESTS.some((path) => name.includes(`/${path}`))) return "extended";
+  const isIn = (paths: readonly string[]): boolean =>
+    paths.some((path) => name.includes(`/${path}`));
+  if (isIn(CORE_SYSTEM_TESTS)) return "system";
+  if (isIn(EXTENDED_TESTS)) return "extended";
+  if (isIn(CAMPAIGN_TESTS)) return "campaign";
   if (name.endsWith(".script.test.ts")) return "script";
-  if (name.endsWith(".property.test.ts")) return "property";
-  return name.includes("/test/system/") ? "system" : "unit";
+  return name.endsWith(".property.test.ts") ? "property" : "unit";
 }
 
 function failure(problem: string): Counts {
-  return { passed: 0, failed: 1, skipped: 0, failures: [], problems: [problem] };
+  return { passed: 0, failed: 1, skipped: 0, failures: [], problems: [problem], files: [] };
 }
 
 function parseReport(value: unknown): ReportedFile[] {
   return list(value, "testResults").map((file) => ({
     name: text(file, "name"),
+    durationMs: Number(field(file, "endTime")) - Number(field(file, "startTime")) || 0,
     status: text(file, "status"),
     message: text(file, "message"),
     tests: list(file, "assertionResults").map((result) => ({

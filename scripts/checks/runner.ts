@@ -1,6 +1,8 @@
 /** Runs stages of checks, continues after a failure, and prints a summary. */
+import { existsSync, readFileSync } from "node:fs";
+import { relative } from "node:path";
 import { type Check, killRunning, runCheck } from "./check.ts";
-import { readReport } from "./report.ts";
+import { readReport, slowestOf, type TimedFile } from "./report.ts";
 
 export interface Totals {
   readonly passed: number;
@@ -12,9 +14,10 @@ interface CheckResult extends Totals {
   readonly durationMs: number;
   readonly note: string;
   readonly failures: readonly string[];
+  readonly files: readonly TimedFile[];
 }
 
-const HEARTBEAT_MS = 20_000;
+const HEARTBEAT_MS = 10_000;
 
 /** Runs `stages` in order, and up to `concurrency` checks of a stage at a time. Prints progress while it runs. */
 export async function runStages(
@@ -22,10 +25,11 @@ export async function runStages(
   options: { readonly root: string; readonly concurrency: number },
 ): Promise<Totals> {
   const startedMs = performance.now();
-  const current = new Map<string, number>();
+  const current = new Map<Check, number>();
   const heartbeat = setInterval(() => {
-    for (const [name, sinceMs] of current) {
-      console.log(`  …      ${name}: ${seconds(performance.now() - sinceMs)} so far`);
+    for (const [check, sinceMs] of current) {
+      const elapsed = seconds(performance.now() - sinceMs);
+      console.log(`  …      ${check.name}: ${progressOf(check) || "running"} after ${elapsed}`);
     }
   }, HEARTBEAT_MS);
   const onSignal = (): void => {
@@ -39,9 +43,9 @@ export async function runStages(
     const waiting = [...stage];
     const work = async (): Promise<void> => {
       for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
-        current.set(check.name, performance.now());
+        current.set(check, performance.now());
         results.push(await runAndReport(check, options.root));
-        current.delete(check.name);
+        current.delete(check);
       }
     };
     await Promise.all(Array.from({ length: options.concurrency }, work));
@@ -49,7 +53,12 @@ export async function runStages(
   clearInterval(heartbeat);
   process.off("SIGINT", onSignal);
   process.off("SIGTERM", onSignal);
+  printSlowest(results, options.root);
   return summarise(results, performance.now() - startedMs);
+}
+
+function progressOf({ progressPath: path }: Check): string {
+  return path !== undefined && existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 
 async function runAndReport(check: Check, root: string): Promise<CheckResult> {
@@ -67,7 +76,13 @@ async function runAndReport(check: Check, root: string): Promise<CheckResult> {
 /** A check with a test report counts its tests; any other check counts as one test. */
 function count(check: Check, succeeded: boolean): Omit<CheckResult, "name" | "durationMs"> {
   if (check.reportPath === undefined) {
-    return { passed: succeeded ? 1 : 0, failed: succeeded ? 0 : 1, note: "", failures: [] };
+    return {
+      passed: succeeded ? 1 : 0,
+      failed: succeeded ? 0 : 1,
+      note: "",
+      failures: [],
+      files: [],
+    };
   }
   const counts = readReport(check.reportPath, check.kinds ?? []);
   const notes = [`${counts.passed} passed`, ...counts.problems];
@@ -78,7 +93,21 @@ function count(check: Check, succeeded: boolean): Omit<CheckResult, "name" | "du
     notes.push("the test runner itself failed");
   }
   if (failed > 0) notes.push(`${failed} failed`);
-  return { passed: counts.passed, failed, note: notes.join(", "), failures: counts.failures };
+  return {
+    passed: counts.passed,
+    failed,
+    note: notes.join(", "),
+    failures: counts.failures,
+    files: counts.files,
+  };
+}
+
+function printSlowest(results: readonly CheckResult[], root: string): void {
+  const slowest = slowestOf(results.flatMap(({ files }) => files));
+  if (slowest.length > 0) console.log("\nSlowest test files:");
+  for (const { name, durationMs } of slowest) {
+    console.log(`${seconds(durationMs).padStart(9)}  ${relative(root, name)}`);
+  }
 }
 
 function summarise(results: readonly CheckResult[], durationMs: number): Totals {

@@ -50,8 +50,16 @@ const FUZZ_SMOKE = check("fuzz smoke test", [...TSX, "test/fuzz/src/main.ts", "s
 const MUTANT_SAMPLE = check("known mutants", [...TSX, "test/mutation/src/main.ts", "--sample"]);
 
 /** The seeds are fixed, so a failure comes from the change under test. Each runs twice, to prove determinism. */
-const FIXED_SEEDS = live(
-  check("simulation, fixed seeds", [...SIM, "--first", "1", "--seeds", "60", "--twice"]),
+const FIRST_FIXED_SEEDS = check("simulation, seeds 1 to 4", [
+  ...SIM,
+  "--first",
+  "1",
+  "--seeds",
+  "4",
+  "--twice",
+]);
+const OTHER_FIXED_SEEDS = live(
+  check("simulation, seeds 5 to 60", [...SIM, "--first", "5", "--seeds", "56", "--twice"]),
 );
 
 /** The seeds derive from the commit: each commit tries new ones, and a commit that passed passes again. */
@@ -73,23 +81,38 @@ const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
 export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
   const vitest = (name: string, ...kinds: readonly TestKind[]): Check => {
     const reportPath = join(folder, `${kinds.join("-")}.json`);
-    const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
+    const progressPath = `${reportPath}.progress`;
+    const reporters = [
+      "--reporter=default",
+      ...["--reporter=json", `--outputFile.json=${reportPath}`],
+      ...[
+        "--reporter=./scripts/checks/progress-reporter.ts",
+        `--outputFile.progress=${progressPath}`,
+      ],
+    ];
     // A kind of test may have several projects, whose names start with the kind.
     const projects = kinds.flatMap((kind) => ["--project", `${kind}*`]);
-    return { ...check(name, [bin.vitest, "run", ...reporters, ...projects]), kinds, reportPath };
+    return {
+      ...check(name, [bin.vitest, "run", ...reporters, ...projects]),
+      kinds,
+      reportPath,
+      progressPath,
+    };
   };
   const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
-  const system = live(vitest("core system tests", "system"));
+  const system = vitest("core system tests", "system");
+  const campaigns = vitest("campaigns", "campaign");
   const extended = live(vitest("extended system tests", "extended"));
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
-    ["core", [[BUILD], [inProcess], [FIXED_SEEDS], [system]]],
+    ["core", [[BUILD], [inProcess], [system, FIRST_FIXED_SEEDS]]],
     [
       "extended",
       [
         [BUILD],
         // The installation mostly waits for downloads, so other checks run beside it.
-        [PREPARE_TOOLS, ...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE],
+        [PREPARE_TOOLS, ...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE, OTHER_FIXED_SEEDS],
+        [campaigns],
         [DOCS_SITE, FRESH_SEEDS],
         [extended],
       ],

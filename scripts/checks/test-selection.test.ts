@@ -1,0 +1,24 @@
+/** Tests that the lists of test files match the repository. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ROOT } from "../bootstrap.mjs";
+import { kindOf } from "./report.ts";
+import { CAMPAIGN_TESTS, CORE_SYSTEM_TESTS, EXTENDED_TESTS } from "./test-selection.ts";
+
+test("every listed test file and folder exists", () => {
+  const paths = [...CORE_SYSTEM_TESTS, ...EXTENDED_TESTS, ...CAMPAIGN_TESTS];
+  expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+});
+
+const PACKAGES = readdirSync(join(ROOT, "packages")).filter((name) => !name.startsWith("."));
+
+test.each(PACKAGES)("npm test runs unit tests of the package %s", (name) => {
+  const kinds = readdirSync(join(ROOT, "packages", name, "src"), {
+    recursive: true,
+    encoding: "utf8",
+  })
+    .filter((path) => path.endsWith(".test.ts"))
+    .map((path) => kindOf(`/packages/${name}/src/${path}`));
+  expect(kinds).toContain("unit");
+});
