@@ -12,6 +12,11 @@ export async function regenerateManual(page: string): Promise<string> {
   return Object.entries(parts).reduce((text, [name, part]) => replacePart(text, name, part), page);
 }
 
+/** Returns the words that invoke each visible command, such as `["queue", "create"]`. */
+export async function commandPaths(): Promise<readonly (readonly string[])[]> {
+  return commandsOf(await buildFullProgram(STUB_CONTEXT)).map(pathOf);
+}
+
 /** A stub environment. The commands are only inspected, never run. */
 const STUB_CONTEXT: CliContext = {
   env: {},
