@@ -130,6 +130,12 @@ export function connect(name: MethodName, body: JsonObject): ApiCall {
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
+/** A Connect call to the deprecated LookService. */
+export function look(name: keyof typeof LookService.method, body: JsonObject): ApiCall {
+  const route = `/${LookService.typeName}/${LookService.method[name].name}`;
+  return (url, key) => callHttp(url + route, key, JSON.stringify(body));
+}
+
 const SCHEMA_METHODS = [
   QueueService,
   JobService,
@@ -144,7 +150,7 @@ const SCHEMA_NAMES: Partial<Record<MethodName, string>> = {
   listQueueFigures: "listQueueStats",
 };
 
-function methodOf(name: MethodName): DescMethod {
+export function methodOf(name: MethodName): DescMethod {
   const localName = SCHEMA_NAMES[name] ?? name;
   const method = SCHEMA_METHODS.find((each) => each.localName === localName);
   if (method === undefined) throw new Error(`the schema has no method ${name}`);

@@ -96,6 +96,13 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   deleteQueue: ["manage", { queue }],
 };
 
+const EIGHT_BYTES = Buffer.alloc(8, "x").toString("base64");
+/** The packed forms of requests, which the broker serves with operations of their own. */
+export const PACKED: readonly (readonly [MethodName, JsonObject])[] = [
+  ["send", { queue, bodies: EIGHT_BYTES, bodyLengths: [8] }],
+  ["tombstone", { queue, runs: [{ head: EIGHT_BYTES, parts: EIGHT_BYTES, tail: EIGHT_BYTES }] }],
+];
+
 export const PATHS: Readonly<Record<GuardedPath, Row>> = {
   "/healthz": ["nothing"],
   "/readyz": ["nothing"],
