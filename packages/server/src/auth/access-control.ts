@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { OPERATIONS, type Permission } from "../broker/operations.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
@@ -27,12 +28,7 @@ import { checkMoveShare } from "./limits/move-share.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 import { RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
-import {
-  CALL_ACTIONS,
-  CALL_PERMISSIONS,
-  GRANTABLE,
-  type Permission,
-} from "./required-permissions.ts";
+import { GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
 import { SignatureError } from "./sigv4/signature-error.ts";
 
@@ -211,13 +207,12 @@ export class AccessControl implements Authorizer {
   authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
-    const required = CALL_PERMISSIONS[call];
+    const { needs: required, actions } = OPERATIONS[call];
     // A key with the right `all` owns every queue, so no queue policy applies to it.
     if (queue === undefined || rights === undefined || rights.isAll) {
       return checkPermission(principal, rights, { required, queue });
     }
     const policy = this.#deps.policyOf(queue);
-    const actions = CALL_ACTIONS[call];
     if (policy?.denies(context, actions) === true) return policyDenial(principal, call, queue);
     const rejection = checkPermission(principal, rights, { required, queue });
     if (rejection === undefined || policy === undefined) return rejection;
@@ -230,7 +225,7 @@ export class AccessControl implements Authorizer {
   findDenial(context: CallContext, call: keyof Broker, queue: string): KQueueyError | undefined {
     const policy = this.#deps.policyOf(queue);
     if (policy === undefined || this.#rightsOf(context.principal)?.isAll === true) return undefined;
-    const isDenied = policy.denies(context, CALL_ACTIONS[call]);
+    const isDenied = policy.denies(context, OPERATIONS[call].actions);
     return isDenied ? policyDenial(context.principal, call, queue) : undefined;
   }
 
@@ -263,7 +258,7 @@ export class AccessControl implements Authorizer {
     return (queue) => {
       const policy = policyOf(queue);
       const isGranted = rights.sees(queue) || policy?.allows(context, GRANTABLE) === true;
-      return isGranted && policy?.denies(context, CALL_ACTIONS.describeQueue) !== true;
+      return isGranted && policy?.denies(context, OPERATIONS.describeQueue.actions) !== true;
     };
   }
 
@@ -359,8 +354,9 @@ export function parseAuthorization(authorization: string): {
 }
 
 function policyDenial(principal: string, call: keyof Broker, queue: string): KQueueyError {
-  const text = `The access key ${principal} is denied ${CALL_ACTIONS[call][0]} by the policy of queue ${queue}.`;
-  const details = { right: CALL_PERMISSIONS[call], queue };
+  const { needs, actions } = OPERATIONS[call];
+  const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
+  const details = { right: needs, queue };
   return new KQueueyError("ACCESS_DENIED", text, { details });
 }
 

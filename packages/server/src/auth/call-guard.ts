@@ -1,15 +1,17 @@
 /** The checks that surround every broker call on one queue: authorization, the rate limit and the audit log. */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { OPERATIONS } from "../broker/operations.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeTarget } from "./move-authorization.ts";
-import { CALL_PERMISSIONS } from "./required-permissions.ts";
 
-/** The broker calls that are always about one queue. */
-export type QueueCall = Exclude<
-  keyof Broker,
-  "listQueues" | "listQueueStats" | "clusterStatus" | "getQueueHistory"
->;
+/** The broker calls whose argument after the context is a string, which the guard takes for the name of a queue. */
+type CallWithName = {
+  [Name in keyof Broker]: Parameters<Broker[Name]>[1] extends string ? Name : never;
+}[keyof Broker];
+
+/** The broker calls that are always about one queue. For `getQueueHistory`, an empty name stands for all queues. */
+export type QueueCall = Exclude<CallWithName, "getQueueHistory">;
 
 type Call<Rest extends unknown[], T> = (
   context: CallContext,
@@ -33,7 +35,7 @@ interface CallEffects<Rest extends unknown[]> {
 
 /** Wraps one broker method with the checks. */
 export type GuardCall = <Rest extends unknown[], T>(
-  name: QueueCall,
+  name: keyof Broker,
   call: Call<Rest, T>,
   effects?: NoInfer<CallEffects<Rest>>,
 ) => Call<Rest, T>;
@@ -51,7 +53,7 @@ const AUDITED_NAME_LENGTH_MAX = 80;
 export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
   return (name, call, effects = {}) => {
     const { movesTo, sendsTo, sizeOf, chargesItself, scheduleOf } = effects;
-    const required = CALL_PERMISSIONS[name];
+    const required = OPERATIONS[name].needs;
     const isCharged = required !== "see" && chargesItself !== true;
     const checked: typeof call = (context, queue, ...rest) => {
       let rejection = authorizer.authorize(context, name, queue);

@@ -1,8 +1,12 @@
 /**
  * Wraps the broker with authorization, rate limits, queue quotas and auditing. All APIs call the broker through this
  * wrapper, so it is the only place where broker calls are checked against the caller's rights.
+ *
+ * Every call on a queue is checked against its row in the operation table. A call has code here only if it is on the
+ * hot path, is not about one queue, or needs further checks, for example on another queue that it affects.
  */
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { callOperation, mapControlOperations } from "../broker/operation-mapping.ts";
 import type { Authorizer } from "./authorizer.ts";
 import {
   authorizeAgain,
@@ -24,13 +28,17 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const guarded = createCallGuard(authorizer, charged);
   const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
   return {
+    ...mapControlOperations((name) =>
+      guarded(name, (context, ...args: [string, ...unknown[]]) =>
+        callOperation(broker, name, context, args),
+      ),
+    ),
     ...guardClusterCalls(broker, authorizer, charged),
     ...guardJobCalls(broker, authorizer, guarded),
     createQueue: guarded("createQueue", createQueue, {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),
-    describeQueue: guarded("describeQueue", (...args) => broker.describeQueue(...args)),
     setQueueAttributes: guarded("setQueueAttributes", setQueueAttributes, {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
@@ -38,9 +46,6 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     replaceText: guarded("replaceText", (...args) => broker.replaceText(...args), {
       sizeOf: ({ to }) => Buffer.byteLength(to),
     }),
-    deleteQueue: guarded("deleteQueue", (...args) => broker.deleteQueue(...args)),
-    purgeQueue: guarded("purgeQueue", (...args) => broker.purgeQueue(...args)),
-    pauseQueue: guarded("pauseQueue", (...args) => broker.pauseQueue(...args)),
     peekMessages: guarded("peekMessages", async (context, queue, query) => {
       const page = await broker.peekMessages(context, queue, query);
       // A peek at dead letters returns messages from the dead-letter queue. That queue's name is known only now, so it
@@ -61,8 +66,6 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     startMoveTask: guarded("startMoveTask", startAuthorizedMove(broker, authorizer), {
       movesTo: ({ destination }) => [destination],
     }),
-    listMoveTasks: guarded("listMoveTasks", (...args) => broker.listMoveTasks(...args)),
-    cancelMoveTask: guarded("cancelMoveTask", (...args) => broker.cancelMoveTask(...args)),
     send: guarded("send", (...args) => broker.send(...args), { sizeOf: messageBytes }),
     sendPacked: guarded("sendPacked", (...args) => broker.sendPacked(...args), {
       sizeOf: ({ bytes }) => bytes.length,

@@ -1,4 +1,4 @@
-/** Wraps the broker's job control calls with authorization, rate limits and auditing. */
+/** Guards the job control calls that need more checks than their rows in the operation table state. */
 import type { CallContext } from "../broker/broker.ts";
 import type { JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
 import type { Authorizer } from "./authorizer.ts";
@@ -6,15 +6,12 @@ import { authorizeAgain, type GuardCall } from "./call-guard.ts";
 import { completionBytes, messageBytes } from "./limits/sent-bytes.ts";
 import { authorizeSource } from "./move-authorization.ts";
 
-type MessageCall =
-  | "cancelMessage"
-  | "rescheduleMessage"
-  | "retryMessage"
-  | "complete"
-  | "getResult";
-
-/** Returns the job control calls of `broker`, each with its checks. */
-export function guardJobCalls(broker: JobApi, authorizer: Authorizer, guarded: GuardCall): JobApi {
+/** Returns the job control calls of `broker` that have checks of their own. */
+export function guardJobCalls(
+  broker: JobApi,
+  authorizer: Authorizer,
+  guarded: GuardCall,
+): Partial<JobApi> {
   return {
     ...guardMessageCalls(broker, authorizer, guarded),
     ...guardScheduleCalls(broker, authorizer, guarded),
@@ -25,7 +22,7 @@ function guardMessageCalls(
   broker: JobApi,
   authorizer: Authorizer,
   guarded: GuardCall,
-): Pick<JobApi, MessageCall> {
+): Partial<JobApi> {
   return {
     cancelMessage: guarded("cancelMessage", (context, queue, target) =>
       broker.cancelMessage(context, queue, target, (holder) => {
@@ -35,7 +32,6 @@ function guardMessageCalls(
         throw rejection;
       }),
     ),
-    rescheduleMessage: guarded("rescheduleMessage", (...args) => broker.rescheduleMessage(...args)),
     retryMessage: guarded("retryMessage", (context, queue, messageId) =>
       broker.retryMessage(context, queue, messageId, checkRetry(authorizer, context, queue)),
     ),
@@ -76,7 +72,7 @@ function guardScheduleCalls(
   broker: JobApi,
   authorizer: Authorizer,
   guarded: GuardCall,
-): Omit<JobApi, MessageCall> {
+): Partial<JobApi> {
   const charge = (context: CallContext, bytes: number): void => {
     const throttled = authorizer.consumeRateLimit(context, bytes);
     if (throttled !== undefined) throw throttled;

@@ -22,17 +22,8 @@ import {
   writeReply,
   writeRequest,
 } from "@kqueuey/replica";
+import { MESSAGE_OPERATIONS, type MessageOperation } from "../broker/operations.ts";
 import type { RemoteCaller } from "./protocol.ts";
-
-const METHODS = [
-  "send",
-  "sendPacked",
-  "receive",
-  "tombstone",
-  "tombstoneRuns",
-  "extend",
-  "release",
-] as const;
 
 /** Describes the broker call that an engine request belongs to, so that the node can authorize and throttle it. */
 export interface Ticket extends RemoteCaller {
@@ -40,7 +31,7 @@ export interface Ticket extends RemoteCaller {
   readonly number: number;
   /** True for the first request of the call, with which the node admits the whole call. */
   readonly isOpening: boolean;
-  readonly method: (typeof METHODS)[number];
+  readonly method: MessageOperation;
   readonly queue: string;
   /** The bytes that the call counts against the rate limit. */
   readonly bytes: number;
@@ -86,7 +77,7 @@ export function writeCall(writer: ByteWriter, { serial, group, ticket, request }
   if (precondition !== undefined) writer.u53(precondition);
   if (ticket !== undefined) {
     writer.u53(ticket.number);
-    writer.u8(METHODS.indexOf(ticket.method));
+    writer.u8(MESSAGE_OPERATIONS.indexOf(ticket.method));
     writer.u53(ticket.bytes);
     writer.text(ticket.queue);
     writer.text(ticket.principal);
@@ -123,7 +114,7 @@ export function readCall(reader: ByteReader): CallFrame | undefined {
 
 function readTicket(reader: ByteReader, flags: number): Ticket | undefined {
   const number = reader.u53();
-  const method = METHODS[reader.u8()];
+  const method = MESSAGE_OPERATIONS[reader.u8()];
   if (method === undefined) {
     reader.fail();
     return undefined;

@@ -3,6 +3,7 @@ import type { AdminRoute } from "@kqueuey/contract";
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import type { SignatureErrorKind } from "../auth/sigv4/signature-error.ts";
 import type { Broker, CallContext, SendResult } from "../broker/broker.ts";
+import type { ControlOperation } from "../broker/operations.ts";
 import type { AuthMode, ServerConfig } from "../config/spec.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { RequestCredentials } from "../http/guard.ts";
@@ -49,12 +50,6 @@ export interface RemoteContext extends RemoteCaller, Pick<CallContext, "requestI
 /** The arguments of a broker call that follow its context. */
 export type BrokerArguments<K extends keyof Broker> =
   Parameters<Broker[K]> extends [CallContext, ...infer Rest] ? Rest : never;
-
-/** The broker calls whose arguments and results are plain data, and which the node always serves. */
-export type ProxiedCall = Exclude<
-  keyof Broker,
-  "send" | "sendPacked" | "receive" | "tombstone" | "tombstoneRuns" | "extend" | "release"
->;
 
 /** The results of a send as plain data. */
 export type PlainSendResults = readonly (
@@ -118,7 +113,11 @@ export interface NodeCalls {
   /** Authenticates any other request. The key is undefined for an anonymous caller. */
   readonly identify: [credentials: RemoteCredentials, key: VerifiedKey | undefined];
   readonly broker: [
-    call: { readonly name: ProxiedCall; readonly context: RemoteContext; readonly args: unknown[] },
+    call: {
+      readonly name: ControlOperation;
+      readonly context: RemoteContext;
+      readonly args: unknown[];
+    },
     result: unknown,
   ];
   readonly send: [

@@ -10,6 +10,7 @@ import { ANONYMOUS, parseAuthorization } from "../../auth/access-control.ts";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext, SendResult } from "../../broker/broker.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../../broker/call-signal.ts";
+import { callOperation } from "../../broker/operation-mapping.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { Connection, PlainRequest } from "../../http/exchange.ts";
 import type { RequestCredentials } from "../../http/guard.ts";
@@ -71,8 +72,8 @@ export class ProxyServer {
       lookUp: (name) => this.#lookUp(name),
       authenticate: (request, signal) => this.#authenticate(this.#requestOf(request, signal)),
       identify: (credentials) => this.#identify(this.#credentialsOf(credentials)),
-      broker: ({ name, context, args }, signal): unknown =>
-        Reflect.apply(broker[name], broker, [this.#contextOf(context, signal), ...args]),
+      broker: ({ name, context, args }, signal) =>
+        callOperation(broker, name, this.#contextOf(context, signal), args),
       send: async ({ context, args }, signal) =>
         plainResults(await broker.send(this.#contextOf(context, signal), ...args)),
       sendPacked: async ({ context, args }, signal) => {

@@ -10,6 +10,8 @@ import { callEngine } from "../../broker/engine-call.ts";
 import { ReceiptActions } from "../../broker/messages/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "../../broker/messages/receiver.ts";
 import { Sender, type SenderDeps } from "../../broker/messages/sender.ts";
+import { mapControlOperations } from "../../broker/operation-mapping.ts";
+import type { ControlOperation, MessageOperation } from "../../broker/operations.ts";
 import { QueueCalls } from "../../broker/queue-calls.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { Ticket } from "../call-frames.ts";
@@ -18,7 +20,6 @@ import type {
   EdgeCalls,
   NodeCalls,
   PlainSendResults,
-  ProxiedCall,
   RemoteContext,
 } from "../protocol.ts";
 import { fromPlainError, type Rpc } from "../rpc.ts";
@@ -34,47 +35,20 @@ export interface EdgeBrokerDeps extends SenderDeps, ReceiverDeps {
   readonly authenticator: Pick<EdgeAuthenticator, "secretOf" | "forget">;
 }
 
-type Result<K extends keyof Broker> = Awaited<ReturnType<Broker[K]>>;
-
 /** Creates the broker that an edge's APIs call. */
 export function createEdgeBroker(deps: EdgeBrokerDeps): Broker {
   const node = new NodeBroker(deps);
-  const proxied =
-    <K extends ProxiedCall>(name: K) =>
-    (context: CallContext, ...args: BrokerArguments<K>): Promise<Result<K>> =>
-      node.call(name, context, args);
   return {
+    ...mapControlOperations(
+      (name) =>
+        (context, ...args) =>
+          node.call(name, context, args),
+    ),
     ...messageCalls(deps, node),
-    createQueue: proxied("createQueue"),
-    describeQueue: proxied("describeQueue"),
-    listQueues: proxied("listQueues"),
-    setQueueAttributes: proxied("setQueueAttributes"),
-    replaceText: proxied("replaceText"),
-    deleteQueue: proxied("deleteQueue"),
-    purgeQueue: proxied("purgeQueue"),
-    pauseQueue: proxied("pauseQueue"),
-    startMoveTask: proxied("startMoveTask"),
-    listMoveTasks: proxied("listMoveTasks"),
-    cancelMoveTask: proxied("cancelMoveTask"),
-    peekMessages: proxied("peekMessages"),
-    explainMessage: proxied("explainMessage"),
-    listQueueStats: proxied("listQueueStats"),
-    getQueueHistory: proxied("getQueueHistory"),
-    clusterStatus: proxied("clusterStatus"),
-    cancelMessage: proxied("cancelMessage"),
-    rescheduleMessage: proxied("rescheduleMessage"),
-    retryMessage: proxied("retryMessage"),
-    complete: proxied("complete"),
-    getResult: proxied("getResult"),
-    putSchedule: proxied("putSchedule"),
-    listSchedules: proxied("listSchedules"),
-    deleteSchedule: proxied("deleteSchedule"),
-    pauseSchedule: proxied("pauseSchedule"),
-    runSchedule: proxied("runSchedule"),
   };
 }
 
-function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Omit<Broker, ProxiedCall> {
+function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, MessageOperation> {
   const calls = new QueueCalls(deps.engine);
   const sender = new Sender(calls, deps);
   const receiver = new Receiver(calls, deps);
@@ -183,17 +157,9 @@ class NodeBroker {
     this.#deps = deps;
   }
 
-  async call<K extends ProxiedCall>(
-    name: K,
-    context: CallContext,
-    args: BrokerArguments<K>,
-  ): Promise<Result<K>> {
-    const result = await this.#call(context, "broker", (remote) => ({
-      name,
-      context: remote,
-      args,
-    }));
-    return decodeResult<K>(result);
+  /** Resolves to a structured clone of what the node's broker returned. */
+  call(name: ControlOperation, context: CallContext, args: unknown[]): Promise<unknown> {
+    return this.#call(context, "broker", (remote) => ({ name, context: remote, args }));
   }
 
   async send(context: CallContext, args: BrokerArguments<"send">): ReturnType<Broker["send"]> {
@@ -229,11 +195,6 @@ class NodeBroker {
       throw error;
     }
   }
-}
-
-/** Decodes the result of the broker call `K`, which is a structured clone of what the node's broker returned. */
-function decodeResult<K extends ProxiedCall>(result: unknown): Result<K> {
-  return result as Result<K>;
 }
 
 function sendResults(results: PlainSendResults): readonly SendResult[] {

@@ -7,36 +7,24 @@ import type {
   ReceiptResult,
   SendResult,
 } from "../../broker/broker.ts";
+import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
+import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram, type HistogramCounts } from "./histogram.ts";
 
 /** The accumulated metrics of one operation. */
-class Operation {
+class OperationMetrics {
   readonly times = new Histogram();
   readonly failures = new Map<ErrorCode, number>();
   messages = 0;
 }
 
-const MESSAGE_OPERATIONS = ["send", "receive", "tombstone", "extend", "release"] as const;
-const OPERATIONS = [
-  ...MESSAGE_OPERATIONS,
-  "create_queue",
-  "describe_queue",
-  "list_queues",
-  "set_queue",
-  "delete_queue",
-  "purge_queue",
-  "pause_queue",
-  "move",
-  "look",
-  "change_message",
-  "get_result",
-  "schedule",
-] as const;
+const LABELS = new Set(Object.values(OPERATIONS).flatMap(({ metric }) => metric ?? []));
+/** The labels under which messages are counted as well as calls. */
+const MESSAGE_LABELS = new Set(MESSAGE_OPERATIONS.map((name) => OPERATIONS[name].metric));
 
 type CallArgs = CompletedCall["args"];
-type OperationName = (typeof OPERATIONS)[number];
 
 /** The metrics of one operation as plain data. */
 export interface OperationCounts {
@@ -52,8 +40,8 @@ type CompletedCallLog = Pick<CallLog, "shouldLog" | "completed">;
 export class CallMetrics {
   readonly #monotonicMs: () => number;
   readonly #log: CompletedCallLog | undefined;
-  readonly #operations = new Map<string, Operation>(
-    OPERATIONS.map((name) => [name, new Operation()]),
+  readonly #operations = new Map<string, OperationMetrics>(
+    [...LABELS].map((label) => [label, new OperationMetrics()]),
   );
 
   /** `log` receives the calls that may need to be logged. */
@@ -67,50 +55,31 @@ export class CallMetrics {
     const settled = (results: readonly ReceiptResult[]): number =>
       results.reduce((sum, result) => sum + (result.ok && result.effective ? 1 : 0), 0);
     const run = <T>(
-      operation: OperationName,
+      { metric }: Operation,
       args: CallArgs,
       call: Promise<T>,
       messages?: (result: T) => number,
-    ) => this.#run({ operation, args }, call, messages);
+    ) => (metric === undefined ? call : this.#run({ operation: metric, args }, call, messages));
     return {
-      createQueue: (...args) => run("create_queue", args, broker.createQueue(...args)),
-      describeQueue: (...args) => run("describe_queue", args, broker.describeQueue(...args)),
-      listQueues: (...args) => run("list_queues", args, broker.listQueues(...args)),
-      setQueueAttributes: (...args) => run("set_queue", args, broker.setQueueAttributes(...args)),
-      replaceText: (...args) => run("set_queue", args, broker.replaceText(...args)),
-      deleteQueue: (...args) => run("delete_queue", args, broker.deleteQueue(...args)),
-      purgeQueue: (...args) => run("purge_queue", args, broker.purgeQueue(...args)),
-      pauseQueue: (...args) => run("pause_queue", args, broker.pauseQueue(...args)),
-      peekMessages: (...args) => run("look", args, broker.peekMessages(...args)),
-      explainMessage: (...args) => run("look", args, broker.explainMessage(...args)),
-      listQueueStats: (...args) => run("look", args, broker.listQueueStats(...args)),
-      startMoveTask: (...args) => run("move", args, broker.startMoveTask(...args)),
-      listMoveTasks: (...args) => run("move", args, broker.listMoveTasks(...args)),
-      cancelMoveTask: (...args) => run("move", args, broker.cancelMoveTask(...args)),
-      send: (...args) => run("send", args, broker.send(...args), stored),
-      sendPacked: (...args) => run("send", args, broker.sendPacked(...args), storedOfPacked),
+      ...mapControlOperations(
+        (name) =>
+          (context, ...args) =>
+            run(OPERATIONS[name], [context, ...args], callOperation(broker, name, context, args)),
+      ),
+      send: (...args) => run(OPERATIONS.send, args, broker.send(...args), stored),
+      sendPacked: (...args) =>
+        run(OPERATIONS.sendPacked, args, broker.sendPacked(...args), storedOfPacked),
       receive: (...args) =>
-        run("receive", args, broker.receive(...args), (got: Delivery) => got.count),
-      tombstone: (...args) => run("tombstone", args, broker.tombstone(...args), settled),
-      tombstoneRuns: (...args) => run("tombstone", args, broker.tombstoneRuns(...args), settled),
-      extend: (...args) => run("extend", args, broker.extend(...args), settled),
-      release: (...args) => run("release", args, broker.release(...args), settled),
-      cancelMessage: (...args) => run("change_message", args, broker.cancelMessage(...args)),
-      rescheduleMessage: (...args) =>
-        run("change_message", args, broker.rescheduleMessage(...args)),
-      retryMessage: (...args) => run("change_message", args, broker.retryMessage(...args)),
-      getResult: (...args) => run("get_result", args, broker.getResult(...args)),
-      putSchedule: (...args) => run("schedule", args, broker.putSchedule(...args)),
-      listSchedules: (...args) => run("schedule", args, broker.listSchedules(...args)),
-      deleteSchedule: (...args) => run("schedule", args, broker.deleteSchedule(...args)),
-      pauseSchedule: (...args) => run("schedule", args, broker.pauseSchedule(...args)),
-      runSchedule: (...args) => run("schedule", args, broker.runSchedule(...args)),
-      getQueueHistory: (...args) => run("look", args, broker.getQueueHistory(...args)),
+        run(OPERATIONS.receive, args, broker.receive(...args), (got: Delivery) => got.count),
+      tombstone: (...args) => run(OPERATIONS.tombstone, args, broker.tombstone(...args), settled),
+      tombstoneRuns: (...args) =>
+        run(OPERATIONS.tombstoneRuns, args, broker.tombstoneRuns(...args), settled),
+      extend: (...args) => run(OPERATIONS.extend, args, broker.extend(...args), settled),
+      release: (...args) => run(OPERATIONS.release, args, broker.release(...args), settled),
       complete: (...args) =>
-        run("tombstone", args, broker.complete(...args), ({ outcome }) =>
+        run(OPERATIONS.complete, args, broker.complete(...args), ({ outcome }) =>
           outcome === "effective" ? 1 : 0,
         ),
-      clusterStatus: (context) => broker.clusterStatus(context),
     };
   }
 
@@ -146,14 +115,14 @@ export class CallMetrics {
       for (const [code, count] of failures) {
         exposition.add("kqueuey_calls_failed_total", count, { operation, code });
       }
-      if (MESSAGE_OPERATIONS.some((name) => name === operation)) {
+      if (MESSAGE_LABELS.has(operation)) {
         exposition.add("kqueuey_messages_total", messages, { operation });
       }
     }
   }
 
   #run<T>(
-    callInfo: { readonly operation: OperationName; readonly args: CallArgs },
+    callInfo: { readonly operation: string; readonly args: CallArgs },
     call: Promise<T>,
     messages: ((result: T) => number) | undefined,
   ): Promise<T> {
