@@ -6,7 +6,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeEngine } from "@kqueuey/replica";
-import { EngineBroker } from "../../packages/server/src/broker/engine-broker.ts";
+import type { Broker } from "../../packages/server/src/broker/broker.ts";
+import { createEngineBroker } from "../../packages/server/src/broker/engine-broker.ts";
 import { CATALOGUE } from "../../packages/server/src/broker/queue-directory.ts";
 import { memorySettings } from "../../packages/server/src/broker/settings/cluster-settings.ts";
 import { nodeClock } from "../../packages/server/src/host/clock.ts";
@@ -18,7 +19,7 @@ import { sha256, testEngineConfig } from "../../packages/server/src/testing/memo
 
 /** A running single-node engine and the broker that calls it. */
 export class SingleNode {
-  readonly broker: EngineBroker;
+  readonly broker: Broker;
   readonly #folder = mkdtempSync(join(tmpdir(), "kqueuey-one-"));
   readonly #engine: NodeEngine;
   readonly #driver: Driver;
@@ -44,7 +45,7 @@ export class SingleNode {
       },
       { fatal: fail, openRejected: fail, log: () => undefined, roleChanged: () => undefined },
     );
-    this.broker = new EngineBroker(this.#engine, {
+    this.broker = createEngineBroker(this.#engine, {
       clusterId: "one",
       crc32: nodeCrc32,
       monotonicMs: () => nodeClock.monotonicMs(),

@@ -6,8 +6,9 @@ import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
+import type { Broker } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
-import { EngineBroker } from "./engine-broker.ts";
+import { createEngineBroker } from "./engine-broker.ts";
 import { memorySettings } from "./settings/cluster-settings.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -23,8 +24,8 @@ const STATS_QUERY = {
 };
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 
-function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): EngineBroker {
-  return new EngineBroker(cluster.node.engine, {
+function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): Broker {
+  return createEngineBroker(cluster.node.engine, {
     clusterId: "memory",
     crc32: nodeCrc32,
     monotonicMs: () => monotonic(cluster.time.nowMs),
@@ -35,7 +36,7 @@ function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): En
   });
 }
 
-async function setUp(): Promise<{ cluster: MemoryCluster; broker: EngineBroker }> {
+async function setUp(): Promise<{ cluster: MemoryCluster; broker: Broker }> {
   const cluster = new MemoryCluster();
   const broker = brokerOn(cluster);
   await broker.createQueue(call, "q", PLAIN);
@@ -43,7 +44,7 @@ async function setUp(): Promise<{ cluster: MemoryCluster; broker: EngineBroker }
 }
 
 /** Returns a function for every broker call on queue `q`, after sending and receiving one message. */
-async function callsOn(broker: EngineBroker) {
+async function callsOn(broker: Broker) {
   await broker.send(call, "q", [MESSAGE]);
   const delivery = await broker.receive(call, "q", { maxMessages: 1 });
   const { messageId, receiptHandle } = must(delivery.messages[0], "a message");

@@ -38,7 +38,7 @@ import { guardBroker } from "../auth/guarded-broker.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import { EngineBroker } from "../broker/engine-broker.ts";
+import { createEngineBroker } from "../broker/engine-broker.ts";
 import { clusterHealth, knowledgeOf } from "../broker/group-health.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
@@ -185,7 +185,7 @@ export class ClientPort {
 
   #makeBroker(): Broker {
     const { clusterId } = this.#config;
-    return new EngineBroker(this.#deps.engine, {
+    return createEngineBroker(this.#deps.engine, {
       clusterId,
       crc32: nodeCrc32,
       monotonicMs: () => nodeClock.monotonicMs(),

@@ -6,7 +6,7 @@ import type { KQueueyError } from "@kqueuey/contract";
 import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
-import { EngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
+import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
@@ -151,7 +151,7 @@ export class MemoryNode {
       { ...events, applied: (_group, _entry, machine) => settings.applied(machine) },
     );
     const settings = new ReplicatedSettings(engine);
-    const broker = this.#failable(new EngineBroker(engine, { ...this.#deps.broker, settings }));
+    const broker = this.#failable(createEngineBroker(engine, { ...this.#deps.broker, settings }));
     this.#process = { engine, broker, settings };
   }
 

@@ -7,7 +7,6 @@ import { authorizationOf } from "@kqueuey/contract";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { KeyLimits } from "../../src/auth/limits/rate-limiter.ts";
 import { CallAborter } from "../../src/broker/call-signal.ts";
-import { EngineBroker } from "../../src/broker/engine-broker.ts";
 import { connect, pathOf, sqsJson, stream, type TestKey } from "./api-calls.ts";
 import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
 
@@ -82,7 +81,7 @@ test.each(
   ),
 )("a long poll through $api gets no message after $ending", async ({ poll, end }) => {
   await createQueue("q");
-  const receive = vi.spyOn(EngineBroker.prototype, "receive");
+  const receive = vi.spyOn(node.broker, "receive");
   const outcome = poll(node.url, await makeKey("worker", ["receive:q"]));
   await expect.poll(() => receive.mock.calls.length, { timeout: 10_000 }).toBe(1);
   await end();
@@ -102,7 +101,7 @@ test.each(Object.entries(ENDINGS))("a long poll gets no result after %s", async 
   const message = { body: Buffer.from("x"), attributes: [], job: { keepResultMs: 60_000 } };
   const [sent] = await broker.send(OWNER, "q", [message]);
   const messageId = sent?.ok === true ? sent.messageId : "";
-  const getResult = vi.spyOn(EngineBroker.prototype, "getResult");
+  const getResult = vi.spyOn(node.broker, "getResult");
   const poll = connect("getResult", { queue: "q", messageId, waitMs: 20_000 });
   const outcome = poll(node.url, await makeKey("worker", ["receive:q"]));
   await expect.poll(() => getResult.mock.calls.length, { timeout: 10_000 }).toBe(1);
@@ -137,7 +136,7 @@ test("the history of the totals is empty for a key from which a queue is hidden"
     failedPerSecond: 0.5,
   };
   const sample = { atMs: 5, available: 2, inFlight: 0, delayed: 0, oldestMs: 7.4, ...rates };
-  vi.spyOn(EngineBroker.prototype, "getQueueHistory").mockResolvedValue([sample]);
+  vi.spyOn(node.broker, "getQueueHistory").mockResolvedValue([sample]);
   const history = { samples: [{ atMs: "5", available: 2, oldestMs: "7", failedPerSecond: 0.5 }] };
   expect(await call(tenant, "GetQueueHistory", { queue: "q" })).toMatchObject(history);
   expect(await call(tenant, "GetQueueHistory", {})).toEqual({ samples: [] });
@@ -232,7 +231,7 @@ test("a tenant's statistics are searched, sorted and paged from one request for 
     const { queues } = await call(key, "ListQueueStats", query);
     return Array.isArray(queues) ? queues.map((row) => Object(row).queue) : [];
   };
-  const atLeader = vi.spyOn(EngineBroker.prototype, "listQueueStats");
+  const atLeader = vi.spyOn(node.broker, "listQueueStats");
   expect(await names({ sort: "available", descending: true })).toEqual(["own-b", "own-a", "own-c"]);
   expect(atLeader.mock.calls.map(([, { queues }]) => queues)).toEqual([
     ["own-a", "own-b", "own-c"],

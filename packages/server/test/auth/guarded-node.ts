@@ -8,6 +8,7 @@ import { monotonic } from "@kqueuey/base";
 import { PeerRelay } from "../../src/api/admin/peer-relay.ts";
 import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
+import type { Broker } from "../../src/broker/broker.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ServerConfig } from "../../src/config/spec.ts";
 import type { EdgeOptions } from "../../src/edge/node/edge-pool.ts";
@@ -24,6 +25,8 @@ export interface GuardedNode extends AsyncDisposable {
   readonly url: string;
   readonly keys: KeyAdmin;
   readonly cluster: MemoryCluster;
+  /** The broker behind the guard. A spy on it sees the calls that have been authorized. */
+  readonly broker: Broker;
   /** The node's log output, one JSON object per line. */
   readonly lines: readonly string[];
 }
@@ -94,7 +97,8 @@ export async function startGuardedNode(
   // A node whose edges cannot start serves its connections itself, which would make a test of edges meaningless.
   if (edges !== undefined) await edgesStarted(lines, edges.count);
   const close = (): Promise<void> => port.close(0).finally(() => clearInterval(ticker));
-  return { url, keys: access.keys, cluster, lines, [Symbol.asyncDispose]: close };
+  const broker = port.internalBroker;
+  return { url, keys: access.keys, cluster, broker, lines, [Symbol.asyncDispose]: close };
 }
 
 async function edgesStarted(lines: readonly string[], count: number): Promise<void> {

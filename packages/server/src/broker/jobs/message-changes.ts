@@ -17,7 +17,7 @@ import {
 } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue } from "../engine-call.ts";
-import type { ChangeOutcome, MessageTarget, QueueAccessCheck } from "../job-api.ts";
+import type { ChangeOutcome, JobApi, MessageTarget, QueueAccessCheck } from "../job-api.ts";
 import {
   type FoundMessage,
   findMessage,
@@ -32,7 +32,7 @@ import { requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, describeUnsupportedSlot, kindOf } from "./job-options.ts";
 
 /** A request to change one message. */
-export interface MessageChange {
+interface MessageChange {
   readonly action: "cancel" | "reschedule" | "retry";
   readonly target: MessageTarget;
   readonly delayMs?: number;
@@ -60,7 +60,41 @@ export class MessageChanges {
     this.#calls = calls;
   }
 
-  async change(context: CallContext, queue: string, change: MessageChange): Promise<ChangeOutcome> {
+  cancelMessage(
+    context: CallContext,
+    queue: string,
+    target: MessageTarget,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome> {
+    return this.#change(context, queue, { action: "cancel", target, checkAccess });
+  }
+
+  rescheduleMessage(
+    context: CallContext,
+    queue: string,
+    { target, delayMs }: Parameters<JobApi["rescheduleMessage"]>[2],
+  ): Promise<ChangeOutcome> {
+    return this.#change(context, queue, { action: "reschedule", target, delayMs });
+  }
+
+  retryMessage(
+    context: CallContext,
+    queue: string,
+    messageId: string,
+    checkAccess?: QueueAccessCheck,
+  ): Promise<ChangeOutcome> {
+    return this.#change(context, queue, {
+      action: "retry",
+      target: { messageId },
+      checkAccess,
+    });
+  }
+
+  async #change(
+    context: CallContext,
+    queue: string,
+    change: MessageChange,
+  ): Promise<ChangeOutcome> {
     await requireJobsLevel(this.#calls.engine, `${ACTIONS[change.action]} a message`);
     const { target, delayMs = 0 } = change;
     const problem = describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);

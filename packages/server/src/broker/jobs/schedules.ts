@@ -11,6 +11,7 @@ import {
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, OutdatedLocationError, rejectionError } from "../engine-call.ts";
 import type {
+  JobApi,
   ScheduleDefinition,
   SchedulePage,
   SchedulePut,
@@ -28,7 +29,7 @@ import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 import { checkScheduleInput, checkScheduleName } from "./schedule-definitions.ts";
 import { readSchedules, scheduleHolderOf, toSchedules } from "./schedule-views.ts";
 
-/** How often `run` reads a schedule. Each repeat means that the schedule has changed during the call. */
+/** How often `runSchedule` reads a schedule. Each repeat means that the schedule has changed during the call. */
 const READS_MAX = 4;
 const ACTION = "managing schedules";
 
@@ -42,7 +43,11 @@ export class Schedules {
     this.#deps = deps;
   }
 
-  async put(caller: CallContext, queue: string, put: SchedulePut): Promise<SchedulePutResult> {
+  async putSchedule(
+    caller: CallContext,
+    queue: string,
+    put: SchedulePut,
+  ): Promise<SchedulePutResult> {
     await requireJobsLevel(this.#calls.engine, ACTION);
     const { name, onlyIfMissing = false } = put;
     const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
@@ -108,7 +113,11 @@ export class Schedules {
     throw unexpectedResult(result);
   }
 
-  async list(context: CallContext, queue: string, query: ScheduleQuery): Promise<SchedulePage> {
+  async listSchedules(
+    context: CallContext,
+    queue: string,
+    query: ScheduleQuery,
+  ): Promise<SchedulePage> {
     await requireJobsLevel(this.#calls.engine, ACTION);
     const { name = "", after = "", limit: given = 0 } = query;
     const limit = given === 0 ? JOB_LIMITS.scheduleListLimit.max : given;
@@ -122,8 +131,20 @@ export class Schedules {
     return { schedules: await toSchedules(schedules, this.#deps.wallMs()), nextAfter };
   }
 
+  async deleteSchedule(context: CallContext, queue: string, name: string): Promise<void> {
+    await this.#change(context, queue, { name, action: "delete" });
+  }
+
+  pauseSchedule(
+    context: CallContext,
+    queue: string,
+    { name, isPaused }: Parameters<JobApi["pauseSchedule"]>[2],
+  ): Promise<boolean> {
+    return this.#change(context, queue, { name, action: isPaused ? "pause" : "resume" });
+  }
+
   /** Returns false if the schedule was already in the requested state. */
-  async change(
+  async #change(
     context: CallContext,
     queue: string,
     { name, action }: { readonly name: string; readonly action: "delete" | "pause" | "resume" },
@@ -145,7 +166,7 @@ export class Schedules {
     return result === "updated";
   }
 
-  async run(
+  async runSchedule(
     caller: CallContext,
     queue: string,
     name: string,

@@ -30,9 +30,9 @@ test("a move task without a destination returns dead letters to their source que
   const { broker } = cluster;
   const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const named = { ...call, requestId: "r" };
-  const { taskId } = await moves.start(named, "dead", {});
+  const { taskId } = await moves.startMoveTask(named, "dead", {});
   expect(taskId).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
-  expect(await moves.start(named, "dead", {})).toEqual({ taskId });
+  expect(await moves.startMoveTask(named, "dead", {})).toEqual({ taskId });
   const task = {
     taskId,
     failure: undefined,
@@ -41,9 +41,13 @@ test("a move task without a destination returns dead letters to their source que
     toMove: 2,
     startedAtMs: cluster.nowMs(),
   };
-  expect(await moves.list(call, "dead")).toEqual([{ ...task, status: "running", moved: 0 }]);
+  expect(await moves.listMoveTasks(call, "dead")).toEqual([
+    { ...task, status: "running", moved: 0 },
+  ]);
   cluster.advance(1_000);
-  expect(await moves.list(call, "dead")).toEqual([{ ...task, status: "completed", moved: 2 }]);
+  expect(await moves.listMoveTasks(call, "dead")).toEqual([
+    { ...task, status: "completed", moved: 2 },
+  ]);
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 2 });
 });
 
@@ -52,20 +56,24 @@ test("only one task runs per queue, and a cancelled task still names its deleted
   const { broker } = cluster;
   const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const options = { destination: "other", messagesPerSecond: 1 };
-  const { taskId } = await moves.start(call, "dead", options);
-  await expect(moves.start(call, "dead", {})).rejects.toMatchObject({
+  const { taskId } = await moves.startMoveTask(call, "dead", options);
+  await expect(moves.startMoveTask(call, "dead", {})).rejects.toMatchObject({
     code: "TASK_RUNNING",
   });
   cluster.advance(1_500);
-  expect(await moves.cancel(call, "dead", taskId.toUpperCase())).toEqual({ moved: 1 });
-  const cancel = (id: string): Promise<unknown> => moves.cancel(call, "dead", id);
+  expect(await moves.cancelMoveTask(call, "dead", taskId.toUpperCase())).toEqual({ moved: 1 });
+  const cancel = (id: string): Promise<unknown> => moves.cancelMoveTask(call, "dead", id);
   await expect(cancel(taskId)).rejects.toMatchObject({ code: "TASK_NOT_FOUND" });
   await expect(cancel("7")).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   expect(await broker.describeQueue(call, "other")).toMatchObject({ available: 1 });
   await broker.deleteQueue(call, "other");
-  expect(await moves.list(call, "dead")).toMatchObject([{ ...options, status: "cancelled" }]);
-  await expect(moves.start(call, "dead", options)).rejects.toThrow("queue other does not exist");
-  await expect(moves.list(call, "other")).rejects.toMatchObject({
+  expect(await moves.listMoveTasks(call, "dead")).toMatchObject([
+    { ...options, status: "cancelled" },
+  ]);
+  await expect(moves.startMoveTask(call, "dead", options)).rejects.toThrow(
+    "queue other does not exist",
+  );
+  await expect(moves.listMoveTasks(call, "other")).rejects.toMatchObject({
     code: "QUEUE_NOT_FOUND",
   });
 });
@@ -75,12 +83,12 @@ test("a destination's name is stored only once for repeated tasks", async () => 
   const spy = new EngineSpy(cluster.node.engine);
   const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const startAndCancel = async (): Promise<string> => {
-    const { taskId } = await moves.start(call, "dead", {
+    const { taskId } = await moves.startMoveTask(call, "dead", {
       destination: "other",
       messagesPerSecond: 1,
     });
     const kinds = spy.takeKinds();
-    await moves.cancel(call, "dead", taskId);
+    await moves.cancelMoveTask(call, "dead", taskId);
     spy.take();
     return kinds;
   };
@@ -94,7 +102,7 @@ test("a move task fails if the source queue is gone", async () => {
   const spy = new EngineSpy(cluster.node.engine);
   const calls = new QueueCalls(cluster.node.engine);
   const moves = new MoveTasks(calls);
-  const start = (): Promise<unknown> => moves.start(call, "dead", { destination: "other" });
+  const start = (): Promise<unknown> => moves.startMoveTask(call, "dead", { destination: "other" });
   spy.stub = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(start()).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });

@@ -59,7 +59,7 @@ export class MoveTasks {
     this.#calls = calls;
   }
 
-  async start(
+  async startMoveTask(
     context: CallContext,
     queue: string,
     options: StartOptions,
@@ -139,7 +139,7 @@ export class MoveTasks {
     }
   }
 
-  async cancel(
+  async cancelMoveTask(
     caller: CallContext,
     queue: string,
     taskId: string,
@@ -181,7 +181,7 @@ export class MoveTasks {
     return this.#command(context, { group, queue }, writer.view());
   }
 
-  list(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
+  listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
     return this.#calls.onQueue(context, queue, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, queue, location);

@@ -1,0 +1,102 @@
+/** The part of `Broker` that creates, lists, changes and deletes queues. */
+import { SETTING_PREFIX } from "@kqueuey/queue";
+import type { NodeEngine } from "@kqueuey/replica";
+import type { Broker, CallContext, QueueDescription } from "../broker.ts";
+import { callEngine, unexpectedReply } from "../engine-call.ts";
+import { CATALOGUE } from "../queue-directory.ts";
+import type { ClusterSettings } from "../settings/cluster-settings.ts";
+import { POLICY_ATTRIBUTE, withLocalPolicy } from "./local-policy.ts";
+import type { QueueAdmin } from "./queue-admin.ts";
+import { namingUnavailablePartition } from "./queue-partitions.ts";
+import type { QueuePauses } from "./queue-pauses.ts";
+
+/** Dependencies of `QueueOperations`. */
+export interface QueueOperationsDeps {
+  readonly engine: NodeEngine;
+  readonly settings: ClusterSettings;
+  readonly admin: QueueAdmin;
+  readonly pauses: QueuePauses;
+}
+
+/**
+ * Serves the broker's calls on whole queues. A change of a policy waits until this node has applied it, and the error
+ * of a change names the partition that is unavailable.
+ */
+export class QueueOperations {
+  readonly #deps: QueueOperationsDeps;
+
+  constructor(deps: QueueOperationsDeps) {
+    this.#deps = deps;
+  }
+
+  createQueue(
+    context: CallContext,
+    name: string,
+    options: Parameters<Broker["createQueue"]>[2],
+  ): Promise<{ readonly created: boolean }> {
+    return this.#withPolicy(name, options.extra[POLICY_ATTRIBUTE], () =>
+      this.#deps.admin.create(context, name, options),
+    );
+  }
+
+  describeQueue(...args: Parameters<Broker["describeQueue"]>): Promise<QueueDescription> {
+    return this.#deps.admin.describe(...args);
+  }
+
+  async listQueues(
+    context: CallContext,
+    options: { readonly prefix: string; readonly after: string; readonly limit: number },
+  ): Promise<readonly string[]> {
+    // Settings are stored as hidden queues, which must not be listed.
+    if (options.prefix.startsWith(SETTING_PREFIX)) return [];
+    const request = { kind: "list", ...options, caller: context.signal } as const;
+    const reply = await callEngine(this.#deps.engine, CATALOGUE, request);
+    if (reply.kind !== "listed") throw unexpectedReply(reply);
+    return reply.names;
+  }
+
+  setQueueAttributes(
+    context: CallContext,
+    name: string,
+    changes: Parameters<Broker["setQueueAttributes"]>[2],
+  ): Promise<void> {
+    return this.#withPolicy(name, changes.extra[POLICY_ATTRIBUTE], () =>
+      this.#deps.admin.set(context, name, changes),
+    );
+  }
+
+  replaceText(
+    context: CallContext,
+    queue: string,
+    change: Parameters<Broker["replaceText"]>[2],
+  ): Promise<boolean> {
+    const policy = change.name === POLICY_ATTRIBUTE ? change.to : undefined;
+    return this.#withPolicy(queue, policy, () =>
+      this.#deps.admin.replaceText(context, queue, change),
+    );
+  }
+
+  deleteQueue(context: CallContext, name: string): Promise<void> {
+    return this.#change(name, this.#deps.admin.delete(context, name));
+  }
+
+  purgeQueue(
+    context: CallContext,
+    name: string,
+    options: Parameters<Broker["purgeQueue"]>[2] = {},
+  ): Promise<boolean> {
+    return this.#change(name, this.#deps.admin.purge(context, name, options.intervalMs));
+  }
+
+  pauseQueue(context: CallContext, name: string, isPaused: boolean): Promise<boolean> {
+    return this.#change(name, this.#deps.pauses.set(context, name, isPaused));
+  }
+
+  #withPolicy<T>(queue: string, policy: string | undefined, change: () => Promise<T>): Promise<T> {
+    return this.#change(queue, withLocalPolicy(this.#deps, { queue, policy }, change));
+  }
+
+  #change<T>(queue: string, result: Promise<T>): Promise<T> {
+    return result.catch(namingUnavailablePartition(this.#deps.engine, queue));
+  }
+}
