@@ -7,23 +7,31 @@ export interface Codec<T> {
   decode(bytes: Uint8Array): T | undefined;
 }
 
+/**
+ * Messages with the hex digits that their encodings begin with. Digits that white space divides into fields are the
+ * complete encoding.
+ */
 export type Pinned<T> = readonly (readonly [begins: string, message: T])[];
 
 /**
  * Defines tests that each message keeps its leading bytes, survives a round trip, and is decoded safely when altered.
  */
 export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinned<T>): void {
+  const cases = pinned.map(([hex, message]) => {
+    const digits = hex.replace(/\s/g, "");
+    return [digits.slice(0, 40), message, { digits, isComplete: digits !== hex }] as const;
+  });
   describe(name, () => {
-    test.each(pinned)(
+    test.each(cases)(
       "the encoding that starts with %s is stable and survives a round trip",
-      (begins, message) => {
+      (_begins, message, { digits, isComplete }) => {
         const bytes = encode(message);
-        expect(toHex(bytes).slice(0, begins.length)).toBe(begins);
+        expect(toHex(bytes).slice(0, isComplete ? undefined : digits.length)).toBe(digits);
         expect(decode(bytes)).toEqual(message);
       },
     );
 
-    test.each(pinned)(
+    test.each(cases)(
       "the encoding that starts with %s is rejected or decodes consistently when truncated or extended",
       (_begins, message) => {
         const bytes = encode(message);
@@ -36,7 +44,7 @@ export function pin<T>(name: string, { encode, decode }: Codec<T>, pinned: Pinne
       },
     );
 
-    test.each(pinned)(
+    test.each(cases)(
       "the encoding that starts with %s never throws when a byte is corrupt",
       (_begins, message) => {
         const bytes = encode(message);

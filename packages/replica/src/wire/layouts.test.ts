@@ -1,12 +1,13 @@
 /**
- * Pins the wire formats that nodes of different versions exchange. Each message must keep its leading bytes, which hold
- * its kind and flags, must survive a round trip, and must not be decoded from truncated or extended bytes.
+ * Pins the wire formats that nodes of different versions exchange. Each message must keep its recorded bytes, must
+ * survive a round trip, and must not be decoded from truncated or extended bytes.
  */
 import { clusterTime, groupId, incarnation, logIndex, nodeId, term, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
 import type { EngineRequest } from "../api/engine-request.ts";
+import { type BackupMessage, decodeBackupMessage, encodeBackupMessage } from "./backup-message.ts";
 import { type DedupMessage, decodeDedupMessage, encodeDedupMessage } from "./dedup-message.ts";
 import { controlFrame, decodeFrame, type Frame, type RaftPacket, raftFrame } from "./frame.ts";
 import { decodeGroupMeta, encodeGroupMeta, type GroupMeta, newerGroupMeta } from "./group-meta.ts";
@@ -68,21 +69,31 @@ const FRAMES: Pinned<Frame> = [
 
 const REQUESTS: Pinned<EngineRequest> = [
   [
-    "18010000000000016101620300",
+    "18 010000000000 0161 0162 0300",
     { kind: "schedules", queueId: queueId(1), name: "a", after: "b", limit: 3 },
   ],
   [
-    "190100000000000707",
+    "19 010000000000 07070707070707070707070707070707 09000000",
     { kind: "result", queueId: queueId(1), id: new Uint8Array(16).fill(7), waitMs: 9 },
   ],
   ["010506", { kind: "command", command: data }],
   ["02204e00000506", { kind: "receive", command: data, waitMs: 20_000 }],
-  ["03010000000000", { kind: "describe", queueId: queueId(1) }],
-  ["04066f7264657273", { kind: "find", name: "orders" }],
-  ["05026f72066f7264657273e803", { kind: "list", prefix: "or", after: "orders", limit: 1_000 }],
-  ["06010000000000", { kind: "moveTasks", queueId: queueId(1) }],
+  ["03 010000000000", { kind: "describe", queueId: queueId(1) }],
+  ["04 066f7264657273", { kind: "find", name: "orders" }],
+  ["05 026f72 066f7264657273 e803", { kind: "list", prefix: "or", after: "orders", limit: 1_000 }],
+  ["10 07070707070707070707070707070707", { kind: "isKnown", hash: id16 }],
+  ["13 010000000000", { kind: "locate", queueId: queueId(1) }],
   [
-    "07010100000000000409000000000064",
+    "14 010000000000 02000000 03000000",
+    { kind: "watch", queueId: queueId(1), waitMs: 2, polls: 3 },
+  ],
+  ["15 0506", { kind: "knowsReceive", command: data }],
+  ["16 010000000000", { kind: "drainStage", queueId: queueId(1) }],
+  ["07 10 010000000000", { kind: "inspect", query: { kind: "history", queueId: queueId(1) } }],
+  ["07 10 000000000000", { kind: "inspect", query: { kind: "history", queueId: 0 } }],
+  ["06 010000000000", { kind: "moveTasks", queueId: queueId(1) }],
+  [
+    "07 01 010000000000 04 090000000000 6400 00040000",
     {
       kind: "inspect",
       query: {
@@ -96,11 +107,11 @@ const REQUESTS: Pinned<EngineRequest> = [
     },
   ],
   [
-    "07020100000000000707070707070707",
+    "07 02 010000000000 07070707070707070707070707070707",
     { kind: "inspect", query: { kind: "explain", queueId: queueId(1), id: id16 } },
   ],
   [
-    "0703026f720200016101620701010000",
+    "07 03 026f72 0200 0161 0162 07 01 01000000 0200",
     {
       kind: "inspect",
       query: {
@@ -115,7 +126,7 @@ const REQUESTS: Pinned<EngineRequest> = [
     },
   ],
   [
-    "07030000000000000000000200",
+    "07 03 00 0000 00 00 00000000 0200",
     {
       kind: "inspect",
       query: {
@@ -132,12 +143,15 @@ const REQUESTS: Pinned<EngineRequest> = [
 ];
 
 const SNAPSHOTS: Pinned<SnapshotMessage> = [
-  ["0102000000000000000506", { kind: "offer", term: term(2), manifest: data }],
-  ["02070707070707070707070707070707", { kind: "want", id: id16, chunkIndex: 7 }],
-  ["03070707070707070707070707070707", { kind: "chunk", id: id16, chunkIndex: 7, bytes: data }],
-  ["04070707070707070707070707070707", { kind: "done", id: id16, installed: true }],
-  ["04070707070707070707070707070707", { kind: "done", id: id16, installed: false }],
-  ["05070707070707070707070707070707", { kind: "gone", id: id16 }],
+  ["01 0200000000000000 0506", { kind: "offer", term: term(2), manifest: data }],
+  ["02 07070707070707070707070707070707 07000000", { kind: "want", id: id16, chunkIndex: 7 }],
+  [
+    "03 07070707070707070707070707070707 07000000 0506",
+    { kind: "chunk", id: id16, chunkIndex: 7, bytes: data },
+  ],
+  ["04 07070707070707070707070707070707 01", { kind: "done", id: id16, installed: true }],
+  ["04 07070707070707070707070707070707 00", { kind: "done", id: id16, installed: false }],
+  ["05 07070707070707070707070707070707", { kind: "gone", id: id16 }],
 ];
 
 const REPAIR_MESSAGES: Pinned<RepairMessage> = [
@@ -163,7 +177,7 @@ const KEYS = { of: "keys", startedAt: 60_001 } as const;
 const DEDUP_MESSAGES: Pinned<DedupMessage> = [
   ["01", { kind: "list" }],
   [
-    "020160ea000000000900000000000300",
+    "02 01 60ea00000000 090000000000 0300 02 61ea00000000 000000000000 0000",
     {
       kind: "generations",
       generations: [
@@ -172,8 +186,28 @@ const DEDUP_MESSAGES: Pinned<DedupMessage> = [
       ],
     },
   ],
-  ["030261ea000000000200", { kind: "want", generation: KEYS, chunk: 2 }],
-  ["040160ea0000000002000506", { kind: "chunk", generation: CALLS, chunk: 2, records: data }],
+  ["03 02 61ea00000000 0200", { kind: "want", generation: KEYS, chunk: 2 }],
+  ["04 01 60ea00000000 0200 0506", { kind: "chunk", generation: CALLS, chunk: 2, records: data }],
+];
+
+const OFFER = { index: logIndex(2), chunkCount: 3, bytes: 4, keyCount: 5, keyBytes: 6 };
+const BACKUP_MESSAGES: Pinned<BackupMessage> = [
+  ["01 010000000000", { kind: "prepare", attempt: 1 }],
+  ["02 010000000000", { kind: "poll", attempt: 1 }],
+  ["03 010000000000", { kind: "renew", attempt: 1 }],
+  ["04 010000000000", { kind: "release", attempt: 1 }],
+  ["05 010000000000 02000000", { kind: "read", attempt: 1, part: 2 }],
+  ["06 010000000000 00", { kind: "status", attempt: 1, state: "waiting" }],
+  ["06 010000000000 01", { kind: "status", attempt: 1, state: "armed" }],
+  ["06 010000000000 02", { kind: "status", attempt: 1, state: "capturing" }],
+  ["06 010000000000 03", { kind: "status", attempt: 1, state: "ready" }],
+  ["06 010000000000 04", { kind: "status", attempt: 1, state: "busy" }],
+  ["06 010000000000 05", { kind: "status", attempt: 1, state: "failed" }],
+  [
+    "07 010000000000 0200000000000000 03000000 0400000000000000 05000000 0600000000000000 0506",
+    { kind: "offer", attempt: 1, offer: { ...OFFER, manifest: data } },
+  ],
+  ["08 010000000000 02000000 0506", { kind: "data", attempt: 1, part: 2, bytes: data }],
 ];
 
 const META: GroupMeta = {
@@ -194,6 +228,7 @@ const META: GroupMeta = {
 const SNAPSHOT = { encode: encodeSnapshotMessage, decode: decodeSnapshotMessage };
 const REPAIR = { encode: encodeRepairMessage, decode: decodeRepairMessage };
 const DEDUP = { encode: encodeDedupMessage, decode: decodeDedupMessage };
+const BACKUP = { encode: encodeBackupMessage, decode: decodeBackupMessage };
 const GROUP_META = { encode: encodeGroupMeta, decode: decodeGroupMeta };
 
 pin("a frame", FRAME, FRAMES);
@@ -201,7 +236,14 @@ pin("a request", { encode: encodeRequest, decode: decodeRequest }, REQUESTS);
 pin("a snapshot message", SNAPSHOT, SNAPSHOTS);
 pin("a repair message", REPAIR, REPAIR_MESSAGES);
 pin("a deduplication sync message", DEDUP, DEDUP_MESSAGES);
-pin("group metadata", GROUP_META, [["01010000000000000004000000020001", META]]);
+pin("a backup message", BACKUP, BACKUP_MESSAGES);
+pin("group metadata", GROUP_META, [
+  [
+    `01 0100000000000000 04000000 0200 0100 01000000 00 0200 02000000 02 0100 0100 03000000 01
+     0100 0100 01000000 0500000000000000 0600000000000000`,
+    META,
+  ],
+]);
 
 test("a message with an invalid enum value is rejected", () => {
   const request = { encode: encodeRequest, decode: decodeRequest };
@@ -221,7 +263,18 @@ test("a message with an invalid enum value is rejected", () => {
   expectRejected(DEDUP, { kind: "want", generation: CALLS, chunk: 1 }, 1, 0);
   expectRejected(DEDUP, { kind: "chunk", generation: CALLS, chunk: 1, records: data }, 1);
   expectRejected(REPAIR, { kind: "request", serial: 1, target: entry }, 0, 6);
+  expectRejected(BACKUP, { kind: "status", attempt: 1, state: "busy" }, 7, 6);
   expectRejected(GROUP_META, META, 21);
+});
+
+test.each<EngineRequest>([
+  { kind: "result", queueId: queueId(1), id: id16, waitMs: 9 },
+  { kind: "inspect", query: { kind: "explain", queueId: queueId(1), id: id16 } },
+])("a decoded $kind request does not retain the frame's buffer", (request) => {
+  const bytes = encodeRequest(request);
+  const decoded = decodeRequest(bytes);
+  bytes.fill(0);
+  expect(decoded).toEqual(request);
 });
 
 test("a features frame with more than 1,000 names is rejected", () => {

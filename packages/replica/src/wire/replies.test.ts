@@ -1,6 +1,6 @@
 /**
  * Pins the wire format of the leader's replies, which nodes of different versions exchange. Each reply must keep its
- * leading bytes, must survive a round trip, and must not be decoded from truncated or extended bytes.
+ * recorded bytes, must survive a round trip, and must not be decoded from truncated or extended bytes.
  */
 import { ByteReader, clusterTime, duration, groupId, nodeId } from "@kqueuey/base";
 import {
@@ -131,11 +131,39 @@ const PLAIN = { ...SEEN.view, untilMs: undefined, sourceQueue: undefined, failur
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
 const UNKNOWN = { deadLetterQueue: undefined, ahead: 0, isAheadInGroups: false };
 
+const TOTAL = { ...COUNTS, oldestSecond: 7, waiting: 9 };
+const STATS = { kind: "stats", queues: [], found: 1, queueCount: 2, total: TOTAL } as const;
+const DETAILS = {
+  dataGroups: [groupId(1), groupId(2)],
+  expiries: [{ id: queueId(3), count: 4, lastAtMs: 5 }],
+  expired: { count: 6, lastAtMs: 7 },
+  moveSources: ["a"],
+};
+const PARTITION = {
+  parent: queueId(8),
+  id: queueId(9),
+  name: "p",
+  deadLetterQueue: 0,
+  ...TOTAL,
+} as const;
+const ACTIVITY = {
+  failed: 1,
+  workers: 2,
+  queues: [
+    { id: queueId(3), failed: 4, workers: 5, limit: undefined },
+    { id: queueId(6), failed: 7, workers: 8, limit: "group" },
+  ],
+  partitions: [{ parent: queueId(9), workers: 10, waiting: 11 }],
+} as const;
+
 const INSPECT_RESULTS: Pinned<InspectResult> = [
   ["00", { kind: "no-queue" }],
-  ["010000000000000000", { kind: "peeked", messages: [], nextAfter: undefined }],
+  ["01 000000000000 0000", { kind: "peeked", messages: [], nextAfter: undefined }],
   [
-    "01010000000000020001000000000003",
+    `01 010000000000 0200 010000000000 03 02000000 030000000000 010000000000 010000000000
+     010000000000 010000000000 106e6f207375636820637573746f6d6572 46000000 01 020506 010000000000
+     03 02000000 030000000000 010000000000 010000000000 010000000000 010000000000
+     106e6f207375636820637573746f6d6572 46000000 00`,
     { kind: "peeked", messages: [SEEN, { ...SEEN, record: undefined }], nextAfter: sequence(1) },
   ],
   [
@@ -178,7 +206,11 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
     },
   ],
   [
-    "03080000000b00000001000000000002",
+    `03 08000000 0b000000 010000000000 020000000000 030000000000 0a0000000000 040000000000
+     050000000000 060000000000 0a000000 0200 010000000000 066f7264657273 000000000000 010000000000
+     020000000000 030000000000 010000000000 040000000000 050000000000 060000000000 07000000
+     020000000000 046c617465 010000000000 010000000000 020000000000 030000000000 000000000000
+     040000000000 050000000000 060000000000 00000000`,
     {
       kind: "stats",
       queues: [
@@ -203,6 +235,32 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
       total: { ...COUNTS, oldestSecond: 9, waiting: 10 },
       queueCount: 11,
     },
+  ],
+  [
+    `04 01000000 02000000 010000000000 020000000000 030000000000 080000000000 040000000000
+     050000000000 060000000000 09000000 0000 0200 0100 0200 0100 030000000000 040000000000
+     050000000000 060000000000 070000000000 0100 0161`,
+    { ...STATS, details: DETAILS },
+  ],
+  [
+    `04 01000000 02000000 010000000000 020000000000 030000000000 080000000000 040000000000
+     050000000000 060000000000 09000000 0000 0200 0100 0200 0100 030000000000 040000000000
+     050000000000 060000000000 070000000000 0100 0161 02000000 01000000 080000000000 090000000000
+     0170 000000000000 010000000000 020000000000 030000000000 080000000000 040000000000
+     050000000000 060000000000 09000000`,
+    { ...STATS, details: { ...DETAILS, partitionedQueues: 2, partitions: [PARTITION] } },
+  ],
+  [
+    `11 010000000000 02000000 02000000 030000000000 040000000000 05000000 00 060000000000
+     070000000000 08000000 03 01000000 090000000000 0a000000 0b000000 03 01000000 02000000
+     010000000000 020000000000 030000000000 080000000000 040000000000 050000000000 060000000000
+     09000000 0000`,
+    { ...STATS, activity: ACTIVITY },
+  ],
+  [
+    `10 090000000000 0100 01000000 02000000 03000000 070000000000 04000000 05000000 06000000
+     08000000`,
+    { kind: "history", ageMs: 9, samples: [{ ...COUNTS, oldestMs: 7, failed: 8 }] },
   ],
 ];
 
@@ -264,9 +322,11 @@ const REPLIES: Pinned<EngineReply> = [
     "0301010000000000066f726465727302",
     { kind: "described", view: { ...VIEW, attributes: DEFAULT_ATTRIBUTES } },
   ],
-  ["0800", { kind: "tasks", tasks: undefined }],
+  ["08 00", { kind: "tasks", tasks: undefined }],
   [
-    "08010207070707070707070707070707",
+    `08 01 02 07070707070707070707070707070707 03 03 010000000000 01000000 070000000000
+     090000000000 0068e5cf8b01 07070707070707070707070707070707 00 00 000000000000 00000000
+     070000000000 090000000000 0068e5cf8b01`,
     {
       kind: "tasks",
       tasks: [
@@ -281,15 +341,26 @@ const REPLIES: Pinned<EngineReply> = [
       ],
     },
   ],
-  ["0400", { kind: "found", entry: undefined }],
+  ["04 00", { kind: "found", entry: undefined }],
   [
-    "0401066f726465727301000000000002",
+    "04 01 066f7264657273 010000000000 0200 03000000 02",
     { kind: "found", entry: { ...ENTRY, state: "deleting", creation: undefined } },
   ],
-  ["05020001610162", { kind: "listed", names: ["a", "b"] }],
-  ["06095448524f54544c4544056c617465", { kind: "failed", code: "THROTTLED", message: "later" }],
-  ["070100", { kind: "not-leader", leader: nodeId(1) }],
-  ["070000", { kind: "not-leader", leader: 0 }],
+  ["05 0200 0161 0162", { kind: "listed", names: ["a", "b"] }],
+  ["06 095448524f54544c4544 056c61746572", { kind: "failed", code: "THROTTLED", message: "later" }],
+  ["07 0100", { kind: "not-leader", leader: nodeId(1) }],
+  ["07 0000", { kind: "not-leader", leader: 0 }],
+  ["10 01", { kind: "known", isKnown: true }],
+  ["11 020000000000", { kind: "watched", receivable: 2 }],
+  ["12 00", { kind: "drained", stage: "sealed" }],
+  ["12 02", { kind: "drained", stage: "finished" }],
+  [
+    "13 0100 010000000000 020000000000 01",
+    {
+      kind: "sentEach",
+      messages: [{ queueId: queueId(1), sequence: sequence(2), isDuplicate: true }],
+    },
+  ],
 ];
 
 pin("a reply", REPLY, REPLIES);
@@ -352,16 +423,32 @@ pin("a reply at feature level 5", REPLY, [
     grantOf(2, { replayed: true, pacing: "prioritized", keepsResult: Uint8Array.of(0, 1) }),
   ],
   ["0301", { kind: "described", view: JOB_VIEW }],
-  ["0301", { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS }],
   [
-    "0901",
+    `03 01 010000000000 066f7264657273 02000000 03000000 04000000 05000000 06000000 07000000
+     010000000000 0900 0a00 02 01 01000000 0c 0100 06506f6c696379 027b7d 0100 047465616d 0161
+     0d0000000000 0e0000000000 0f0000000000 100000000000 110000000000 120000000000 13000000
+     140000000000 07 10 09000000 010000000000 020000000000 030000000000 040000000000 050000000000
+     060000000000 070000000000`,
+    { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS },
+  ],
+  [
+    `09 01 000000000000 0200 010000000000 83 02000000 030000000000 010000000000 010000000000
+     010000000000 010000000000 106e6f207375636820637573746f6d6572 02 0161 080000000000 03312f32 01
+     00 01 01000000 020000000000 026e6f 46000000 01 020506 010000000000 03 02000000 030000000000
+     010000000000 010000000000 010000000000 010000000000 106e6f207375636820637573746f6d6572
+     46000000 01 020506`,
     {
       kind: "inspected",
       result: { kind: "peeked", messages: [SEEN_JOB, SEEN], nextAfter: undefined },
     },
   ],
   [
-    "09020000000000000000000000002002060000000000",
+    `09 02 000000000000 000000000000 20 02 060000000000 00000000 000000000000 01 010000000000 83
+     02000000 030000000000 010000000000 010000000000 010000000000 010000000000
+     106e6f207375636820637573746f6d6572 02 0161 080000000000 03312f32 01 00 01 01000000
+     020000000000 026e6f 46000000 01 020506 01 010000000000 83 02000000 030000000000 010000000000
+     010000000000 010000000000 010000000000 106e6f207375636820637573746f6d6572 02 0161
+     080000000000 03312f32 01 00 01 01000000 020000000000 026e6f`,
     {
       kind: "inspected",
       result: {
@@ -379,10 +466,16 @@ pin("a reply at feature level 5", REPLY, [
       },
     },
   ],
-  ["150000", { kind: "schedules", schedules: undefined, hasMore: false }],
-  ["15010101000100000000000161", { kind: "schedules", schedules: schedulesOf(), hasMore: true }],
-  ["1600", { kind: "result", result: undefined }],
-  ["1601030200000000000102050601700166", { kind: "result", result: RESULT }],
+  ["15 00 00", { kind: "schedules", schedules: undefined, hasMore: false }],
+  ["15 00 01 0000", { kind: "schedules", schedules: [], hasMore: false }],
+  [
+    `15 01 01 0100 010000000000 0161
+     37092a202a202a202a202a00000000035554430000001a000000fcef599500000000000000000000000000000000
+     00000000000000000061 010000000000 01 e80300000000 030000000000 040000000000 050000000000`,
+    { kind: "schedules", schedules: schedulesOf(), hasMore: true },
+  ],
+  ["16 00", { kind: "result", result: undefined }],
+  ["16 01 03 020000000000 01 020506 0170 0166", { kind: "result", result: RESULT }],
 ]);
 
 test("a reply with an invalid enum value is rejected", () => {
