@@ -205,6 +205,11 @@ export class ByteReader {
     return at < 0 ? 0 : byteAt(this.bytes, at);
   }
 
+  /** Returns the next byte without consuming it, or 0 at the end of the input. */
+  peek(): number {
+    return this.#position < this.#end ? byteAt(this.bytes, this.#position) : 0;
+  }
+
   u16(): number {
     const at = this.#advance(2);
     return at < 0 ? 0 : u16At(this.bytes, at);

@@ -2,6 +2,32 @@
 export { AssertionError, assert, must, unreachable } from "./assert.ts";
 export type { Brand } from "./brand.ts";
 export { ByteReader, ByteWriter, equalBytes, toHex } from "./bytes.ts";
+export type { Codec, FieldCodecs } from "./codec.ts";
+export {
+  blob,
+  bool,
+  copied,
+  custom,
+  decodeWith,
+  encodeWith,
+  list,
+  MALFORMED,
+  mapped,
+  nonZero,
+  oneOf,
+  optional,
+  raw,
+  repeated,
+  struct,
+  text,
+  u8,
+  u16,
+  u32,
+  u48,
+  u53,
+  union,
+  zeroAs,
+} from "./codec.ts";
 export { StateHasher } from "./hash.ts";
 export { Heap } from "./heap.ts";
 export type {

@@ -1,20 +1,12 @@
 /**
  * The messages between the node that coordinates a backup and a node that supplies one group's snapshot. They use the
- * bulk channel. Each starts with its kind (u8) and the attempt (u48).
- *
- *     prepare  1                     asks for a snapshot at the end of the attempt's hold
- *     poll     2                     asks for the status, or for the offer once there is one
- *     renew    3                     keeps the snapshot available, and asks for the status
- *     release  4
- *     read     5 · u32 part
- *     status   6 · u8 state
- *     offer    7 · u53 index · u32 chunks · u53 their bytes · u32 key parts · u53 their bytes · manifest
- *     data     8 · u32 part · its bytes
+ * bulk channel.
  */
-import { ByteReader, ByteWriter, type LogIndex, logIndex } from "@kqueuey/base";
+import type { LogIndex } from "@kqueuey/base";
+import { decodeWith, encodeWith, oneOf, raw, struct, u32, u48, u53, union } from "@kqueuey/base";
+import { LOG_INDEX } from "./field-codecs.ts";
 
 const STATES = ["waiting", "armed", "capturing", "ready", "busy", "failed"] as const;
-const KINDS = ["prepare", "poll", "renew", "release", "read", "status", "offer", "data"] as const;
 
 /** How far a node is with a snapshot. `busy` means that the replica is serving another backup. */
 export type SupplyState = (typeof STATES)[number];
@@ -48,59 +40,35 @@ export type BackupResponse = { readonly attempt: number } & (
 /** A message in either direction. */
 export type BackupMessage = BackupRequest | BackupResponse;
 
+const OFFER = struct<SnapshotOffer>({
+  index: LOG_INDEX,
+  chunkCount: u32,
+  bytes: u53,
+  keyCount: u32,
+  keyBytes: u53,
+  manifest: raw(),
+});
+
+const MESSAGE = union<BackupMessage>({
+  // Asks for a snapshot at the end of the attempt's hold.
+  prepare: [1, { attempt: u48 }],
+  // Asks for the status, or for the offer once there is one.
+  poll: [2, { attempt: u48 }],
+  // Keeps the snapshot available, and asks for the status.
+  renew: [3, { attempt: u48 }],
+  release: [4, { attempt: u48 }],
+  read: [5, { attempt: u48, part: u32 }],
+  status: [6, { attempt: u48, state: oneOf(STATES) }],
+  offer: [7, { attempt: u48, offer: OFFER }],
+  data: [8, { attempt: u48, part: u32, bytes: raw() }],
+});
+
 /** Encodes a backup message. */
 export function encodeBackupMessage(message: BackupMessage): Uint8Array {
-  const writer = new ByteWriter();
-  writer.u8(KINDS.indexOf(message.kind) + 1);
-  writer.u48(message.attempt);
-  if (message.kind === "read" || message.kind === "data") writer.u32(message.part);
-  if (message.kind === "data") writer.raw(message.bytes);
-  if (message.kind === "status") writer.u8(STATES.indexOf(message.state));
-  if (message.kind === "offer") {
-    const { offer } = message;
-    writer.u53(offer.index);
-    writer.u32(offer.chunkCount);
-    writer.u53(offer.bytes);
-    writer.u32(offer.keyCount);
-    writer.u53(offer.keyBytes);
-    writer.raw(offer.manifest);
-  }
-  return writer.take();
+  return encodeWith(MESSAGE, message);
 }
 
 /** Decodes a message, which shares memory with `bytes`. Returns undefined if they are malformed. */
 export function decodeBackupMessage(bytes: Uint8Array): BackupMessage | undefined {
-  const reader = new ByteReader(bytes);
-  const kind = KINDS[reader.u8() - 1];
-  const message = kind === undefined ? undefined : readFields(reader, kind, reader.u48());
-  return reader.ok && reader.remaining === 0 ? message : undefined;
-}
-
-function readFields(
-  reader: ByteReader,
-  kind: BackupMessage["kind"],
-  attempt: number,
-): BackupMessage | undefined {
-  switch (kind) {
-    case "prepare":
-    case "poll":
-    case "renew":
-    case "release":
-      return { kind, attempt };
-    case "read":
-      return { kind, attempt, part: reader.u32() };
-    case "data":
-      return { kind, attempt, part: reader.u32(), bytes: reader.raw(reader.remaining) };
-    case "status": {
-      const state = STATES[reader.u8()];
-      return state === undefined ? undefined : { kind, attempt, state };
-    }
-    case "offer": {
-      const index = logIndex(reader.u53());
-      const chunks = { chunkCount: reader.u32(), bytes: reader.u53() };
-      const keys = { keyCount: reader.u32(), keyBytes: reader.u53() };
-      const manifest = reader.raw(reader.remaining);
-      return { kind, attempt, offer: { index, manifest, ...chunks, ...keys } };
-    }
-  }
+  return decodeWith(MESSAGE, bytes);
 }

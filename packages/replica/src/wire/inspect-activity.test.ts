@@ -3,12 +3,7 @@ import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { ACTIVE_LIMITS, type InspectResult } from "../api/inspect-query.ts";
-import {
-  decodeInspectQuery,
-  decodeInspectResult,
-  encodeInspectQuery,
-  encodeInspectResult,
-} from "./inspect.ts";
+import { INSPECT_QUERY, INSPECT_RESULT } from "./inspect.ts";
 
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
 const PLAIN = {
@@ -40,16 +35,16 @@ const HISTORY: InspectResult = {
 
 function bytesOf(result: InspectResult): Uint8Array {
   const writer = new ByteWriter();
-  encodeInspectResult(writer, result);
+  INSPECT_RESULT.write(writer, result);
   return writer.take();
 }
 
 test.each([ACTIVE, HISTORY])("a $kind result is decoded, and no prefix of it is", (result) => {
   const bytes = bytesOf(result);
-  expect(decodeInspectResult(new ByteReader(bytes))).toEqual(result);
+  expect(INSPECT_RESULT.read(new ByteReader(bytes))).toEqual(result);
   for (let length = 1; length < bytes.length; length++) {
     const reader = new ByteReader(bytes.subarray(0, length));
-    expect(decodeInspectResult(reader) !== undefined && reader.ok).toBe(false);
+    expect(INSPECT_RESULT.read(reader) !== undefined && reader.ok).toBe(false);
   }
 });
 
@@ -62,6 +57,6 @@ test("the activity precedes the unchanged bytes of the statistics", () => {
 test.each([0, queueId(7)] as const)("a history query for queue %d is decoded", (id) => {
   const query = { kind: "history", queueId: id } as const;
   const writer = new ByteWriter();
-  encodeInspectQuery(writer, query);
-  expect(decodeInspectQuery(new ByteReader(writer.take()))).toEqual(query);
+  INSPECT_QUERY.write(writer, query);
+  expect(INSPECT_QUERY.read(new ByteReader(writer.take()))).toEqual(query);
 });

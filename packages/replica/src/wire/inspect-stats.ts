@@ -1,0 +1,102 @@
+/** The wire format of the result of a query for queue statistics. Its tags say which optional parts it has. */
+import type { ByteReader, ByteWriter, FieldCodecs } from "@kqueuey/base";
+import { groupId, list, mapped, struct, text, u16, u32, u48, zeroAs } from "@kqueuey/base";
+import { queueId } from "@kqueuey/queue";
+import type {
+  Expired,
+  GroupDetails,
+  InspectResult,
+  PartitionStatsRow,
+  QueueStatsRow,
+} from "../api/inspect-query.ts";
+import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
+import { ACTIVITY } from "./inspect-activity.ts";
+
+type StatsResult = Extract<InspectResult, { kind: "stats" }>;
+
+const STATS = 3;
+/** A result of statistics that is followed by the details of its group. */
+const STATS_WITH_DETAILS = 4;
+/** From feature level 5, the activity of a group precedes a result of statistics. */
+const STATS_WITH_ACTIVITY = 17;
+
+/** The tags with which a result of statistics can begin. */
+export const STATS_TAGS: readonly number[] = [STATS, STATS_WITH_DETAILS, STATS_WITH_ACTIVITY];
+
+const COUNT_FIELDS: FieldCodecs<StatsResult["total"]> = {
+  available: u48,
+  inFlight: u48,
+  delayed: u48,
+  // The time is negative for a message that was moved here from before this cluster's time began.
+  oldestSecond: optionalTime((second) => Math.max(0, second)),
+  sent: u48,
+  received: u48,
+  deleted: u48,
+  waiting: u32,
+};
+const ROW_FIELDS: FieldCodecs<QueueStatsRow> = {
+  id: QUEUE_ID,
+  name: text,
+  deadLetterQueue: zeroAs(0, u48, queueId),
+  ...COUNT_FIELDS,
+};
+const PAGE = struct<Omit<StatsResult, "kind" | "details" | "activity">>({
+  found: u32,
+  queueCount: u32,
+  total: struct(COUNT_FIELDS),
+  queues: list(u16, struct(ROW_FIELDS)),
+});
+
+const EXPIRED_FIELDS: FieldCodecs<Expired> = { count: u48, lastAtMs: u48 };
+const DETAILS = struct<Omit<GroupDetails, "partitions" | "partitionedQueues">>({
+  dataGroups: list(u16, mapped(u16, groupId, Number)),
+  expiries: list(u16, struct({ id: QUEUE_ID, ...EXPIRED_FIELDS })),
+  expired: struct(EXPIRED_FIELDS),
+  moveSources: list(u16, text),
+});
+const PARTITIONS = list(u32, struct<PartitionStatsRow>({ parent: QUEUE_ID, ...ROW_FIELDS }));
+
+/** Encodes a result of statistics, including its tags. */
+export function writeStatsResult(writer: ByteWriter, result: StatsResult): void {
+  if (result.activity !== undefined) {
+    writer.u8(STATS_WITH_ACTIVITY);
+    ACTIVITY.write(writer, result.activity);
+  }
+  writer.u8(result.details === undefined ? STATS : STATS_WITH_DETAILS);
+  PAGE.write(writer, result);
+  if (result.details !== undefined) writeDetails(writer, result.details);
+}
+
+/** Decodes a result of statistics. The result is valid only if it is defined and `reader.ok` is true. */
+export function readStatsResult(reader: ByteReader): StatsResult | undefined {
+  const firstTag = reader.u8();
+  const activity = firstTag === STATS_WITH_ACTIVITY ? ACTIVITY.read(reader) : undefined;
+  const tag = firstTag === STATS_WITH_ACTIVITY ? reader.u8() : firstTag;
+  if (tag !== STATS && tag !== STATS_WITH_DETAILS) return undefined;
+  const page = PAGE.read(reader);
+  const details = tag === STATS_WITH_DETAILS ? readDetails(reader) : undefined;
+  return (
+    page && { kind: "stats", ...page, ...(details && { details }), ...(activity && { activity }) }
+  );
+}
+
+/** The fields for partitions are the last of a frame, and are present only if there are any. */
+function writeDetails(writer: ByteWriter, details: GroupDetails): void {
+  DETAILS.write(writer, details);
+  const { partitions = [], partitionedQueues = 0 } = details;
+  if (partitions.length + partitionedQueues === 0) return;
+  writer.u32(partitionedQueues);
+  PARTITIONS.write(writer, partitions);
+}
+
+function readDetails(reader: ByteReader): GroupDetails | undefined {
+  const details = DETAILS.read(reader);
+  if (details === undefined || reader.remaining === 0) return details;
+  const partitionedQueues = reader.u32();
+  const partitions = PARTITIONS.read(reader) ?? [];
+  return {
+    ...details,
+    ...(partitions.length > 0 && { partitions }),
+    ...(partitionedQueues > 0 && { partitionedQueues }),
+  };
+}
