@@ -12,6 +12,37 @@ export {
 export { CLUSTER_HEADER, isDowngrade, NO_IDENTITY, NODE_HEADER } from "./addressing.ts";
 export type { AdminMethod, AdminRequest, AdminResponse, AdminRoute } from "./admin-routes.ts";
 export { adminRouteOf, httpError, KEY_PAGE_MAX, readAdminRoute } from "./admin-routes.ts";
+export { differingAttributes } from "./attribute-comparison.ts";
+export type { JobFields, LimitFields, RateFields, RetryFields } from "./attribute-defaults.ts";
+export {
+  effectiveJobAttributes,
+  FAIRNESS_DEFAULTS,
+  FIFO_DEFAULTS,
+  QUEUE_ATTRIBUTE_DEFAULTS,
+  RETRY_DEFAULTS,
+  rateWithDefaults,
+  retryWithDefaults,
+} from "./attribute-defaults.ts";
+export type {
+  Attribute,
+  BasicScalar,
+  JobScalar,
+  OptionalScalars,
+  ScalarAttribute,
+  ScalarValues,
+} from "./attribute-lists.ts";
+export {
+  ATTRIBUTES,
+  BASIC_SCALARS,
+  excludedAttributes,
+  JOB_ATTRIBUTES,
+  JOB_SCALARS,
+  mapScalars,
+  PARTITIONS_ATTRIBUTE,
+  protoNameOf,
+  rangeWhenOn,
+  SCALAR_ATTRIBUTES,
+} from "./attribute-lists.ts";
 export type { Backlog } from "./backlog.ts";
 export {
   BACKLOGS_EXAMINED_MAX,
@@ -61,7 +92,6 @@ export type { Limits, Range } from "./limits.ts";
 export {
   describeOutOfRange,
   isWithin,
-  QUEUE_ATTRIBUTE_DEFAULTS,
   RELAXED_LIMITS,
   REQUEST_ID_BYTES,
   REQUEST_ID_WINDOW_MS,
@@ -84,6 +114,10 @@ export {
   parseRateText,
   parseSizeText,
 } from "./quantities.ts";
+export type { AttributeName, JobAttributeName } from "./queue-attributes.ts";
+export { QUEUE_ATTRIBUTES } from "./queue-attributes.ts";
+export type { QueueFeature, QueueKind } from "./queue-features.ts";
+export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";

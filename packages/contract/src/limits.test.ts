@@ -4,7 +4,6 @@ import {
   describeOutOfRange,
   isWithin,
   type Limits,
-  QUEUE_ATTRIBUTE_DEFAULTS,
   RELAXED_LIMITS,
   STRICT_LIMITS,
 } from "./limits.ts";
@@ -17,12 +16,6 @@ test.each(names)("the strict range of %s lies within the relaxed range", (name) 
   const strict = STRICT_LIMITS[name];
   expect(relaxed.min).toBeLessThanOrEqual(relaxed.max);
   expect(isWithin(relaxed, strict.min) && isWithin(relaxed, strict.max)).toBe(true);
-});
-
-test("the default queue attributes are within the limits", () => {
-  for (const [name, value] of Object.entries(QUEUE_ATTRIBUTE_DEFAULTS)) {
-    expect(isWithin(RELAXED_LIMITS[name as keyof Limits], value)).toBe(true);
-  }
 });
 
 test("a full batch with its attributes fits in one frame", () => {

@@ -89,21 +89,6 @@ export const STRICT_LIMITS: Limits = {
   moveMessagesPerSecond: { min: 1, max: 500 },
 };
 
-/** The default attributes of a new queue. */
-export const QUEUE_ATTRIBUTE_DEFAULTS: {
-  readonly visibilityTimeoutMs: number;
-  readonly delayMs: number;
-  readonly retentionMs: number;
-  readonly maximumMessageBytes: number;
-  readonly receiveWaitMs: number;
-} = {
-  visibilityTimeoutMs: 30_000,
-  delayMs: 0,
-  retentionMs: 345_600_000,
-  maximumMessageBytes: 1_048_576,
-  receiveWaitMs: 0,
-};
-
 /**
  * Minimum time in ms for which the cluster deduplicates a request id, unless its cap on stored ids is reached first.
  */

@@ -1,0 +1,105 @@
+/** The defaults of queue attributes and of their parts, and the job attributes that result from applying them. */
+import {
+  BASIC_SCALARS,
+  type BasicScalar,
+  JOB_SCALARS,
+  type JobScalar,
+  mapScalars,
+  type OptionalScalars,
+  type ScalarValues,
+} from "./attribute-lists.ts";
+
+/** A retry policy. An `initialMs` of 0 removes the policy. A `maxMs` or `factor` of 0 selects the default. */
+export interface RetryFields {
+  readonly initialMs: number;
+  readonly maxMs?: number | undefined;
+  readonly factor?: number | undefined;
+  readonly jitterPercent?: number | undefined;
+}
+
+/** At most `count` deliveries per `perMs`. A `perMs` or `burst` of 0 selects the default. */
+export interface RateFields {
+  readonly count: number;
+  readonly perMs?: number | undefined;
+  readonly burst?: number | undefined;
+}
+
+/** A limit on deliveries. It replaces the whole previous limit, and an empty one removes it. */
+export interface LimitFields {
+  readonly inFlight?: number | undefined;
+  readonly rate?: RateFields | undefined;
+}
+
+/**
+ * Job attributes in the shape of their protobuf message, which is itself of this type. In a change, an undefined field
+ * keeps its value, and an empty value, 0 or false turns its feature off.
+ */
+export interface JobFields extends OptionalScalars<JobScalar> {
+  readonly retry?: RetryFields | undefined;
+  readonly limit?: LimitFields | undefined;
+  readonly groupLimit?: LimitFields | undefined;
+  /** Replaces all overrides. An empty limit exempts its group from `groupLimit`. */
+  readonly groupOverrides?: { readonly groups: Readonly<Record<string, LimitFields>> } | undefined;
+}
+
+/** Job attributes in the form that the client reports. Attributes with the same effect are equal in this form. */
+type EffectiveJobAttributes = Omit<JobFields, "groupOverrides"> & {
+  readonly groupOverrides?: Readonly<Record<string, LimitFields>>;
+};
+
+/** The default attributes of a new queue. */
+export const QUEUE_ATTRIBUTE_DEFAULTS: ScalarValues<BasicScalar> = mapScalars(
+  BASIC_SCALARS,
+  (row) => row.default,
+);
+/** The settings of a FIFO queue that is created without any. */
+export const FIFO_DEFAULTS = {
+  deduplicationScope: "queue",
+  contentBasedDeduplication: false,
+} as const;
+/** The fairness thresholds that apply to a queue without its own. */
+export const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
+/** The defaults of a retry policy. A longer first delay also raises the default of `maxMs`. */
+export const RETRY_DEFAULTS = { maxMs: 3_600_000, factor: 2, jitterPercent: 20 } as const;
+
+/** Fills in the parts of a retry policy that are not set. */
+export function retryWithDefaults(retry: RetryFields): Record<keyof RetryFields, number> {
+  const { initialMs, maxMs = 0, factor = 0, jitterPercent = RETRY_DEFAULTS.jitterPercent } = retry;
+  return {
+    initialMs,
+    maxMs: maxMs === 0 ? Math.max(initialMs, RETRY_DEFAULTS.maxMs) : maxMs,
+    factor: factor === 0 ? RETRY_DEFAULTS.factor : factor,
+    jitterPercent,
+  };
+}
+
+/** Fills in the parts of a rate that are not set: a period of one second, and a burst of one second's worth. */
+export function rateWithDefaults(rate: RateFields): Record<keyof RateFields, number> {
+  const { count, perMs: givenPerMs = 0, burst = 0 } = rate;
+  const perMs = givenPerMs === 0 ? 1_000 : givenPerMs;
+  const perSecond = Math.floor((count * 1_000) / perMs);
+  return { count, perMs, burst: burst === 0 ? Math.max(1, perSecond) : burst };
+}
+
+/** Fills in the defaults of valid job attributes, and leaves out the attributes that are off. */
+export function effectiveJobAttributes(jobs: JobFields = {}): EffectiveJobAttributes {
+  const { retry, limit = {}, groupLimit = {} } = jobs;
+  const groups = Object.entries(jobs.groupOverrides?.groups ?? {}).map(
+    ([group, each]) => [group, effectiveLimit(each)] as const,
+  );
+  return {
+    ...(retry !== undefined && retry.initialMs > 0 && { retry: retryWithDefaults(retry) }),
+    ...(isLimiting(limit) && { limit: effectiveLimit(limit) }),
+    ...(isLimiting(groupLimit) && { groupLimit: effectiveLimit(groupLimit) }),
+    ...(groups.length > 0 && { groupOverrides: Object.fromEntries(groups) }),
+    ...mapScalars(JOB_SCALARS, ({ name, off }) => (jobs[name] === off ? undefined : jobs[name])),
+  };
+}
+
+function isLimiting({ inFlight = 0, rate }: LimitFields): boolean {
+  return inFlight > 0 || rate !== undefined;
+}
+
+function effectiveLimit({ inFlight = 0, rate }: LimitFields): LimitFields {
+  return { ...(inFlight > 0 && { inFlight }), ...(rate && { rate: rateWithDefaults(rate) }) };
+}
