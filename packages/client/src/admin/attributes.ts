@@ -2,13 +2,17 @@
 import { create } from "@bufbuild/protobuf";
 import {
   type QueueAttributes as AttributesMessage,
+  BASIC_SCALARS,
+  effectiveJobAttributes,
   type Fairness as FairnessMessage,
+  FIFO_DEFAULTS,
   type FifoAttributes as FifoMessage,
   isFifoQueueName,
   isRecord,
   KQueueyError,
+  mapScalars,
+  PARTITIONS_ATTRIBUTE,
   parseQueueName,
-  QUEUE_ATTRIBUTE_DEFAULTS,
   QueueAttributesSchema,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
@@ -19,12 +23,7 @@ import type {
   QueueAttributes,
   WantedQueueAttributes,
 } from "../api/client-types.ts";
-import {
-  checkJobAttributes,
-  JOB_ATTRIBUTES,
-  jobAttributesMessage,
-  jobAttributesOf,
-} from "../jobs/job-attributes.ts";
+import { checkJobAttributes, JOB_RULES, jobAttributesMessage } from "../jobs/job-attributes.ts";
 import {
   checkValues,
   integerInRange,
@@ -37,14 +36,9 @@ import { warnUnknownOptions } from "../validation/unknown-options.ts";
 
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
 
-const NUMBERS: Rules = {
-  visibilityTimeoutMs: integerInRange(RELAXED_LIMITS.visibilityTimeoutMs),
-  delayMs: integerInRange(RELAXED_LIMITS.delayMs),
-  retentionMs: integerInRange(RELAXED_LIMITS.retentionMs),
-  maximumMessageBytes: integerInRange(RELAXED_LIMITS.maximumMessageBytes),
-  receiveWaitMs: integerInRange(RELAXED_LIMITS.receiveWaitMs),
-  partitions: integerInRange(RELAXED_LIMITS.partitions),
-};
+const NUMBERS: Rules = Object.fromEntries(
+  [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE].map(({ name, range }) => [name, integerInRange(range)]),
+);
 const FIFO: Rules = {
   deduplicationScope: oneOf("queue", "messageGroup"),
   contentBasedDeduplication: oneOf(true, false),
@@ -69,22 +63,14 @@ export const BASIC_ATTRIBUTE_NAMES: readonly string[] = [
   ...Object.keys(NUMBERS),
   ...Object.keys(OBJECTS),
 ];
-const ATTRIBUTE_NAMES: readonly string[] = [
-  ...BASIC_ATTRIBUTE_NAMES,
-  ...Object.keys(JOB_ATTRIBUTES),
-];
-
-const FIFO_DEFAULTS: FifoAttributes = {
-  deduplicationScope: "queue",
-  contentBasedDeduplication: false,
-};
+const ATTRIBUTE_NAMES: readonly string[] = [...BASIC_ATTRIBUTE_NAMES, ...Object.keys(JOB_RULES)];
 
 /** Throws INVALID_ATTRIBUTE if `attributes` has a property that is not a queue attribute, or not of its type. */
 export function rejectUnknownAttributes(attributes: unknown): void {
   if (!isRecord(attributes)) return;
   const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
   if (unknown === undefined) {
-    checkValues(normalise(attributes, JOB_ATTRIBUTES), JOB_ATTRIBUTES, CODE);
+    checkValues(normalise(attributes, JOB_RULES), JOB_RULES, CODE);
     return;
   }
   const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
@@ -103,7 +89,7 @@ export function checkAttributes<Attributes extends object>(
     const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
     throw invalidValue("attributes", given, expected, CODE.code);
   }
-  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_ATTRIBUTES });
+  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_RULES });
   const attributes = normalise(given, NUMBERS);
   checkValues(attributes, NUMBERS, CODE);
   const objects = checkJobAttributes(given);
@@ -130,14 +116,13 @@ function checkObject(name: string, given: Readonly<Record<string, unknown>>): ob
 /** Converts new or changed attributes to their protobuf message. */
 export function attributesMessage(attributes: WantedQueueAttributes): AttributesMessage {
   const { deadLetter, fifo, fairness, partitions, ...numbers } = attributes;
-  const jobs = jobAttributesMessage(attributes);
   return create(QueueAttributesSchema, {
     ...numbers,
-    jobs,
-    ...(deadLetter === undefined || deadLetter === null ? {} : { deadLetter }),
-    ...(fifo === undefined ? {} : { fifo }),
-    ...(fairness === undefined ? {} : { fairness }),
-    ...(partitions === undefined ? {} : { partitions }),
+    deadLetter: deadLetter ?? undefined,
+    fifo,
+    fairness,
+    partitions,
+    jobs: jobAttributesMessage(attributes),
   });
 }
 
@@ -152,14 +137,9 @@ export function newAttributesMessage(
 
 /** Converts a protobuf message to the public attributes, filling in defaults. */
 export function attributesOf(message: AttributesMessage | undefined): QueueAttributes {
-  const defaults = QUEUE_ATTRIBUTE_DEFAULTS;
   const deadLetter = message?.deadLetter;
   return {
-    visibilityTimeoutMs: message?.visibilityTimeoutMs ?? defaults.visibilityTimeoutMs,
-    delayMs: message?.delayMs ?? defaults.delayMs,
-    retentionMs: message?.retentionMs ?? defaults.retentionMs,
-    maximumMessageBytes: message?.maximumMessageBytes ?? defaults.maximumMessageBytes,
-    receiveWaitMs: message?.receiveWaitMs ?? defaults.receiveWaitMs,
+    ...mapScalars(BASIC_SCALARS, (row) => message?.[row.name] ?? row.default),
     deadLetter:
       deadLetter === undefined
         ? undefined
@@ -167,7 +147,7 @@ export function attributesOf(message: AttributesMessage | undefined): QueueAttri
     fifo: message?.fifo === undefined ? undefined : fifoOf(message.fifo),
     fairness: fairnessOf(message?.fairness),
     ...(message?.partitions === undefined ? {} : { partitions: message.partitions }),
-    ...jobAttributesOf(message?.jobs),
+    ...effectiveJobAttributes(message?.jobs),
   };
 }
 

@@ -2,8 +2,12 @@
  * Implements `ensureQueue`, which idempotently creates or updates a queue. It starts with a read, which costs the
  * cluster no write, so every process of a deployment can call it at startup.
  */
-import { isDeepStrictEqual } from "node:util";
-import { KQueueyError } from "@kqueuey/contract";
+import {
+  differingAttributes,
+  FAIRNESS_DEFAULTS,
+  KQueueyError,
+  PARTITIONS_ATTRIBUTE,
+} from "@kqueuey/contract";
 import type {
   EnsuredQueue,
   EnsureQueueOptions,
@@ -14,11 +18,8 @@ import type {
 } from "../api/client-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import { JOB_ATTRIBUTES, jobAttributesMessage, jobAttributesOf } from "../jobs/job-attributes.ts";
+import { jobAttributesMessage } from "../jobs/job-attributes.ts";
 import type { Admin } from "./admin.ts";
-
-/** The fairness thresholds that apply to a queue without its own. */
-const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
 /** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
 interface EnsureQueueDeps {
@@ -96,32 +97,10 @@ function differences(
       { details: { queue, attribute: "fifo.deduplicationScope" } },
     );
   }
-  // The conversion fills in the defaults and drops what is turned off, as in a description.
-  const wantedJobs: Readonly<Record<string, unknown>> = {
-    ...jobAttributesOf(jobAttributesMessage(wanted)),
-  };
-  const entries = Object.entries(wanted).filter(([name, value]) => {
-    if (value === undefined) return false;
-    const current = attributeOf(has, name);
-    if (name in JOB_ATTRIBUTES) return !isDeepStrictEqual(current, wantedJobs[name]);
-    return value === null ? current !== undefined : !isSame(current, value);
-  });
-  return Object.fromEntries(entries);
-}
-
-function attributeOf(has: QueueAttributes, name: string): unknown {
-  const values: Readonly<Record<string, unknown>> = {
-    ...has,
-    fairness: has.fairness ?? FAIRNESS_DEFAULTS,
-    partitions: has.partitions ?? 1,
-  };
-  return values[name];
-}
-
-/** Compares attribute values, which are numbers or flat objects. */
-function isSame(current: unknown, value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return current === value;
-  if (typeof current !== "object" || current === null) return false;
-  const has = new Map<string, unknown>(Object.entries(current));
-  return Object.entries(value).every(([name, part]) => has.get(name) === part);
+  const { fairness = FAIRNESS_DEFAULTS, partitions = PARTITIONS_ATTRIBUTE.default } = has;
+  const differing: readonly string[] = differingAttributes(
+    { ...has, fairness, partitions, jobs: jobAttributesMessage(has) },
+    { ...wanted, jobs: jobAttributesMessage(wanted) },
+  );
+  return Object.fromEntries(Object.entries(wanted).filter(([name]) => differing.includes(name)));
 }

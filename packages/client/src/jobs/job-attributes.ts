@@ -1,12 +1,15 @@
-/** Validates the job control attributes of a queue and converts them between the public types and protobuf. */
+/** Validates the job control attributes of a queue and converts them to their protobuf message. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type JobAttributes as AttributesMessage,
   isRecord,
   JOB_LIMITS,
+  JOB_SCALARS,
   JobAttributesSchema,
-  type Limit as LimitMessage,
+  type JobScalar,
   type LimitSchema,
+  mapScalars,
+  retryWithDefaults,
 } from "@kqueuey/contract";
 import type {
   JobAttributeChanges,
@@ -31,7 +34,6 @@ import {
 import { warnOnce } from "../validation/unknown-options.ts";
 
 const CODE = "INVALID_ATTRIBUTE";
-const RETRY_MAX_DEFAULT_MS = 3_600_000;
 
 const isObjectLike =
   (example: string): Rule =>
@@ -41,15 +43,16 @@ const isLimit = isObjectLike("{ inFlight: 5, rate: { count: 10, perMs: 1000 } }"
 const isRetryDelay = integerInRange({ min: 1, max: JOB_LIMITS.retryDelayMs.max });
 
 /** The rules for the job attributes themselves. The properties of those that are objects are checked separately. */
-export const JOB_ATTRIBUTES: RulesOf<JobAttributes> = {
+export const JOB_RULES: Rules = {
   retry: isObjectLike("{ initialMs: 1000, maxMs: 3600000 }"),
   limit: isLimit,
   groupLimit: isLimit,
   groupOverrides: isObjectLike('{ "customer-7": { inFlight: 20 } }'),
-  maxMessages: integerInRange(JOB_LIMITS.maxMessages),
-  deadLetterExpired: oneOf(true, false),
-  strictPriority: oneOf(true, false),
-};
+  ...Object.fromEntries(JOB_SCALARS.map((row) => [row.name, ruleOf(row)])),
+} satisfies RulesOf<Omit<JobAttributes, JobScalar["name"]>>;
+const NUMBER_NAMES: ReadonlySet<string> = new Set(
+  JOB_SCALARS.filter(({ type }) => type !== "flag").map(({ name }) => name),
+);
 const RETRY: RulesOf<RetryPolicy> = {
   initialMs: isRetryDelay,
   maxMs: isRetryDelay,
@@ -67,14 +70,14 @@ const RATE: RulesOf<Rate> = {
 export function checkJobAttributes(
   given: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> {
-  const values = normalise(given, JOB_ATTRIBUTES);
+  const values = normalise(given, JOB_RULES);
   const checked: Record<string, unknown> = {};
-  for (const [name, rule] of Object.entries(JOB_ATTRIBUTES)) {
+  for (const [name, rule] of Object.entries(JOB_RULES)) {
     const value = values[name];
     const expected = value === undefined ? undefined : rule(value);
     if (given[name] === null) checked[name] = null;
     else if (expected === undefined) checked[name] = checkAttribute(name, value);
-    else if (name === "maxMessages" && typeof value === "number")
+    else if (NUMBER_NAMES.has(name) && typeof value === "number")
       throw invalidValue(name, value, expected, CODE);
     else {
       // Releases before 0.5.0 ignored these names, so a value of another type is the program's own property.
@@ -83,6 +86,12 @@ export function checkJobAttributes(
     }
   }
   return checked;
+}
+
+function ruleOf(row: JobScalar): Rule {
+  if (row.type === "flag") return oneOf(true, false);
+  const isInRange = integerInRange(row.range);
+  return (value) => (value === row.off ? undefined : isInRange(value));
 }
 
 function checkAttribute(name: string, value: unknown): unknown {
@@ -131,59 +140,24 @@ function checkProperties(
 /** Converts changed attributes to their protobuf message. Returns undefined if no job attribute is set. */
 export function jobAttributesMessage(changes: JobAttributeChanges): AttributesMessage | undefined {
   const { retry, limit, groupLimit, groupOverrides } = changes;
-  const { maxMessages, deadLetterExpired, strictPriority } = changes;
   const init = {
-    ...(retry === undefined ? {} : { retry: retry === null ? {} : retryWithDefaults(retry) }),
-    ...(limit === undefined ? {} : { limit: limitInit(limit) }),
-    ...(groupLimit === undefined ? {} : { groupLimit: limitInit(groupLimit) }),
-    ...(groupOverrides === undefined
-      ? {}
-      : { groupOverrides: { groups: mapValues(groupOverrides ?? {}, limitInit) } }),
-    ...(maxMessages === undefined ? {} : { maxMessages: maxMessages ?? 0 }),
-    ...(deadLetterExpired === undefined ? {} : { deadLetterExpired: deadLetterExpired ?? false }),
-    ...(strictPriority === undefined ? {} : { strictPriority: strictPriority ?? false }),
+    retry: retry === null ? {} : retry && retryWithDefaults(retry),
+    limit: limit === undefined ? undefined : limitInit(limit),
+    groupLimit: groupLimit === undefined ? undefined : limitInit(groupLimit),
+    groupOverrides:
+      groupOverrides === null
+        ? {}
+        : groupOverrides && { groups: mapValues(groupOverrides, limitInit) },
+    ...mapScalars(JOB_SCALARS, ({ name, off }) => (changes[name] === null ? off : changes[name])),
   };
-  return Object.keys(init).length === 0 ? undefined : create(JobAttributesSchema, init);
-}
-
-function retryWithDefaults(retry: RetryPolicy): Record<keyof RetryPolicy, number> {
-  const { initialMs, factor = 2, jitterPercent = 20 } = retry;
-  const maxMs = retry.maxMs ?? Math.max(initialMs, RETRY_MAX_DEFAULT_MS);
-  return { initialMs, maxMs, factor, jitterPercent };
+  const isEmpty = Object.values(init).every((value) => value === undefined);
+  return isEmpty ? undefined : create(JobAttributesSchema, init);
 }
 
 function limitInit(limit: Limit | null): MessageInitShape<typeof LimitSchema> {
   const { inFlight = 0, rate } = limit ?? {};
   if (rate === undefined) return { inFlight };
   return { inFlight, rate: { count: rate.count, perMs: rate.perMs ?? 0, burst: rate.burst ?? 0 } };
-}
-
-/** Converts a protobuf message to the public attributes. Features that are off are left out. */
-export function jobAttributesOf(message: AttributesMessage | undefined): JobAttributes {
-  if (message === undefined) return {};
-  const { retry, limit, groupLimit, maxMessages = 0 } = message;
-  const groups = message.groupOverrides?.groups ?? {};
-  return {
-    ...(retry === undefined || retry.initialMs === 0 ? {} : { retry: retryWithDefaults(retry) }),
-    ...(limitsAnything(limit) ? { limit: limitOf(limit) } : {}),
-    ...(limitsAnything(groupLimit) ? { groupLimit: limitOf(groupLimit) } : {}),
-    ...(Object.keys(groups).length === 0 ? {} : { groupOverrides: mapValues(groups, limitOf) }),
-    ...(maxMessages === 0 ? {} : { maxMessages }),
-    ...(message.deadLetterExpired === true ? { deadLetterExpired: true } : {}),
-    ...(message.strictPriority === true ? { strictPriority: true } : {}),
-  };
-}
-
-function limitsAnything(limit: LimitMessage | undefined): limit is LimitMessage {
-  return limit !== undefined && (limit.inFlight > 0 || limit.rate !== undefined);
-}
-
-function limitOf({ inFlight, rate }: LimitMessage): Limit {
-  const limit = inFlight === 0 ? {} : { inFlight };
-  if (rate === undefined) return limit;
-  const perMs = rate.perMs || 1_000;
-  const burst = rate.burst || Math.max(1, Math.floor((rate.count * 1_000) / perMs));
-  return { ...limit, rate: { count: rate.count, perMs, burst } };
 }
 
 function mapValues<From, To>(
