@@ -2,13 +2,21 @@
  * Says why a job control feature is unavailable in a cluster or queue. The console uses the reasons only to disable
  * controls: the cluster checks every request again, and it alone knows the rights of the access key.
  */
-import { type DescribeQueueResponse, isFifoQueueName, JOBS_LEVEL } from "@kqueuey/contract";
+import {
+  type DescribeQueueResponse,
+  excludedBy,
+  isFifoQueueName,
+  JOBS_LEVEL,
+  QUEUE_FEATURES,
+  type QueueFeature,
+} from "@kqueuey/contract";
 import { useCluster } from "../api/cluster.ts";
 
-/** The reason why each feature is unavailable in a queue. A feature that is available has no reason. */
-export type QueueRestrictions = Readonly<
-  Record<"priority" | "slot" | "limits" | "maxMessages" | "schedules", string | undefined>
->;
+/** The features that the console words differently from the errors of the API. */
+const NOUNS: Partial<Record<QueueFeature, string>> = {
+  limits: "rate or concurrency limits",
+  maxLength: "a maximum length",
+};
 
 /** Returns the reason why the cluster offers no job control at all. A level that is not known yet disables nothing. */
 export function whyNoJobControl(level: number | undefined): string | undefined {
@@ -21,17 +29,18 @@ export function useWhyNoJobControl(): string | undefined {
   return whyNoJobControl(useCluster().value?.level);
 }
 
-/** Returns the features that the type of a queue rules out. */
-export function restrictionsOf({ queue, partitions }: DescribeQueueResponse): QueueRestrictions {
-  const unlessStandard = (feature: string): string | undefined =>
-    isFifoQueueName(queue) ? `A FIFO queue delivers in order, so it has no ${feature}.` : undefined;
-  const unlessWhole = (feature: string): string | undefined =>
-    partitions.length > 0 ? `A partitioned queue cannot have ${feature}.` : undefined;
-  return {
-    priority: unlessStandard("priorities"),
-    slot: unlessStandard("slots") ?? unlessWhole("slots"),
-    limits: unlessWhole("rate or concurrency limits"),
-    maxMessages: unlessWhole("a maximum length"),
-    schedules: unlessWhole("schedules"),
-  };
+/** Returns the reason why the kind of a queue rules out a feature, or undefined if the queue can have it. */
+export function whyUnavailable(
+  feature: QueueFeature,
+  { queue, partitions }: DescribeQueueResponse,
+): string | undefined {
+  const kind = excludedBy(feature, {
+    isFifo: isFifoQueueName(queue),
+    isPartitioned: partitions.length > 0,
+  });
+  if (kind === undefined) return undefined;
+  const noun = NOUNS[feature] ?? QUEUE_FEATURES[feature].noun;
+  return kind === "fifo"
+    ? `A FIFO queue delivers in order, so it has no ${noun}.`
+    : `A ${kind} queue cannot have ${noun}.`;
 }

@@ -1,8 +1,15 @@
 /** The form fields for the job control attributes of a queue. `jobChangesIn` reads them. */
-import type { DescribeQueueResponse, JobAttributes, Limit } from "@kqueuey/contract";
+import {
+  type DescribeQueueResponse,
+  JOB_SCALARS,
+  type JobAttributes,
+  type Limit,
+  RETRY_DEFAULTS,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { Check, Duration, Field, FieldGroup } from "../components/form.tsx";
-import { restrictionsOf } from "./availability.ts";
+import { Duration, Field, FieldGroup } from "../components/form.tsx";
+import { ScalarField } from "../components/scalar-attribute.tsx";
+import { whyUnavailable } from "./availability.ts";
 import { overridesText, textsOf } from "./limit-text.ts";
 
 /** Renders the fields with the queue's current attributes. An empty field turns its feature off. */
@@ -12,8 +19,7 @@ export function JobAttributeFields({
   readonly description: DescribeQueueResponse;
 }): ReactNode {
   const { jobs, deadLetter } = description.attributes ?? {};
-  const { limits, maxMessages, priority } = restrictionsOf(description);
-  const expiryHint = "Otherwise a message is deleted when its time to live ends.";
+  const limits = whyUnavailable("limits", description);
   return (
     <>
       <RetryFields retry={jobs?.retry} />
@@ -22,27 +28,19 @@ export function JobAttributeFields({
       ) : (
         <FieldGroup legend="Limits" hint={limits} />
       )}
-      <Field label="Maximum length" hint={maxMessages ?? "A full queue refuses sends."}>
-        <input
-          name="max-messages"
-          inputMode="numeric"
-          defaultValue={jobs?.maxMessages}
-          disabled={maxMessages !== undefined}
-        />
-      </Field>
-      <Check
-        name="deadLetterExpired"
-        label="Dead-letter expired messages"
-        hint={deadLetter === undefined ? "This needs a dead-letter queue." : expiryHint}
-        isChecked={jobs?.deadLetterExpired === true}
-      />
-      <Check
-        name="strictPriority"
-        label="Strict priority order"
-        hint={priority ?? "Otherwise every tenth delivery is the oldest message of any priority."}
-        isChecked={jobs?.strictPriority === true}
-        isDisabled={priority !== undefined}
-      />
+      {JOB_SCALARS.map((row) => {
+        const whyNot = row.feature && whyUnavailable(row.feature, description);
+        const lacksTarget = row.name === "deadLetterExpired" && deadLetter === undefined;
+        return (
+          <ScalarField
+            key={row.name}
+            row={row}
+            value={jobs?.[row.name]}
+            hint={lacksTarget ? "This needs a dead-letter queue." : whyNot}
+            isDisabled={whyNot !== undefined}
+          />
+        );
+      })}
     </>
   );
 }
@@ -63,7 +61,7 @@ function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): Rea
           <input
             name="retry-factor"
             inputMode="decimal"
-            placeholder="2"
+            placeholder={String(RETRY_DEFAULTS.factor)}
             defaultValue={retry?.factor}
           />
         </Field>
@@ -71,7 +69,7 @@ function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): Rea
           <input
             name="retry-jitter"
             inputMode="numeric"
-            placeholder="20"
+            placeholder={String(RETRY_DEFAULTS.jitterPercent)}
             defaultValue={retry?.jitterPercent}
           />
         </Field>

@@ -41,7 +41,7 @@ test("a default burst follows an edited rate, and a burst that the user chose st
 });
 
 test("an emptied field turns its job attribute off", () => {
-  const names = ["retry-initial", "limit-rate", "limit-in-flight", "overrides", "max-messages"];
+  const names = ["retry-initial", "limit-rate", "limit-in-flight", "overrides", "maxMessages"];
   expect(changesOf(LIMITED, Object.fromEntries(names.map((name) => [name, ""])))).toEqual({
     retry: { initialMs: 0 },
     limit: { inFlight: 0 },

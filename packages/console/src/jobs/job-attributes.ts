@@ -1,14 +1,18 @@
 /** Describes the job control attributes of a queue, and reads their changes from the settings form. */
-import { JOB_LIMITS, type JobAttributes, type RetryPolicy } from "@kqueuey/contract";
-import { numberIn, optionalDurationIn, textIn, wholeNumberOf } from "../components/form.tsx";
-import { count, exactDuration, plural } from "../text/format.ts";
 import {
-  describeLimit,
-  type LimitValue,
-  overridesText,
-  parseLimit,
-  parseOverrides,
-} from "./limit-text.ts";
+  differingAttributes,
+  JOB_LIMITS,
+  JOB_SCALARS,
+  type JobAttributes,
+  type JobScalar,
+  type OptionalScalars,
+  QUEUE_ATTRIBUTES,
+  type RetryPolicy,
+} from "@kqueuey/contract";
+import { numberIn, optionalDurationIn, textIn, wholeNumberOf } from "../components/form.tsx";
+import { scalarChangesIn, scalarFact } from "../components/scalar-attribute.tsx";
+import { count, exactDuration, plural } from "../text/format.ts";
+import { describeLimit, type LimitValue, parseLimit, parseOverrides } from "./limit-text.ts";
 
 /** A retry policy in a request. A field that is 0 or absent takes its default. */
 interface NewRetryPolicy {
@@ -19,28 +23,34 @@ interface NewRetryPolicy {
 }
 
 /** The attributes that the form changes. */
-export interface JobAttributeChanges {
+export interface JobAttributeChanges extends OptionalScalars<JobScalar> {
   retry?: NewRetryPolicy;
   limit?: LimitValue;
   groupLimit?: LimitValue;
   groupOverrides?: { readonly groups: Record<string, LimitValue> };
-  maxMessages?: number;
-  deadLetterExpired?: boolean;
-  strictPriority?: boolean;
 }
+
+/** The attributes that read better in their own words than with the label of their form field. */
+const OWN_FACTS: Partial<Record<JobScalar["name"], (value: number) => [string, string]>> = {
+  maxMessages: (value) => [QUEUE_ATTRIBUTES.maxMessages.label, plural(value, "message")],
+  deadLetterExpired: () => ["Expired messages", "are dead-lettered"],
+  strictPriority: () => ["Priority order", "strict"],
+};
 
 /** Returns a name and a description for each attribute that is on. */
 export function jobFactsOf(jobs: JobAttributes | undefined): [string, string][] {
-  const { retry, limit, groupLimit, groupOverrides, maxMessages } = jobs ?? {};
+  const { retry, limit, groupLimit, groupOverrides } = jobs ?? {};
   const overrides = Object.keys(groupOverrides?.groups ?? {}).length;
   const facts: [string, string][] = [];
-  if (retry) facts.push(["Retry policy", describeRetry(retry)]);
-  if (limit) facts.push(["Queue limit", describeLimit(limit)]);
-  if (groupLimit) facts.push(["Limit per group", describeLimit(groupLimit)]);
-  if (overrides > 0) facts.push(["Groups with their own limit", count(overrides)]);
-  if (maxMessages) facts.push(["Maximum length", plural(maxMessages, "message")]);
-  if (jobs?.deadLetterExpired) facts.push(["Expired messages", "are dead-lettered"]);
-  if (jobs?.strictPriority) facts.push(["Priority order", "strict"]);
+  if (retry) facts.push([QUEUE_ATTRIBUTES.retry.label, describeRetry(retry)]);
+  if (limit) facts.push([QUEUE_ATTRIBUTES.limit.label, describeLimit(limit)]);
+  if (groupLimit) facts.push([QUEUE_ATTRIBUTES.groupLimit.label, describeLimit(groupLimit)]);
+  if (overrides > 0) facts.push([QUEUE_ATTRIBUTES.groupOverrides.label, count(overrides)]);
+  for (const row of JOB_SCALARS) {
+    const value = jobs?.[row.name] ?? row.off;
+    if (value !== row.off)
+      facts.push(OWN_FACTS[row.name]?.(Number(value)) ?? scalarFact(row, value));
+  }
   return facts;
 }
 
@@ -64,38 +74,25 @@ export function jobChangesIn(form: FormData, now?: JobAttributes): JobAttributeC
   if (retry.initialMs === 0 && now?.retry === undefined && hasDetails) {
     return "A retry policy needs a first delay.";
   }
-  if (!isSameRetry(retry, now?.retry)) changes.retry = retry;
-  const length = textIn(form, "max-messages");
-  const maxMessages = wholeNumberOf(length, "Maximum length", JOB_LIMITS.maxMessages) ?? 0;
-  if (typeof maxMessages === "string") return maxMessages;
-  if (maxMessages !== (now?.maxMessages ?? 0)) changes.maxMessages = maxMessages;
-  for (const name of ["deadLetterExpired", "strictPriority"] as const) {
-    if (form.has(name) !== (now?.[name] ?? false)) changes[name] = form.has(name);
-  }
-  return changes;
+  if (differs(now, { retry })) changes.retry = retry;
+  const scalars = scalarChangesIn(form, JOB_SCALARS, now);
+  return typeof scalars === "string" ? scalars : { ...changes, ...scalars };
 }
-
-const LIMITS = [
-  ["limit", "Queue limit"],
-  ["groupLimit", "Limit per group"],
-] as const;
 
 function limitChangesIn(form: FormData, now?: JobAttributes): JobAttributeChanges | string {
   const changes: JobAttributeChanges = {};
-  for (const [name, label] of LIMITS) {
+  for (const name of ["limit", "groupLimit"] as const) {
     const limit = parseLimit({
       rate: textIn(form, `${name}-rate`),
       burst: textIn(form, `${name}-burst`),
       inFlight: textIn(form, `${name}-in-flight`),
     });
-    if (typeof limit === "string") return `${label}: ${limit}`;
-    if (describeLimit(limit) !== describeLimit(now?.[name] ?? { inFlight: 0 }))
-      changes[name] = limit;
+    if (typeof limit === "string") return `${QUEUE_ATTRIBUTES[name].label}: ${limit}`;
+    if (differs(now, { [name]: limit })) changes[name] = limit;
   }
   const groups = parseOverrides(textIn(form, "overrides"));
   if (typeof groups === "string") return groups;
-  if (overridesText(groups) !== overridesText(now?.groupOverrides?.groups ?? {}))
-    changes.groupOverrides = { groups };
+  if (differs(now, { groupOverrides: { groups } })) changes.groupOverrides = { groups };
   return changes;
 }
 
@@ -117,8 +114,6 @@ function retryIn(form: FormData): NewRetryPolicy | string {
     : `Factor must be a number from ${retryFactor.min} to ${retryFactor.max}.`;
 }
 
-function isSameRetry(typed: NewRetryPolicy, now: RetryPolicy | undefined): boolean {
-  if (now === undefined) return typed.initialMs === 0;
-  const names = ["initialMs", "maxMs", "factor", "jitterPercent"] as const;
-  return names.every((name) => typed[name] === now[name]);
+function differs(now: JobAttributes | undefined, typed: JobAttributeChanges): boolean {
+  return differingAttributes({ jobs: now }, { jobs: typed }).length > 0;
 }

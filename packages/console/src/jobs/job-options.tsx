@@ -7,7 +7,7 @@ import {
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Duration, Field, optionalDurationIn, textIn } from "../components/form.tsx";
-import { restrictionsOf, useWhyNoJobControl } from "./availability.ts";
+import { useWhyNoJobControl, whyUnavailable } from "./availability.ts";
 
 /** The job options that the form sets. */
 export interface NewJobOptions {
@@ -51,7 +51,8 @@ export function JobOptionFields(props: JobOptionFieldsProps): ReactNode {
 }
 
 function Fields({ description, message }: JobOptionFieldsProps): ReactNode {
-  const { priority, slot } = restrictionsOf(description);
+  const priority = whyUnavailable("priority", description);
+  const slot = whyUnavailable("slots", description);
   const job = message?.job;
   return (
     <>

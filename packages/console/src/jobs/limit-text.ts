@@ -1,5 +1,5 @@
 /** Converts rate and concurrency limits to and from the text that the console shows and accepts. */
-import { formatRateText, JOB_LIMITS, parseRateText } from "@kqueuey/contract";
+import { formatRateText, JOB_LIMITS, parseRateText, rateWithDefaults } from "@kqueuey/contract";
 import { wholeNumberOf } from "../components/form.tsx";
 import { count } from "../text/format.ts";
 
@@ -48,7 +48,7 @@ export function textsOf(limit: ReportedLimit | undefined): LimitTexts {
 }
 
 function defaultBurst(rate: RateValue): number {
-  return Math.max(1, Math.floor((rate.count * 1_000) / rate.perMs));
+  return rateWithDefaults({ ...rate, burst: 0 }).burst;
 }
 
 /** Returns the limit that the user typed, or an error message. */

@@ -1,21 +1,30 @@
 /** The settings tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
-import type { DescribeQueueResponse } from "@kqueuey/contract";
+import { BASIC_SCALARS, type DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
+import { scalarFact } from "../../components/scalar-attribute.tsx";
 import { jobFactsOf } from "../../jobs/job-attributes.ts";
-import { bytes, exactDuration, timestamp } from "../../text/format.ts";
-import { AttributeFields, attributesIn, deadLetterQueueIn } from "../queues/attributes.tsx";
+import { timestamp } from "../../text/format.ts";
+import {
+  AttributeFields,
+  attributesIn,
+  deadLetterQueueIn,
+  EDITABLE_SCALARS,
+} from "../queues/attributes.tsx";
 import { JobSettings } from "./job-settings.tsx";
 
 interface SettingsProps {
   readonly description: DescribeQueueResponse;
   readonly onChange: () => void;
 }
+
+/** The attributes of the form come first, in the order of its fields. */
+const SHOWN_SCALARS = [...new Set([...EDITABLE_SCALARS, ...BASIC_SCALARS])];
 
 /** Shows a queue's attributes and tags, with dialogs to edit the attributes. */
 export function Settings({ description, onChange }: SettingsProps): ReactNode {
@@ -64,11 +73,7 @@ function factsOf({
       </>
     );
   const facts: [string, ReactNode][] = [
-    ["Visibility timeout", exactDuration(attributes?.visibilityTimeoutMs ?? 0)],
-    ["Delay", exactDuration(attributes?.delayMs ?? 0)],
-    ["Retention", exactDuration(attributes?.retentionMs ?? 0)],
-    ["Receive wait", exactDuration(attributes?.receiveWaitMs ?? 0)],
-    ["Maximum message size", bytes(attributes?.maximumMessageBytes ?? 0)],
+    ...SHOWN_SCALARS.map((row) => scalarFact(row, attributes?.[row.name] ?? 0)),
     ["Dead-letter queue", letters],
   ];
   if (fifo !== undefined) {

@@ -49,12 +49,12 @@ edit dead-queue=dead&dead-after= => "Max receives must be a whole number from 1 
 edit dead-queue=dead&dead-after=x => "Max receives must be a whole number from 1 to 1,000."
 jobs-off => {}
 jobs-on => {}
-jobs-on max-messages=-1 => "Maximum length must be a whole number from 0 to 4,294,967,295."
-jobs-on max-messages=0 => {"maxMessages":0}
-jobs-on max-messages=4294967295 => {"maxMessages":4294967295}
-jobs-on max-messages=4294967296 => "Maximum length must be a whole number from 0 to 4,294,967,295."
-jobs-on max-messages= => {"maxMessages":0}
-jobs-on max-messages=x => "Maximum length must be a whole number from 0 to 4,294,967,295."
+jobs-on maxMessages=-1 => "Maximum length must be a whole number from 0 to 4,294,967,295."
+jobs-on maxMessages=0 => {"maxMessages":0}
+jobs-on maxMessages=4294967295 => {"maxMessages":4294967295}
+jobs-on maxMessages=4294967296 => "Maximum length must be a whole number from 0 to 4,294,967,295."
+jobs-on maxMessages= => {"maxMessages":0}
+jobs-on maxMessages=x => "Maximum length must be a whole number from 0 to 4,294,967,295."
 jobs-on limit-in-flight=-1 => "Queue limit: The in-flight limit must be a whole number from 0 to 1,000,000."
 jobs-on limit-in-flight=0 => {"limit":{"inFlight":0}}
 jobs-on limit-in-flight=1000000 => {"limit":{"inFlight":1000000}}

@@ -1,13 +1,18 @@
 /** The form fields for queue attributes, shared by the create and edit dialogs. */
-import { QUEUE_ATTRIBUTE_DEFAULTS, type QueueAttributes, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  BASIC_SCALARS,
+  type BasicScalar,
+  differingAttributes,
+  type OptionalScalars,
+  PARTITIONS_ATTRIBUTE,
+  type QueueAttributes,
+} from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { Duration, durationIn, Field, numberIn, textIn } from "../../components/form.tsx";
-import { duration, exactDuration } from "../../text/format.ts";
-
-type Time = "visibilityTimeoutMs" | "delayMs" | "retentionMs" | "receiveWaitMs";
+import { Field, numberIn, textIn } from "../../components/form.tsx";
+import { ScalarField, scalarChangesIn } from "../../components/scalar-attribute.tsx";
 
 /** The attributes that the form sets. */
-export interface NewAttributes extends Partial<Record<Time, number>> {
+export interface NewAttributes extends OptionalScalars<BasicScalar> {
   readonly deadLetter?: { readonly queue: string; readonly maximumReceives: number };
   readonly partitions?: number;
   readonly fifo?: Fifo;
@@ -19,16 +24,8 @@ interface Fifo {
   readonly contentBasedDeduplication: boolean;
 }
 
-const TIMES: readonly (readonly [Time, string, string])[] = [
-  [
-    "visibilityTimeoutMs",
-    "Visibility timeout",
-    "How long a received message is hidden before it is redelivered.",
-  ],
-  ["delayMs", "Delay", "How long a new message waits before it can be received."],
-  ["retentionMs", "Retention", "Messages are deleted after this period."],
-  ["receiveWaitMs", "Receive wait", "How long a receive waits for the first message."],
-];
+/** The scalar attributes that the form has a field for. The console only shows the maximum message size. */
+export const EDITABLE_SCALARS = BASIC_SCALARS.filter(({ name }) => name !== "maximumMessageBytes");
 
 const RECEIVES_DEFAULT = 5;
 const GROUP_SCOPE = "Deduplicate within each message group";
@@ -43,10 +40,8 @@ export function AttributeFields({
 }): ReactNode {
   return (
     <>
-      {TIMES.map(([name, label, hint]) => (
-        <Field key={name} label={label} hint={hint}>
-          <Duration name={name} ms={now?.[name] ?? QUEUE_ATTRIBUTE_DEFAULTS[name]} />
-        </Field>
+      {EDITABLE_SCALARS.map((row) => (
+        <ScalarField key={row.name} row={row} value={now?.[row.name] ?? row.default} />
       ))}
       <Field
         label="Dead-letter queue"
@@ -85,7 +80,7 @@ function PartitionFields({
   const [text, setText] = useState(String(current));
   return (
     <>
-      <Field label="Partitions" hint="Spreads a busy queue over several nodes: 1 to 64.">
+      <Field label={PARTITIONS_ATTRIBUTE.label} hint={PARTITIONS_ATTRIBUTE.description}>
         <input
           name="partitions"
           inputMode="numeric"
@@ -116,11 +111,11 @@ export function attributesIn(
   now?: QueueAttributes,
   fifo?: Fifo,
 ): NewAttributes | string {
-  const others = timesAndDeadLetterIn(form, now);
+  const others = scalarsAndDeadLetterIn(form, now);
   if (typeof others === "string") return others;
   const partitions = numberIn(form, "partitions");
   if (partitions === (now?.partitions ?? 1)) return others;
-  const { min, max } = RELAXED_LIMITS.partitions;
+  const { min, max } = PARTITIONS_ATTRIBUTE.range;
   if (!Number.isInteger(partitions) || partitions < min || partitions > max) {
     return `Partitions must be a whole number from ${min} to ${max}.`;
   }
@@ -136,27 +131,18 @@ export function attributesIn(
   };
 }
 
-function timesAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
-  const times: Partial<Record<Time, number>> = {};
-  for (const [name, label] of TIMES) {
-    const ms = durationIn(form, name);
-    if (ms === now?.[name]) continue;
-    if (Number.isNaN(ms)) return `${label} must be a number, such as 30.`;
-    const { min, max } = RELAXED_LIMITS[name];
-    if (ms < min || ms > max) {
-      return `${label} must be from ${exactDuration(min)} to ${duration(max)}.`;
-    }
-    times[name] = ms;
-  }
+function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
+  const scalars = scalarChangesIn(form, EDITABLE_SCALARS, now);
+  if (typeof scalars === "string") return scalars;
   const queue = deadLetterQueueIn(form);
-  if (queue === "") return times;
+  if (queue === "") return scalars;
   const maximumReceives = numberIn(form, "dead-after");
   if (!Number.isInteger(maximumReceives) || maximumReceives < 1) {
     return "Max receives must be a whole number from 1 to 1,000.";
   }
-  const before = now?.deadLetter;
-  const isSame = before?.queue === queue && before.maximumReceives === maximumReceives;
-  return isSame ? times : { ...times, deadLetter: { queue, maximumReceives } };
+  const deadLetter = { queue, maximumReceives };
+  const isSame = differingAttributes(now ?? {}, { deadLetter }).length === 0;
+  return isSame ? scalars : { ...scalars, deadLetter };
 }
 
 /** Returns the name of the dead-letter queue in the form, or "" for none. */
