@@ -3,30 +3,27 @@
  * native APIs translate their requests into these calls. Every call may throw `KQueueyError`, and a batch returns one
  * result per entry. Any node can serve any call, because the implementation forwards it to the leader.
  */
-import type { GroupSummary, KQueueyError } from "@kqueuey/contract";
+import type {
+  BasicScalar,
+  GroupSummary,
+  JobFields,
+  KQueueyError,
+  ScalarValues,
+} from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
 import type { HistoryApi, InspectApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
-import type { JobAttributeChanges, JobAttributes, JobCounts, Pacing } from "./job-types.ts";
+import type { JobCounts, Pacing } from "./job-types.ts";
+import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
 import type { MessageAttribute, NewMessage } from "./new-message.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
 
 export type { CallContext } from "./call-context.ts";
 export type { MessageAttribute, NewMessage } from "./new-message.ts";
 
-/** Attributes of a queue. Times in ms, sizes in bytes. */
-export interface QueueAttributes {
-  /** 0 … 43,200,000; 30,000 by default. */
-  readonly visibilityTimeoutMs: number;
-  /** 0 … 900,000; 0 by default. */
-  readonly delayMs: number;
-  /** 60,000 … 1,209,600,000; 345,600,000 by default. */
-  readonly retentionMs: number;
-  /** 1,024 … 1,048,576; 1,048,576 by default. */
-  readonly maximumMessageBytes: number;
-  /** 0 … 20,000; 0 by default. */
-  readonly receiveWaitMs: number;
+/** The attributes of a queue. `QUEUE_ATTRIBUTES` has their ranges and defaults. */
+export interface QueueAttributes extends ScalarValues<BasicScalar> {
   /** The queue to which a message is moved after `maximumReceives` (1 … 1,000) receives without an acknowledgement. */
   readonly deadLetter: { readonly queue: string; readonly maximumReceives: number } | undefined;
   /** The settings of a FIFO queue, or undefined for a standard queue. The scope changes only with the partitions. */
@@ -55,7 +52,7 @@ export interface QueueAttributes {
    */
   readonly partitions?: number | undefined;
   /** The job control attributes. A description omits them if none is on. */
-  readonly jobs?: JobAttributes | undefined;
+  readonly jobs?: DescribedJobAttributes | undefined;
 }
 
 /**
@@ -64,7 +61,7 @@ export interface QueueAttributes {
  */
 export type QueueAttributeChanges = {
   readonly [K in Exclude<keyof QueueAttributes, "jobs">]?: QueueAttributes[K] | undefined;
-} & { readonly jobs?: JobAttributeChanges | undefined };
+} & { readonly jobs?: JobFields | undefined };
 
 /** A queue's attributes, tags and message counts. */
 export interface QueueDescription {

@@ -1,5 +1,5 @@
 /** Tests reading a file of declared queues: its values, the ways in which people save it, and its errors. */
-import { errorMessage } from "@kqueuey/contract";
+import { effectiveJobAttributes, errorMessage } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { DECLARATIONS_BYTES_MAX, type DeclaredQueue, readDeclarations } from "./declarations.ts";
 
@@ -43,17 +43,15 @@ describe("a valid file", () => {
     strictPriority: yes
   failed:
 `);
-    expect(orders?.attributes).toStrictEqual({
+    const jobs = effectiveJobAttributes(orders?.attributes.jobs);
+    expect({ ...orders?.attributes, jobs }).toStrictEqual({
       visibilityTimeoutMs: 90_000,
       maximumMessageBytes: 65_536,
       deadLetter: { queue: "failed", maximumReceives: 5 },
       jobs: {
         retry: { initialMs: 10_000, maxMs: 3_600_000, factor: 1.5, jitterPercent: 20 },
         limit: { inFlight: 5, rate: { count: 600, perMs: 60_000, burst: 10 } },
-        groupOverrides: new Map([
-          ["big", { inFlight: 0, rate: { count: 5, perMs: 1_000, burst: 1 } }],
-          ["internal", { inFlight: 0 }],
-        ]),
+        groupOverrides: { big: { rate: { count: 5, perMs: 1_000, burst: 1 } }, internal: {} },
         maxMessages: 100,
         strictPriority: true,
       },
@@ -64,7 +62,7 @@ describe("a valid file", () => {
     const [queue] = read("queues:\n  a: { deadLetter: off, limit: off, maxMessages: off }");
     expect(queue?.attributes).toStrictEqual({
       deadLetter: undefined,
-      jobs: { limit: undefined, maxMessages: undefined },
+      jobs: { limit: {}, maxMessages: 0 },
     });
   });
 

@@ -1,10 +1,10 @@
 /** Checks a schedule of a file of declared queues with the validators that the broker would apply later. */
 import { encodeUtf8 } from "@kqueuey/base";
-import { errorMessage, RELAXED_LIMITS } from "@kqueuey/contract";
+import { errorMessage, type QueueKind, RELAXED_LIMITS } from "@kqueuey/contract";
 import { validateMessage } from "../api/rpc/message-validation.ts";
 import type { ScheduleInput } from "../broker/job-api.ts";
 import type { Priority } from "../broker/job-types.ts";
-import { type QueueKind, validateJobOptions } from "../broker/jobs/job-options.ts";
+import { validateJobOptions } from "../broker/jobs/job-options.ts";
 import { checkScheduleInput } from "../broker/jobs/schedule-definitions.ts";
 import { sizeWithAttributes } from "../broker/messages/message-limits.ts";
 import { DEFAULT_TIME_ZONE, nodeCalendar } from "../host/calendar.ts";

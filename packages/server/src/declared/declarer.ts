@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isFifoQueueName, KQueueyError } from "@kqueuey/contract";
+import { FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
@@ -39,7 +39,6 @@ const POLL_MS = 20;
 /** The wait before a retry doubles from the first of these to the second. */
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;
-const FIFO_DEFAULTS = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
 /** Runs once per process, and keeps the node unready until it has finished. */
 export class Declarer {

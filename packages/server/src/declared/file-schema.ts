@@ -2,10 +2,18 @@
  * The keys of a file of declared queues, with the type and range of each value. The top level has one key for each kind
  * of resource. `declarations.ts` checks the rules that involve several keys.
  */
-import { JOB_LIMITS, RELAXED_LIMITS as LIMITS, parseRateText, type Range } from "@kqueuey/contract";
+import {
+  ATTRIBUTES,
+  type Attribute,
+  JOB_LIMITS,
+  RELAXED_LIMITS as LIMITS,
+  parseRateText,
+  type RateFields,
+  rangeWhenOn,
+} from "@kqueuey/contract";
 import type * as z from "zod";
 import type { QueueAttributes } from "../broker/broker.ts";
-import type { JobOptions, Priority, RateInput } from "../broker/job-types.ts";
+import type { JobOptions, Priority } from "../broker/job-types.ts";
 import {
   choice,
   count,
@@ -25,7 +33,7 @@ import {
 type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
 /** A limit as the file states it. */
-export type LimitSettings = Optional<{ rate: RateInput; burst: number; inFlight: number }>;
+export type LimitSettings = Optional<{ rate: RateFields; burst: number; inFlight: number }>;
 
 /** A retry policy as the file states it. */
 export type RetrySettings = { readonly delay: number } & Optional<{
@@ -50,43 +58,34 @@ export type ScheduleSettings = Optional<{
   keepResult: number;
 }>;
 
-/** A queue as the file states it. Durations are in ms. */
-export type QueueSettings = Optional<{
-  visibilityTimeout: number;
-  delay: number;
-  retention: number;
-  maximumMessageSize: number;
-  receiveWait: number;
+/** The compound attributes as the file states them. */
+type CompoundSettings = Optional<{
   deadLetter: QueueAttributes["deadLetter"] | typeof OFF;
   fifo: Optional<NonNullable<QueueAttributes["fifo"]>>;
   fairness: QueueAttributes["fairness"];
-  partitions: number;
   retry: RetrySettings | typeof OFF;
   limit: LimitSettings | typeof OFF;
   groupLimit: LimitSettings | typeof OFF;
   groupOverrides: ReadonlyMap<string, LimitSettings | typeof OFF> | typeof OFF;
-  maxMessages: number | typeof OFF;
-  deadLetterExpired: boolean;
-  strictPriority: boolean;
-  schedules: ReadonlyMap<string, ScheduleSettings>;
 }>;
 
-/** In the API, 0 turns these settings off. In the file it could be misread as "none allowed", so it is invalid. */
-function fromOne({ max }: Range): Range {
-  return { min: 1, max };
-}
+/** A queue as the file states it. Each scalar attribute is under the key of its row. Durations are in ms. */
+export type QueueSettings = CompoundSettings & {
+  readonly schedules?: ReadonlyMap<string, ScheduleSettings> | undefined;
+  readonly [key: string]: unknown;
+};
 
 const limit = orOff(
   settings({
     rate: scalar(parseRateText).optional(),
     burst: count(JOB_LIMITS.rateBurst).optional(),
-    inFlight: count(fromOne(JOB_LIMITS.inFlight)).optional(),
+    inFlight: count(rangeWhenOn(JOB_LIMITS.inFlight)).optional(),
   }),
 );
 
 const retry = settings({
-  delay: duration(fromOne(JOB_LIMITS.retryDelayMs)),
-  maxDelay: duration(fromOne(JOB_LIMITS.retryDelayMs)).optional(),
+  delay: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)),
+  maxDelay: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)).optional(),
   factor: decimal(JOB_LIMITS.retryFactor).optional(),
   jitterPercent: count(JOB_LIMITS.retryJitterPercent).optional(),
 });
@@ -106,31 +105,31 @@ const schedule = settings({
   keepResult: duration(JOB_LIMITS.keepResultMs).optional(),
 });
 
-const queue = settings({
-  visibilityTimeout: duration(LIMITS.visibilityTimeoutMs).optional(),
-  delay: duration(LIMITS.delayMs).optional(),
-  retention: duration(LIMITS.retentionMs).optional(),
-  maximumMessageSize: size(LIMITS.maximumMessageBytes).optional(),
-  receiveWait: duration(LIMITS.receiveWaitMs).optional(),
-  deadLetter: orOff(
-    settings({ queue: text, maximumReceives: count(LIMITS.maximumReceives) }),
-  ).optional(),
+const COMPOUNDS: { readonly [K in keyof CompoundSettings]-?: z.ZodType<CompoundSettings[K]> } = {
+  deadLetter: orOff(settings({ queue: text, maximumReceives: count(LIMITS.maximumReceives) })),
   fifo: settings({
     deduplicationScope: choice("queue", "messageGroup").optional(),
     contentBasedDeduplication: flag.optional(),
-  }).optional(),
+  }),
   fairness: settings({
     inFlightMin: count(LIMITS.fairInFlightMin),
     inFlightPercent: count(LIMITS.fairPercent),
-  }).optional(),
-  partitions: count(LIMITS.partitions).optional(),
-  retry: orOff(retry).optional(),
-  limit: limit.optional(),
-  groupLimit: limit.optional(),
-  groupOverrides: orOff(named(limit)).optional(),
-  maxMessages: orOff(count(fromOne(JOB_LIMITS.maxMessages))).optional(),
-  deadLetterExpired: flag.optional(),
-  strictPriority: flag.optional(),
+  }),
+  retry: orOff(retry),
+  limit,
+  groupLimit: limit,
+  groupOverrides: orOff(named(limit)),
+};
+
+function schemaOf(row: Attribute): z.ZodType {
+  if (row.type === "compound") return COMPOUNDS[row.name];
+  if (row.type === "flag") return flag;
+  const within = { duration, size, count }[row.type];
+  return row.within === "jobs" ? orOff(within(rangeWhenOn(row.range))) : within(row.range);
+}
+
+const queue = settings({
+  ...Object.fromEntries(ATTRIBUTES.map((row) => [row.yaml, schemaOf(row).optional()])),
   schedules: named(schedule).optional(),
 });
 

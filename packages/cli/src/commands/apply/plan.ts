@@ -3,13 +3,25 @@
  * takes, or an error with everything that the cluster would reject.
  */
 import type {
+  JobAttributes,
   JobClient,
   QueueAttributes,
   QueueDescription,
   Schedule,
   WantedQueueAttributes,
 } from "@kqueuey/client";
-import { isFifoQueueName, KQueueyError, QUEUE_ATTRIBUTE_DEFAULTS } from "@kqueuey/contract";
+import {
+  effectiveJobAttributes,
+  excludedBy,
+  FAIRNESS_DEFAULTS,
+  FIFO_DEFAULTS,
+  isFifoQueueName,
+  JOB_ATTRIBUTES,
+  KQueueyError,
+  PARTITIONS_ATTRIBUTE,
+  QUEUE_ATTRIBUTE_DEFAULTS,
+  type QueueFeature,
+} from "@kqueuey/contract";
 import { type Declarations, type DeclaredQueue, declarationsError } from "@kqueuey/server";
 import type { Pair } from "../../render/jobs.ts";
 import { attributePairs } from "../queue/attributes.ts";
@@ -46,8 +58,10 @@ interface Current {
 
 /** The number of queues that are read at a time. */
 const CONCURRENT_READS_MAX = 32;
-const FIFO_DEFAULTS = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
-const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
+/** The job attributes that a partitioned queue cannot have. */
+const UNPARTITIONED = JOB_ATTRIBUTES.filter(
+  ({ feature }) => feature && conflictsWithPartitions(feature),
+);
 
 /** Returns the steps in the order in which they must run. Throws CONFIG_INVALID or UNSUPPORTED. */
 export async function planApply(
@@ -89,8 +103,10 @@ async function readCurrent(
   signal: AbortSignal,
 ): Promise<Current> {
   const description = await client.describeQueue(name, { signal }).catch(unlessMissing);
-  const usesJobs = Object.values(attributes.jobs).some((value) => value !== undefined);
-  if (description?.partitions !== undefined || (!usesJobs && schedules.length === 0)) {
+  const usesJobs = Object.keys(effectiveJobAttributes(attributes.jobs)).length > 0;
+  const hasNoSchedules =
+    description?.partitions !== undefined && conflictsWithPartitions("schedules");
+  if (hasNoSchedules || (!usesJobs && schedules.length === 0)) {
     return { description, schedules: new Map() };
   }
   // Below the feature level of job control, this call fails, even for a queue that does not exist yet.
@@ -119,12 +135,15 @@ function conflictsOf(queue: DeclaredQueue, description: QueueDescription): reado
       `exists with the deduplication scope ${scope}, which cannot be changed: write deduplicationScope: ${scope} under fifo`,
     );
   }
-  if (description.partitions !== undefined && (hasLimits(jobs) || queue.schedules.length > 0)) {
-    conflicts.push("is partitioned, so it cannot have limits, maxMessages or schedules");
+  if (
+    description.partitions !== undefined &&
+    preventsPartitions(effectiveJobAttributes(jobs), queue.schedules.length)
+  ) {
+    conflicts.push(`is partitioned, so it cannot have ${listUnpartitioned()}`);
   }
-  if (isRepartitioned && (hasLimits(has) || (description.jobs?.schedules ?? 0) > 0)) {
+  if (isRepartitioned && preventsPartitions(has, description.jobs?.schedules ?? 0)) {
     conflicts.push(
-      "cannot be partitioned while it has limits, maxMessages or schedules: remove them first, in a separate step",
+      `cannot be partitioned while it has ${listUnpartitioned()}: remove them first, in a separate step`,
     );
   }
   // The file's own maximum has already been compared with its schedules.
@@ -135,11 +154,24 @@ function conflictsOf(queue: DeclaredQueue, description: QueueDescription): reado
   return conflicts;
 }
 
-function hasLimits(
-  attributes: Partial<Record<"limit" | "groupLimit" | "groupOverrides" | "maxMessages", unknown>>,
-): boolean {
-  const { limit, groupLimit, groupOverrides, maxMessages } = attributes;
-  return (limit ?? groupLimit ?? groupOverrides ?? maxMessages) !== undefined;
+function conflictsWithPartitions(feature: QueueFeature): boolean {
+  return [false, true].some(
+    (isFifo) => excludedBy(feature, { isFifo, isPartitioned: true }) === "partitioned",
+  );
+}
+
+function preventsPartitions(attributes: JobAttributes, scheduleCount: number): boolean {
+  if (scheduleCount > 0 && conflictsWithPartitions("schedules")) return true;
+  return UNPARTITIONED.some(({ name }) => attributes[name] !== undefined);
+}
+
+/** Lists what a partitioned queue cannot have, such as "limits, maxMessages or schedules". */
+function listUnpartitioned(): string {
+  const names = new Set(
+    UNPARTITIONED.map(({ feature, yaml }) => (feature === "limits" ? feature : yaml)),
+  );
+  if (conflictsWithPartitions("schedules")) names.add("schedules");
+  return [...names].join(", ").replace(/, (?=\w+$)/, " or ");
 }
 
 function stepsOf(
@@ -148,11 +180,9 @@ function stepsOf(
   { client, signal }: { readonly client: JobClient; readonly signal: AbortSignal },
 ): readonly Step[] {
   const { jobs, ...basic } = attributes;
-  const { groupOverrides, ...others } = jobs;
-  const overrides = "groupOverrides" in jobs && {
-    groupOverrides: groupOverrides && Object.fromEntries(groupOverrides),
-  };
-  const declared = Object.entries({ ...basic, ...others, ...overrides });
+  // An attribute that the file turns off stays in the list, with the value undefined.
+  const off = Object.fromEntries(Object.keys(jobs).map((name) => [name, undefined]));
+  const declared = Object.entries({ ...basic, ...off, ...effectiveJobAttributes(jobs) });
   const before = description?.attributes ?? defaultsOf(queue);
   const after = { ...before, ...Object.fromEntries(declared) };
   const wanted: WantedQueueAttributes = Object.fromEntries(
@@ -190,7 +220,7 @@ function defaultsOf(queue: string): QueueAttributes {
 
 /** Returns all settings as text, including the defaults that a description leaves out. */
 function settingsOf(attributes: QueueAttributes): readonly Pair[] {
-  const { fairness = FAIRNESS_DEFAULTS, partitions = 1 } = attributes;
+  const { fairness = FAIRNESS_DEFAULTS, partitions = PARTITIONS_ATTRIBUTE.default } = attributes;
   return [...attributePairs({ ...attributes, fairness }), ["partitions", String(partitions)]];
 }
 

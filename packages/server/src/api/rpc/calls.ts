@@ -14,11 +14,15 @@ import type {
   ReleaseRequest,
 } from "@kqueuey/contract";
 import {
+  BASIC_SCALARS,
   describeOutOfRange,
+  excludedBy,
   isFifoQueueName,
   JOB_LIMITS,
   KQueueyError,
+  PARTITIONS_ATTRIBUTE,
   parseQueueName,
+  protoNameOf,
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_PART_BYTES,
   RELAXED_LIMITS,
@@ -417,22 +421,14 @@ export function describeQueue(
   return broker.describeQueue(contextFor(caller, queue, ""), queue, { omitCounts });
 }
 
-const ATTRIBUTE_RANGES = [
-  ["visibility_timeout_ms", "visibilityTimeoutMs", LIMITS.visibilityTimeoutMs],
-  ["delay_ms", "delayMs", LIMITS.delayMs],
-  ["retention_ms", "retentionMs", LIMITS.retentionMs],
-  ["maximum_message_bytes", "maximumMessageBytes", LIMITS.maximumMessageBytes],
-  ["receive_wait_ms", "receiveWaitMs", LIMITS.receiveWaitMs],
-  ["partitions", "partitions", LIMITS.partitions],
-] as const;
-
 function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges): void {
   if (fairness === undefined) return;
   const { inFlightMin, inFlightPercent } = fairness;
+  const kind = { isFifo: fifo !== undefined || isFifoQueueName(queue), isPartitioned: false };
   const problem =
     describeOutOfRange("fairness.in_flight_min", inFlightMin, LIMITS.fairInFlightMin) ??
     describeOutOfRange("fairness.in_flight_percent", inFlightPercent, LIMITS.fairPercent) ??
-    (fifo === undefined && !isFifoQueueName(queue)
+    (excludedBy("fairness", kind) === undefined
       ? undefined
       : "fairness applies only to standard queues: omit either fifo or fairness");
   if (problem !== undefined) {
@@ -447,7 +443,8 @@ function describeTypeMismatch(queue: string, target: string): string | undefined
 }
 
 function checkAttributes(queue: string, attributes: QueueAttributeChanges): void {
-  for (const [name, key, range] of ATTRIBUTE_RANGES) {
+  for (const { name: key, range } of [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE]) {
+    const name = protoNameOf(key);
     const value = attributes[key];
     const problem = value === undefined ? undefined : describeOutOfRange(name, value, range);
     if (problem !== undefined) {

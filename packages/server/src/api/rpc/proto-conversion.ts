@@ -31,10 +31,12 @@ import type {
   TombstoneRequest,
 } from "@kqueuey/contract";
 import {
+  BASIC_SCALARS,
   checkReceiptParts,
   errorToDetail,
   jobOptionsOf,
   KQueueyError,
+  mapScalars,
   packedOf,
 } from "@kqueuey/contract";
 import type {
@@ -48,7 +50,6 @@ import type {
   SendResult,
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
-import { fromJobAttributes, toJobAttributes } from "./job-conversion.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
@@ -181,13 +182,13 @@ export function toReceivedMessage(
     receiveCount,
     fencingToken: BigInt(message.fencingToken),
     leaseRemainingMs: Math.floor(message.leaseRemainingMs),
-    ...(traceHeader === undefined ? {} : { traceHeader }),
-    ...(deadLetterSource === undefined ? {} : { deadLetterSource }),
-    ...(groupId === undefined ? {} : { groupId }),
-    ...(sequenceNumber === undefined ? {} : { sequenceNumber }),
-    ...(deduplicationId === undefined ? {} : { deduplicationId }),
-    ...(lastFailure === undefined ? {} : { lastFailure }),
-    ...(keepsResult === undefined ? {} : { keepsResult }),
+    traceHeader,
+    deadLetterSource,
+    groupId,
+    sequenceNumber,
+    deduplicationId,
+    lastFailure,
+    keepsResult,
   };
 }
 
@@ -205,26 +206,21 @@ export function toAttribute(
   };
 }
 
-/** Converts the attributes that are present in a CreateQueue or SetQueueAttributes request. */
+/** Converts the attributes of a CreateQueue or SetQueueAttributes request. The request id covers their order. */
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
-  const { visibilityTimeoutMs, delayMs, retentionMs, maximumMessageBytes } = attributes;
-  const { receiveWaitMs, deadLetter, fifo, fairness, partitions, jobs } = attributes;
+  const { deadLetter, fifo, fairness, partitions, jobs } = attributes;
   return {
-    ...(visibilityTimeoutMs === undefined ? {} : { visibilityTimeoutMs }),
-    ...(delayMs === undefined ? {} : { delayMs }),
-    ...(retentionMs === undefined ? {} : { retentionMs }),
-    ...(maximumMessageBytes === undefined ? {} : { maximumMessageBytes }),
-    ...(receiveWaitMs === undefined ? {} : { receiveWaitMs }),
+    ...mapScalars(BASIC_SCALARS, ({ name }) => attributes[name]),
     ...(deadLetter === undefined
       ? {}
       : {
           deadLetter: { queue: deadLetter.queue, maximumReceives: deadLetter.maximumReceives },
         }),
-    ...(fifo === undefined ? {} : { fifo: fromFifo(fifo) }),
-    ...(fairness === undefined ? {} : { fairness: fromFairness(fairness) }),
-    ...(jobs === undefined ? {} : { jobs: fromJobAttributes(jobs) }),
-    ...(partitions === undefined ? {} : { partitions }),
+    fifo: fifo && fromFifo(fifo),
+    fairness: fairness && fromFairness(fairness),
+    jobs,
+    partitions,
   };
 }
 
@@ -279,17 +275,10 @@ export function fromSetQueueAttributesRequest(request: SetQueueAttributesRequest
 }
 
 function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof QueueAttributesSchema> {
-  const { deadLetter, fifo, fairness, partitions, jobs, ...others } = attributes;
   return {
-    ...others,
+    ...attributes,
     // The SQS API can set durations that do not fit into these 32-bit fields.
-    delayMs: Math.min(others.delayMs, UINT32_MAX),
-    retentionMs: Math.min(others.retentionMs, UINT32_MAX),
-    ...(deadLetter === undefined ? {} : { deadLetter }),
-    ...(fifo === undefined ? {} : { fifo }),
-    ...(fairness === undefined ? {} : { fairness }),
-    ...(jobs === undefined ? {} : { jobs: toJobAttributes(jobs) }),
-    ...(partitions === undefined ? {} : { partitions }),
+    ...mapScalars(BASIC_SCALARS, ({ name }) => Math.min(attributes[name], UINT32_MAX)),
   };
 }
 
@@ -312,8 +301,8 @@ export function toDescribeQueueResponse(
     partitions: [...(description.partitions ?? [])],
     createdAtMs: BigInt(description.createdAtMs),
     modifiedAtMs: BigInt(description.modifiedAtMs),
-    ...(pausedAtMs === undefined ? {} : { pausedAtMs: BigInt(pausedAtMs) }),
-    ...(jobs === undefined ? {} : { jobs }),
+    pausedAtMs: optionalBigInt(pausedAtMs),
+    jobs,
   };
 }
 
@@ -324,8 +313,8 @@ export function toMoveTask(task: MoveTask): MessageInitShape<typeof MoveTaskSche
     taskId,
     status,
     failure,
-    ...(destination === undefined ? {} : { destination }),
-    ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
+    destination,
+    messagesPerSecond,
     moved: BigInt(task.moved),
     toMove: BigInt(task.toMove),
     startedAtMs: BigInt(task.startedAtMs),
@@ -340,32 +329,31 @@ export function toStatusResponse(
   return {
     clusterId,
     level,
-    ...(status.identity === undefined ? {} : { identity: status.identity }),
-    ...(lastBackup === undefined
-      ? {}
-      : { lastBackup: { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) } }),
+    identity: status.identity,
+    lastBackup: lastBackup && { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) },
     pausedQueues: [...pausedQueues],
     failuresTolerated: status.failuresTolerated,
-    groups: status.groups.map(({ leader: groupLeader, ...group }) => ({
+    groups: status.groups.map((group) => ({
       ...group,
-      ...(groupLeader === undefined ? {} : { leader: groupLeader }),
       replicas: [...group.replicas],
       ready: [...group.ready],
       joining: [...group.joining],
       leaving: [...group.leaving],
     })),
     term: BigInt(term),
-    ...(leader === undefined ? {} : { leader }),
+    leader,
     nodes: nodes.map(({ diskFreeBytes, diskBytes, certificateEndsAtMs, ...node }) => ({
       ...node,
       appliedIndex: BigInt(node.appliedIndex),
       conditions: [...node.conditions],
       version: node.version ?? "",
-      ...(diskFreeBytes === undefined ? {} : { diskFreeBytes: BigInt(diskFreeBytes) }),
-      ...(diskBytes === undefined ? {} : { diskBytes: BigInt(diskBytes) }),
-      ...(certificateEndsAtMs === undefined
-        ? {}
-        : { certificateEndsAtMs: BigInt(certificateEndsAtMs) }),
+      diskFreeBytes: optionalBigInt(diskFreeBytes),
+      diskBytes: optionalBigInt(diskBytes),
+      certificateEndsAtMs: optionalBigInt(certificateEndsAtMs),
     })),
   };
+}
+
+function optionalBigInt(value: number | undefined): bigint | undefined {
+  return value === undefined ? undefined : BigInt(value);
 }

@@ -44,7 +44,7 @@ export function queueTextBytes({
   tags = {},
 }: Parameters<Broker["setQueueAttributes"]>[2]): number {
   const texts = [...Object.entries(extra), ...Object.entries(tags)];
-  const groups = attributes.jobs?.groupOverrides?.keys() ?? [];
+  const groups = Object.keys(attributes.jobs?.groupOverrides?.groups ?? {});
   return [...texts.flat(), ...groups].reduce((sum, text) => sum + textBytes(text), 0);
 }
 

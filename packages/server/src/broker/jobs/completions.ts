@@ -28,7 +28,7 @@ import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfMessages, contentOfValues } from "../request-ids.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { requireJobsLevel } from "./job-level.ts";
+import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 
 /** The queue of a follow-up message. */
@@ -130,8 +130,11 @@ export class Completions {
     const location =
       queue === call.queue ? call.location : await directory.findAtLeader(queue, signal);
     const messages = all.flatMap((each) => (each.queue === queue ? [each.message] : []));
+    const level = featureLevelOf(this.#calls.engine);
     const errorOf = (attributes: QueueAttributes): KQueueyError | undefined =>
-      messages.map((message) => validateFollowUp(message, attributes, location)).find(Boolean);
+      messages
+        .map((message) => validateFollowUp(message, attributes, location, level))
+        .find(Boolean);
     let attributes = directory.localAttributes(location);
     if (
       attributes === undefined ||
@@ -201,6 +204,7 @@ function validateFollowUp(
   message: NewMessage,
   attributes: QueueAttributes,
   location: QueueLocation,
+  level: number,
 ): KQueueyError | undefined {
   if (attributes.fifo === undefined && message.deduplicationId !== undefined) {
     const text =
@@ -212,5 +216,5 @@ function validateFollowUp(
       "a follow-up message cannot keep a result: remove keep_result_ms, or send the message in a call of its own";
     return new KQueueyError("INVALID_ARGUMENT", text);
   }
-  return validateSingleMessage(message, attributes, location);
+  return validateSingleMessage(message, attributes, location, level);
 }

@@ -1,15 +1,17 @@
 /** Tests the validation of job attributes, and how queues store them. */
+
+import type { JobFields, LimitFields } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, numbered } from "../../../test/partition-bench.ts";
-import type { JobAttributeChanges } from "../job-types.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
+import { fromStored } from "./stored-attributes.ts";
 
-const ALL: JobAttributeChanges = {
+const ALL: JobFields = {
   retry: { initialMs: 1_000, factor: 1.15 },
   limit: { inFlight: 5 },
   groupLimit: { rate: { count: 10 } },
-  groupOverrides: new Map([
+  groupOverrides: groupsOf([
     ["large", { rate: { count: 7, perMs: 60_000, burst: 3 } }],
     ["__proto__", {}],
   ]),
@@ -18,9 +20,15 @@ const ALL: JobAttributeChanges = {
   strictPriority: true,
 };
 
-function overrides(count: number): JobAttributeChanges {
+function groupsOf(
+  entries: readonly (readonly [string, LimitFields])[],
+): JobFields["groupOverrides"] {
+  return { groups: Object.fromEntries(entries) };
+}
+
+function overrides(count: number): JobFields {
   return {
-    groupOverrides: new Map(
+    groupOverrides: groupsOf(
       numbered("g", count).map((id) => [id.padEnd(128, "x"), { inFlight: 1 }]),
     ),
   };
@@ -30,7 +38,7 @@ describe("the validation of job attributes", () => {
   test("defaults are filled in", () => {
     expect(checkJobAttributes({ retry: { initialMs: 1 }, limit: { rate: { count: 10 } } })).toEqual(
       {
-        retry: { initialMs: 1, maxMs: 3_600_000, factor: 2, jitterPercent: 20 },
+        retry: { initialMs: 1, maxMs: 3_600_000, factorPercent: 200, jitterPercent: 20 },
         limit: { inFlight: 0, rate: { count: 10, perMs: 1_000, burst: 10 } },
       },
     );
@@ -44,7 +52,7 @@ describe("the validation of job attributes", () => {
     });
   });
 
-  test.each<[JobAttributeChanges, string]>([
+  test.each<[JobFields, string]>([
     [{ retry: { initialMs: 2_592_000_001 } }, "retry.initial_ms is 2592000001"],
     [{ retry: { initialMs: 0, maxMs: 5 } }, "retry.initial_ms is required"],
     [{ retry: { initialMs: 10, maxMs: 9 } }, "retry.max_ms is 9"],
@@ -57,9 +65,9 @@ describe("the validation of job attributes", () => {
     [{ groupLimit: { rate: { count: 101, perMs: 1 } } }, "the maximum is 100000 per second"],
     [{ limit: { rate: { count: 1, perMs: 86_400_001 } } }, "limit.rate.per_ms is 86400001"],
     [{ limit: { rate: { count: 1, perMs: 86_400_000, burst: 366 } } }, "from 1 to 365"],
-    [{ groupOverrides: new Map([["a b", {}]]) }, "printable ASCII"],
+    [{ groupOverrides: groupsOf([["a b", {}]]) }, "printable ASCII"],
     [
-      { groupOverrides: new Map([["a", { inFlight: -1 }]]) },
+      { groupOverrides: groupsOf([["a", { inFlight: -1 }]]) },
       'group_overrides["a"].in_flight is -1',
     ],
     [overrides(1_001), "the maximum is 1000"],
@@ -78,9 +86,11 @@ describe("the job attributes of a queue", () => {
     const bench = new JobBench();
     await bench.create("q", { jobs: ALL });
     const jobs = async () => (await bench.describe("q")).attributes.jobs;
-    expect(await jobs()).toEqual(checkJobAttributes(ALL));
+    expect(await jobs()).toEqual(fromStored(checkJobAttributes(ALL)));
     await bench.set("q", { delayMs: 5, jobs: { limit: {}, ...overrides(1_000) } });
-    expect(await jobs()).toEqual(checkJobAttributes({ ...ALL, limit: {}, ...overrides(1_000) }));
+    expect(await jobs()).toEqual(
+      fromStored(checkJobAttributes({ ...ALL, limit: undefined, ...overrides(1_000) })),
+    );
     const off = {
       retry: { initialMs: 0 },
       groupLimit: {},
@@ -96,11 +106,11 @@ describe("the job attributes of a queue", () => {
   test("creating a queue again succeeds only with the same job attributes", async () => {
     const bench = new JobBench();
     await bench.create("q", { jobs: ALL });
-    const reversed = new Map([...(ALL.groupOverrides ?? [])].toReversed());
+    const reversed = groupsOf(Object.entries(ALL.groupOverrides?.groups ?? {}).toReversed());
     const explicit = { groupLimit: { rate: { count: 10, perMs: 1_000, burst: 10 } } };
     for (const jobs of [ALL, { groupOverrides: reversed }, explicit, {}])
       await bench.create("q", { jobs });
-    const different: readonly JobAttributeChanges[] = [
+    const different: readonly JobFields[] = [
       { retry: { initialMs: 1_000 } },
       { limit: {} },
       overrides(1),
@@ -123,10 +133,11 @@ describe("the job attributes of a queue", () => {
       const changes = { attributes: { jobs: overrides(count) }, extra: {} };
       await bench.run((broker) => broker.setQueueAttributes(context("same"), "q", changes));
     }
-    expect((await bench.describe("q")).attributes.jobs?.groupOverrides?.size).toBe(2);
+    const { jobs } = (await bench.describe("q")).attributes;
+    expect(Object.keys(jobs?.groupOverrides?.groups ?? {})).toHaveLength(2);
   });
 
-  test.each<JobAttributeChanges>([
+  test.each<JobFields>([
     { limit: { inFlight: 1 } },
     { groupLimit: { inFlight: 1 } },
     overrides(1),

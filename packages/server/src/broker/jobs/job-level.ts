@@ -8,6 +8,14 @@ export function hasJobsLevel(engine: LevelEngine): boolean {
   return (engine.replica(CATALOGUE)?.machine.level ?? 1) >= JOBS_LEVEL;
 }
 
+/**
+ * Returns the level at which to look a feature up in `QUEUE_FEATURES`. It is at least that of job control, because
+ * `requireJobsLevel` reports a lower level itself, and can succeed before this node has applied the new level.
+ */
+export function featureLevelOf(engine: LevelEngine): number {
+  return Math.max(JOBS_LEVEL, engine.replica(CATALOGUE)?.machine.level ?? 1);
+}
+
 /** Rejects with UNSUPPORTED unless the cluster offers job control. `action` is the subject of the error message. */
 export function requireJobsLevel(engine: LevelEngine, action: string): Promise<void> {
   const because = "earlier releases do not support job control";

@@ -14,9 +14,10 @@ export function validateSingleMessage(
   message: NewMessage,
   attributes: QueueAttributes,
   { partitions }: QueueLocation,
+  level: number,
 ): KQueueyError | undefined {
   const fifo = attributes.fifo && { ...attributes.fifo, contentBasedDeduplication: true };
-  const support = { isPartitioned: partitions !== undefined };
+  const support = { isPartitioned: partitions !== undefined, level };
   const { batchError, messageErrors } = validateBatch([message], { ...attributes, fifo }, support);
   return batchError ?? messageErrors?.get(0);
 }

@@ -257,7 +257,7 @@ describe("limits", () => {
   });
 
   test("a group's rate delays no other group, and an override replaces it", async () => {
-    const groupOverrides = new Map([["free", {}]]);
+    const groupOverrides = { groups: { free: {} } };
     const bench = await started({
       jobs: { groupLimit: { rate: { count: 1, perMs: 10_000 } }, groupOverrides },
     });

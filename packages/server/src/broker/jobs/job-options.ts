@@ -1,19 +1,15 @@
 /** Validates the job options of a message against its queue. */
-import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import {
+  describeOutOfRange,
+  JOB_LIMITS,
+  KQueueyError,
+  type QueueKind,
+  whyUnsupported,
+} from "@kqueuey/contract";
 import { type Partition, PRIORITIES, type JobOptions as StoredOptions } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import type { JobOptions, Priority } from "../job-types.ts";
 import { PRINTABLE_ID } from "./job-attributes.ts";
-
-/** What decides which job options a queue supports. */
-export interface QueueKind {
-  readonly isFifo: boolean;
-  readonly isPartitioned: boolean;
-}
-
-/** The reason why a FIFO queue refuses a priority. */
-export const NO_FIFO_PRIORITIES =
-  "FIFO queues do not support priorities, because they deliver in the order of sending: use a standard queue";
 
 /** Returns whether a message has a job option with a value other than its default. */
 export function hasJobOptions({ job }: NewMessage): boolean {
@@ -56,10 +52,14 @@ function priorityOf({ priority }: JobOptions): Priority {
   return PRIORITIES.find((each) => each === priority) ?? "normal";
 }
 
-/** Returns an error if a message's job options are invalid, or if its queue does not support them. */
-export function validateJobOptions({ job }: NewMessage, kind: QueueKind): KQueueyError | undefined {
+/** Returns an error if a message's job options are invalid, or if its queue does not support them at `level`. */
+export function validateJobOptions(
+  { job }: NewMessage,
+  kind: QueueKind,
+  level?: number,
+): KQueueyError | undefined {
   if (job === undefined) return undefined;
-  const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, kind);
+  const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, kind, level);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
@@ -67,15 +67,6 @@ export function validateJobOptions({ job }: NewMessage, kind: QueueKind): KQueue
 export function describeInvalidSlot(slot: string): string | undefined {
   if (PRINTABLE_ID.test(slot)) return undefined;
   return `slot must have 1 to ${JOB_LIMITS.slotLength.max} printable ASCII characters (! to ~)`;
-}
-
-/** Returns why a queue cannot have slots, or undefined if it can. */
-export function describeUnsupportedSlot({ isFifo, isPartitioned }: QueueKind): string | undefined {
-  if (isFifo) {
-    return "FIFO queues do not support slots, because replacing a message would change the order of its group: use a standard queue";
-  }
-  if (!isPartitioned) return undefined;
-  return "partitioned queues do not support slots, because the messages of a slot could be in different partitions: use a queue without partitions";
 }
 
 function describeInvalidOption(job: JobOptions): string | undefined {
@@ -96,7 +87,13 @@ function describeInvalidOption(job: JobOptions): string | undefined {
   );
 }
 
-function describeUnsupportedOption(job: JobOptions, kind: QueueKind): string | undefined {
-  if (kind.isFifo && priorityOf(job) !== "normal") return NO_FIFO_PRIORITIES;
-  return job.slot === undefined || job.slot === "" ? undefined : describeUnsupportedSlot(kind);
+function describeUnsupportedOption(
+  job: JobOptions,
+  kind: QueueKind,
+  level: number | undefined,
+): string | undefined {
+  return (
+    (priorityOf(job) === "normal" ? undefined : whyUnsupported("priority", kind, level)) ??
+    ((job.slot ?? "") === "" ? undefined : whyUnsupported("slots", kind, level))
+  );
 }

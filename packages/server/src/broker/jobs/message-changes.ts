@@ -7,7 +7,12 @@
  * before it acts, because the message that an earlier attempt changed is gone or somewhere else.
  */
 import { ByteWriter } from "@kqueuey/base";
-import { describeOutOfRange, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  describeOutOfRange,
+  KQueueyError,
+  RELAXED_LIMITS,
+  whyUnsupported,
+} from "@kqueuey/contract";
 import {
   encodeChangeMessage,
   type JobResult,
@@ -28,8 +33,8 @@ import {
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { requireJobsLevel } from "./job-level.ts";
-import { describeInvalidSlot, describeUnsupportedSlot, kindOf } from "./job-options.ts";
+import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
+import { describeInvalidSlot, kindOf } from "./job-options.ts";
 
 /** A request to change one message. */
 interface MessageChange {
@@ -108,7 +113,9 @@ export class MessageChanges {
   }
 
   async #changeBySlot(call: ChangeCall, slot: string): Promise<ChangeOutcome> {
-    const problem = describeInvalidSlot(slot) ?? describeUnsupportedSlot(kindOf(call));
+    const problem =
+      describeInvalidSlot(slot) ??
+      whyUnsupported("slots", kindOf(call), featureLevelOf(this.#calls.engine));
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
     const result = await this.#propose(call, call.location, slot).catch(
       ifAppliedToDeletedQueue<JobResult>("gone"),

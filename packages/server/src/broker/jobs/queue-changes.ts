@@ -2,7 +2,15 @@
  * Checks the job attributes of a queue that is being created or updated. A request that turns nothing on and has
  * nothing to turn off is left out of the command, so it works at every feature level.
  */
-import { KQueueyError } from "@kqueuey/contract";
+
+import { must } from "@kqueuey/base";
+import {
+  excludedAttributes,
+  excludedBy,
+  KQueueyError,
+  type QueueKind,
+  whyUnsupported,
+} from "@kqueuey/contract";
 import { changeJobAttributes, type QueueAttributeChanges as StoredChanges } from "@kqueuey/queue";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { queueNotFound } from "../engine-call.ts";
@@ -10,9 +18,8 @@ import type { QueueCall } from "../message-finder.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
-import { hasJobsLevel, requireJobsLevel } from "./job-level.ts";
+import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
 import { readSchedules } from "./schedule-views.ts";
-import { checkSupported, toStoredChanges } from "./stored-attributes.ts";
 
 type Jobs = Pick<StoredChanges, "jobs">;
 
@@ -25,10 +32,15 @@ export async function jobAttributesOfNew(
   { jobs: given, fifo, partitions = 1 }: QueueAttributeChanges,
 ): Promise<Jobs & { readonly requested?: Jobs }> {
   if (given === undefined) return {};
-  const requested = { jobs: toStoredChanges(checkJobAttributes(given)) };
+  const requested = { jobs: checkJobAttributes(given) };
   const jobs = changeJobAttributes(undefined, requested.jobs);
   if (jobs === undefined) return { requested };
-  checkSupported(queue, jobs, { isFifo: fifo !== undefined, isPartitioned: partitions > 1 });
+  checkSupported(
+    queue,
+    jobs,
+    { isFifo: fifo !== undefined, isPartitioned: partitions > 1 },
+    featureLevelOf(engine),
+  );
   await requireJobsLevel(engine, ACTION);
   return { requested, jobs };
 }
@@ -40,7 +52,7 @@ export async function jobChangesOf(
   { jobs: given, partitions: count }: QueueAttributeChanges,
 ): Promise<Jobs> {
   const { engine, directory } = calls;
-  const jobs = given && toStoredChanges(checkJobAttributes(given));
+  const jobs = given && checkJobAttributes(given);
   if (jobs === undefined && (count === undefined || !hasJobsLevel(engine))) return {};
   const location = await directory.findAtLeader(queue, context.signal);
   const view = await directory.definitionAtLeader(location, context.signal);
@@ -51,10 +63,29 @@ export async function jobChangesOf(
   // A queue in group 0 gets a partition in a data group even if the number stays 1.
   const getsPartitions = count !== undefined && (count > 1 || location.group === CATALOGUE);
   const isPartitioned = getsPartitions || location.partitions !== undefined;
-  checkSupported(queue, after, { isFifo: fifo !== undefined, isPartitioned });
-  if (getsPartitions && location.partitions === undefined && hasJobsLevel(engine))
+  const kind = { isFifo: fifo !== undefined, isPartitioned };
+  const level = featureLevelOf(engine);
+  checkSupported(queue, after, kind, level);
+  const losesSchedules =
+    location.partitions === undefined && excludedBy("schedules", kind, level) === "partitioned";
+  if (losesSchedules && hasJobsLevel(engine))
     await checkHasNoSchedules(calls, { context, queue, location });
   return jobs === undefined || (before ?? after) === undefined ? {} : { jobs };
+}
+
+/**
+ * Throws INVALID_ATTRIBUTE if a queue of this kind cannot have these job attributes. A conflict with the queue's type
+ * is reported first, because giving up the partitions would not resolve it.
+ */
+function checkSupported(queue: string, jobs: Jobs["jobs"], kind: QueueKind, level: number): void {
+  for (const each of [{ ...kind, isPartitioned: false }, kind]) {
+    const row = excludedAttributes(each, level).find(({ name }) => name in (jobs ?? {}));
+    if (row === undefined) continue;
+    const advice = each.isPartitioned ? `queue ${queue} can have only one of the two` : undefined;
+    const attribute = each.isPartitioned ? "partitions" : `jobs.${row.name}`;
+    const text = must(whyUnsupported(row.feature, each, level, advice), "the feature is excluded");
+    throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute } });
+  }
 }
 
 async function checkHasNoSchedules(calls: QueueCalls, call: QueueCall): Promise<void> {

@@ -1,6 +1,6 @@
 /** Puts, lists, pauses, runs and deletes schedules. The leader of the queue's Raft group fires their ticks. */
 import { ByteWriter } from "@kqueuey/base";
-import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError, whyUnsupported } from "@kqueuey/contract";
 import type { JobResult, RequestId, ScheduleView } from "@kqueuey/queue";
 import {
   encodeChangeSchedule,
@@ -24,8 +24,9 @@ import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { contentOfMessages, contentOfValues } from "../request-ids.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { requireJobsLevel } from "./job-level.ts";
+import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
+import { kindOf } from "./job-options.ts";
 import { checkScheduleInput, checkScheduleName } from "./schedule-definitions.ts";
 import { readSchedules, scheduleHolderOf, toSchedules } from "./schedule-views.ts";
 
@@ -53,17 +54,19 @@ export class Schedules {
     const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const call = { context, queue, location };
-      if (location.partitions !== undefined) {
+      const level = featureLevelOf(this.#calls.engine);
+      const advice = "put the schedule on a queue without partitions";
+      const refusal = whyUnsupported("schedules", kindOf(call), level, advice);
+      if (refusal !== undefined) {
         await this.#calls.confirmLocation(context, queue, location);
-        const text = `partitioned queues do not support schedules, because no single partition owns the queue: put the schedule on a queue without partitions`;
-        throw new KQueueyError("INVALID_ARGUMENT", text);
+        throw new KQueueyError("INVALID_ARGUMENT", refusal);
       }
       const attributes = await this.#calls.directory.attributesAtLeader(
         queue,
         location,
         context.signal,
       );
-      const error = validateSingleMessage(definition.message, attributes, location);
+      const error = validateSingleMessage(definition.message, attributes, location, level);
       if (error !== undefined) throw error;
       const outcome = await this.#store(call, { name, onlyIfMissing, definition });
       const { schedules } = await readSchedules(this.#calls, call, { name });

@@ -9,6 +9,8 @@ import { validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 /** What decides, besides the queue's attributes, whether a batch may use job options. */
 export interface JobSupport {
   readonly isPartitioned: boolean;
+  /** The result of `featureLevelOf`. */
+  readonly level: number;
   /** Set if the cluster's feature level is too low for job options. */
   readonly levelError?: KQueueyError | undefined;
 }
@@ -63,8 +65,10 @@ export function withoutInvalidOptions(
 function jobErrorOf(
   message: NewMessage,
   { fifo }: QueueAttributes,
-  { isPartitioned, levelError }: JobSupport,
+  { isPartitioned, level, levelError }: JobSupport,
 ): KQueueyError | undefined {
   if (!hasJobOptions(message)) return undefined;
-  return levelError ?? validateJobOptions(message, { isFifo: fifo !== undefined, isPartitioned });
+  return (
+    levelError ?? validateJobOptions(message, { isFifo: fifo !== undefined, isPartitioned }, level)
+  );
 }

@@ -12,7 +12,7 @@ import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import { isNothingStored, throwAsPartial } from "../engine-call.ts";
-import { findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
+import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
 import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
@@ -243,7 +243,8 @@ export class Sender {
       const levelError = hasJobsLevel(engine)
         ? undefined
         : await findLevelError(engine, "a message with job options");
-      support = { isPartitioned: location.partitions !== undefined, levelError };
+      const level = featureLevelOf(engine);
+      support = { isPartitioned: location.partitions !== undefined, level, levelError };
     }
     const local = this.#calls.directory.localAttributes(location);
     if (local !== undefined && !messages.some(hasLongDelay)) {

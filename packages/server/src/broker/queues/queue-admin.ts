@@ -4,8 +4,8 @@
  * which replies once the queue's data group has the change.
  */
 
-import { ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { BASIC_SCALARS, KQueueyError, mapScalars } from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
   QueueAttributeChanges as EngineChanges,
@@ -47,7 +47,8 @@ import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { CATALOGUE } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
-import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
+import { contentOfOptions } from "./change-checksum.ts";
+import { differingAttribute } from "./existing-queue.ts";
 import {
   changePartitions,
   checkPartitionCount,
@@ -365,13 +366,11 @@ export class QueueAdmin {
     signal: CallSignal,
     created?: string,
   ): Promise<EngineChanges> {
-    const result: { -readonly [K in keyof EngineChanges]: EngineChanges[K] } = {};
-    for (const key of NUMERIC_ATTRIBUTES) {
-      const value = changes[key];
-      if (value !== undefined) result[key] = value;
-    }
-    result.fifo = changes.fifo;
-    result.fairness = changes.fairness;
+    const result: EngineChanges = {
+      ...mapScalars(BASIC_SCALARS, ({ name }) => changes[name]),
+      fifo: changes.fifo,
+      fairness: changes.fairness,
+    };
     if (!("deadLetter" in changes)) return result;
     const target = changes.deadLetter;
     if (target === undefined) return { ...result, deadLetter: undefined };
@@ -442,12 +441,6 @@ export class QueueAdmin {
       pausedAtMs: this.#deps?.pauses.pausedAtMs(view.id),
     };
   }
-}
-
-/** Returns the content checksum of a create or an update. JSON alone would omit the entries of a map. */
-function contentOfOptions(options: CreateOptions | SetOptions, crc: Crc32): number {
-  const overrides = options.attributes.jobs?.groupOverrides;
-  return contentOfValues(overrides === undefined ? options : [options, ...overrides], crc);
 }
 
 /** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */

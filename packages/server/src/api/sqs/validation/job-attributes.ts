@@ -3,28 +3,24 @@
  * native API's field of `JobAttributes`, so both APIs accept the same. The broker validates the ranges.
  */
 import { create, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
-import { errorMessage, JobAttributesSchema } from "@kqueuey/contract";
-import type { JobAttributeChanges, JobAttributes } from "../../../broker/job-types.ts";
+import {
+  type Attribute,
+  errorMessage,
+  JOB_ATTRIBUTES,
+  type JobAttributeName,
+  JobAttributesSchema,
+  type JobFields,
+} from "@kqueuey/contract";
+import type { DescribedJobAttributes } from "../../../broker/jobs/stored-attributes.ts";
 import { echo } from "../../../http/echo.ts";
 import { isJsonRecord } from "../../../http/json.ts";
-import { fromJobAttributes, toJobAttributes } from "../../rpc/job-conversion.ts";
 import { invalidValueBecause } from "../errors.ts";
 
-interface JobAttribute {
-  readonly field: keyof JobAttributes;
-  /** The value that turns the feature off, which an empty string also stands for. */
-  readonly off: JsonValue;
-}
+type JobAttribute = Attribute<JobAttributeName>;
 
-const ATTRIBUTES: ReadonlyMap<string, JobAttribute> = new Map<string, JobAttribute>([
-  ["KQueuey.RetryPolicy", { field: "retry", off: {} }],
-  ["KQueuey.Limit", { field: "limit", off: {} }],
-  ["KQueuey.GroupLimit", { field: "groupLimit", off: {} }],
-  ["KQueuey.GroupOverrides", { field: "groupOverrides", off: {} }],
-  ["KQueuey.MaxMessages", { field: "maxMessages", off: 0 }],
-  ["KQueuey.DeadLetterExpired", { field: "deadLetterExpired", off: false }],
-  ["KQueuey.StrictPriority", { field: "strictPriority", off: false }],
-]);
+const ATTRIBUTES: ReadonlyMap<string, JobAttribute> = new Map(
+  JOB_ATTRIBUTES.map((row) => [row.sqs, row]),
+);
 
 /** Bounds the work of parsing. The largest valid value, 1,000 group overrides, has about half this length. */
 const VALUE_LENGTH_MAX = 524_288;
@@ -37,23 +33,18 @@ export function isJobAttribute(name: string): boolean {
 /**
  * Parses the job control attributes among `texts`, or returns undefined if there is none. Throws InvalidAttributeValue.
  */
-export function readJobAttributes(
-  texts: ReadonlyMap<string, string>,
-): JobAttributeChanges | undefined {
-  let changes: JobAttributeChanges | undefined;
+export function readJobAttributes(texts: ReadonlyMap<string, string>): JobFields | undefined {
+  let changes: JobFields | undefined;
   for (const [name, attribute] of ATTRIBUTES) {
     const text = texts.get(name);
     if (text === undefined) continue;
     if (text.length > VALUE_LENGTH_MAX) {
       throw invalidValueBecause(name, `It must have at most ${VALUE_LENGTH_MAX} characters.`);
     }
-    const { field } = attribute;
+    const field = attribute.name;
     try {
       const json = { [field]: parseValue(text, attribute) };
-      changes = {
-        ...changes,
-        [field]: fromJobAttributes(fromJson(JobAttributesSchema, json))[field],
-      };
+      changes = { ...changes, [field]: fromJson(JobAttributesSchema, json)[field] };
     } catch (error) {
       throw invalidValueBecause(name, `${echo(errorMessage(error))}.`);
     }
@@ -61,24 +52,20 @@ export function readJobAttributes(
   return changes;
 }
 
-function parseValue(text: string, { field, off }: JobAttribute): JsonValue {
+function parseValue(text: string, row: JobAttribute): JsonValue {
+  const off = row.type === "compound" ? {} : row.off;
   if (text === "") return off;
   // As in the attributes of SQS, a number may have leading zeros and the case of a boolean does not matter.
   if (/^\d{1,10}$/.test(text)) return Number(text);
   const value: JsonValue = JSON.parse(typeof off === "boolean" ? text.toLowerCase() : text) ?? off;
-  return field === "groupOverrides" ? { groups: value } : value;
+  return row.name === "groupOverrides" ? { groups: value } : value;
 }
 
 /** Returns the value of a job control attribute, or "" if its feature is off. */
-export function jobAttributeText(jobs: JobAttributes | undefined, name: string): string {
-  const field = ATTRIBUTES.get(name)?.field;
+export function jobAttributeText(jobs: DescribedJobAttributes | undefined, name: string): string {
+  const field = ATTRIBUTES.get(name)?.name;
   if (jobs === undefined || field === undefined) return "";
-  const { groupOverrides } = jobs;
-  // Sorting gives equal overrides the same text.
-  const sorted =
-    groupOverrides && new Map([...groupOverrides].sort(([a], [b]) => (a < b ? -1 : 1)));
-  const message = create(JobAttributesSchema, toJobAttributes({ ...jobs, groupOverrides: sorted }));
-  const json = toJson(JobAttributesSchema, message);
+  const json = toJson(JobAttributesSchema, create(JobAttributesSchema, jobs));
   const value = isJsonRecord(json) ? json[field] : undefined;
   const shown = field === "groupOverrides" && isJsonRecord(value) ? value["groups"] : value;
   return shown === undefined ? "" : JSON.stringify(shown);

@@ -1,5 +1,11 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
-import { KQueueyError, RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
+import {
+  differingAttributes,
+  KQueueyError,
+  PARTITIONS_ATTRIBUTE,
+  QUEUE_ATTRIBUTES,
+  withScopeAdvice,
+} from "@kqueuey/contract";
 import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import {
@@ -9,6 +15,7 @@ import {
   type QueueDescription,
 } from "../../../broker/broker.ts";
 import { checkJobAttributes } from "../../../broker/jobs/job-attributes.ts";
+import { fromStored } from "../../../broker/jobs/stored-attributes.ts";
 import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import {
@@ -28,6 +35,7 @@ import {
   readFifoAttribute,
 } from "./fifo-attributes.ts";
 import { isJobAttribute, jobAttributeText, readJobAttributes } from "./job-attributes.ts";
+import { AMAZON_NUMBER_NAMES, NUMBERS } from "./number-attributes.ts";
 import { checkPolicyCounts } from "./queue-policy.ts";
 import {
   checkRedriveAllowPolicy,
@@ -35,43 +43,9 @@ import {
   redrivePolicyText,
 } from "./redrive-policy.ts";
 
-interface NumberAttribute {
-  readonly key: Exclude<
-    keyof QueueAttributes,
-    "deadLetter" | "fifo" | "fairness" | "partitions" | "jobs"
-  >;
-  readonly range: (limits: SqsLimits) => SqsRange;
-  /** Broker units per SQS unit: 1,000 for seconds, 1 for bytes. */
-  readonly scale: number;
-}
-
 const SECOND = 1_000;
 /** The attribute that Amazon SQS does not have. "All" includes it only for a partitioned queue. */
-const PARTITIONS = "Partitions";
-
-const NUMBERS: Readonly<Record<string, NumberAttribute>> = {
-  DelaySeconds: { key: "delayMs", range: (limits) => limits.delaySeconds, scale: SECOND },
-  MaximumMessageSize: {
-    key: "maximumMessageBytes",
-    range: (limits) => limits.messageBytes,
-    scale: 1,
-  },
-  MessageRetentionPeriod: {
-    key: "retentionMs",
-    range: (limits) => limits.retentionSeconds,
-    scale: SECOND,
-  },
-  ReceiveMessageWaitTimeSeconds: {
-    key: "receiveWaitMs",
-    range: (limits) => limits.waitSeconds,
-    scale: SECOND,
-  },
-  VisibilityTimeout: {
-    key: "visibilityTimeoutMs",
-    range: (limits) => limits.visibilitySeconds,
-    scale: SECOND,
-  },
-};
+const PARTITIONS = PARTITIONS_ATTRIBUTE.sqs;
 
 /** The attributes that are stored as strings with the queue, and their defaults. "" means unset. */
 const TEXT_DEFAULTS: Readonly<Record<string, string>> = {
@@ -111,7 +85,7 @@ export function readAttributeChanges(
   const extra: Record<string, string> = {};
   const fifo: Record<string, string> = {};
   for (const [name, text] of texts) {
-    const number = Object.hasOwn(NUMBERS, name) ? NUMBERS[name] : undefined;
+    const number = NUMBERS.get(name);
     if (number !== undefined) {
       attributes[number.key] = readNumber(name, text, number.range(limits)) * number.scale;
     } else if (name === PARTITIONS) {
@@ -184,7 +158,7 @@ export function adviseOnScope(error: unknown, queue: string): unknown {
 }
 
 function readPartitions(text: string): number {
-  const { min, max } = RELAXED_LIMITS.partitions;
+  const { min, max } = PARTITIONS_ATTRIBUTE.range;
   const count = /^\d{1,10}$/.test(text) ? Number(text) : -1;
   if (count >= min && count <= max) return count;
   throw invalidValueBecause(PARTITIONS, `It must be a whole number from ${min} to ${max}.`);
@@ -291,7 +265,7 @@ export function writeAttributes(
   }
   const hasPartitions = queue.attributes.partitions !== undefined || names.includes(PARTITIONS);
   const all = hasPartitions ? [...ALL_NAMES, PARTITIONS] : ALL_NAMES;
-  const wanted = names.includes("All") ? [...all, ...names.filter(isJobAttribute)] : names;
+  const wanted = names.includes("All") ? [...all, ...names.filter(isKnown)] : names;
   const written: Record<string, string> = {};
   for (const name of new Set(wanted)) {
     const value = attributeText(queue, name, identity);
@@ -302,14 +276,16 @@ export function writeAttributes(
 
 const ALL_NAMES: readonly string[] = [
   ...Object.keys(COMPUTED),
-  ...Object.keys(NUMBERS),
+  ...AMAZON_NUMBER_NAMES,
   "RedrivePolicy",
   ...Object.keys(TEXT_DEFAULTS),
   ...FIFO_ATTRIBUTES,
 ];
 
 function isKnown(name: string): boolean {
-  return name === PARTITIONS || ALL_NAMES.includes(name) || isJobAttribute(name);
+  return (
+    name === PARTITIONS || ALL_NAMES.includes(name) || NUMBERS.has(name) || isJobAttribute(name)
+  );
 }
 
 function isReturned(name: string, value: string): boolean {
@@ -320,7 +296,7 @@ function isReturned(name: string, value: string): boolean {
 function attributeText(queue: QueueDescription, name: string, identity: SqsIdentity): string {
   const computed = COMPUTED[name];
   if (computed !== undefined) return computed(queue, identity);
-  const number = NUMBERS[name];
+  const number = NUMBERS.get(name);
   if (number !== undefined) return String(Math.floor(queue.attributes[number.key] / number.scale));
   if (name === PARTITIONS) return String(queue.attributes.partitions ?? 1);
   if (isJobAttribute(name)) return jobAttributeText(queue.attributes.jobs, name);
@@ -343,10 +319,14 @@ export function differingAttribute(
   identity: SqsIdentity,
 ): string | undefined {
   const { attributes, extra } = wanted.changes;
-  const jobs = { ...queue.attributes.jobs, ...checkJobAttributes(attributes.jobs ?? {}) };
+  const jobs = fromStored(checkJobAttributes(attributes.jobs ?? {}));
+  const differingJobs = new Set(
+    differingAttributes(queue.attributes, { jobs }).map((name) => QUEUE_ATTRIBUTES[name].sqs),
+  );
+  // The other attributes are compared as SQS shows them, which is in whole seconds.
   const requested: QueueDescription = {
     ...queue,
-    attributes: { ...queue.attributes, ...definedOnly(attributes), jobs },
+    attributes: { ...queue.attributes, ...definedOnly({ ...attributes, jobs: undefined }) },
     extra: { ...queue.extra, ...extra },
   };
   const names = [...wanted.names];
@@ -358,7 +338,9 @@ export function differingAttribute(
     const text = attributeText(description, name, identity);
     return name === "Policy" || name === "RedriveAllowPolicy" ? normalizePolicy(text) : text;
   };
-  return names.find((name) => meaning(queue, name) !== meaning(withoutDeadLetter, name));
+  return names.find(
+    (name) => differingJobs.has(name) || meaning(queue, name) !== meaning(withoutDeadLetter, name),
+  );
 }
 
 function definedOnly(changes: QueueAttributeChanges): Partial<QueueAttributes> {
