@@ -64,6 +64,32 @@ export function parseSize(text: string): number {
   return optionValueOf(parseSizeText(text));
 }
 
+/** Returns a parser for sizes within the range. */
+export function sizeParser(range: Range): (text: string) => number {
+  return (text) => {
+    const bytes = parseSize(text);
+    if (isWithin(range, bytes)) return bytes;
+    throw new InvalidArgumentError(`It must be from ${range.min} to ${range.max} bytes.`);
+  };
+}
+
+/** The option value that turns a setting off. */
+export const OFF = "off";
+/** The value of an option that can be turned off. */
+export type OrOff<T> = T | typeof OFF;
+
+/** Returns a parser that also accepts `off`. */
+export function orOff<T>(parse: (text: string) => T): (text: string) => OrOff<T> {
+  return (text) => {
+    try {
+      return text === OFF ? OFF : parse(text);
+    } catch (error) {
+      if (!(error instanceof InvalidArgumentError)) throw error;
+      throw new InvalidArgumentError(error.message.replace(/\.$/, ", or be off."));
+    }
+  };
+}
+
 /** Returns a parser for integers from `min` to `max`. */
 export function countParser(min: number, max: number): (text: string) => number {
   return (text) => {

@@ -7,8 +7,9 @@ import type {
   QueueAttributes,
   RetryPolicy,
 } from "@kqueuey/client";
-import { formatRateText } from "@kqueuey/contract";
+import { formatRateText, JOB_SCALARS, rateWithDefaults } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
+import { scalarPairs } from "./scalar-attributes.ts";
 import { formatCount, formatDuration, formatTime, renderPairs, renderTable } from "./table.ts";
 
 /** A label and its formatted value. */
@@ -23,20 +24,14 @@ export function definedPairs(
 
 /** Returns the job control attributes of a queue as labels and values. */
 export function jobAttributePairs(attributes: QueueAttributes): readonly Pair[] {
-  const { retry, limit, groupLimit, groupOverrides = {}, maxMessages = 0 } = attributes;
-  const expiredFate =
-    attributes.deadLetter === undefined
-      ? "deleted until the queue has a dead-letter queue"
-      : "dead-lettered";
+  const { retry, limit, groupLimit, groupOverrides = {} } = attributes;
   const overrides = Object.entries(groupOverrides).sort(([a], [b]) => (a < b ? -1 : 1));
   return definedPairs([
     ["retry policy", retry && describeRetry(retry)],
     ["limit", limit && describeLimit(limit)],
     ["limit per group", groupLimit && describeLimit(groupLimit)],
     ...overrides.map(([group, each]): Pair => [`limit of group ${group}`, describeLimit(each)]),
-    ["maximum messages", maxMessages === 0 ? undefined : formatCount(maxMessages)],
-    ["expired messages", attributes.deadLetterExpired === true ? expiredFate : undefined],
-    ["strict priority", attributes.strictPriority === true ? "yes" : undefined],
+    ...scalarPairs(JOB_SCALARS, attributes),
   ]);
 }
 
@@ -51,7 +46,7 @@ function describeRetry({ initialMs, maxMs, factor, jitterPercent }: RetryPolicy)
 
 function describeLimit({ rate, inFlight = 0 }: Limit): string {
   const parts = joinDefined([
-    rate && formatRateText({ count: rate.count, perMs: rate.perMs ?? 1_000 }),
+    rate && formatRateText(rateWithDefaults(rate)),
     rate?.burst === undefined ? undefined : `burst ${formatCount(rate.burst)}`,
     inFlight === 0 ? undefined : `${formatCount(inFlight)} in flight`,
   ]);

@@ -7,25 +7,25 @@ import type {
   QueueAttributes,
   QueueDescription,
 } from "@kqueuey/client";
-import { RELAXED_LIMITS, withScopeAdvice } from "@kqueuey/contract";
+import {
+  BASIC_SCALARS,
+  mapScalars,
+  PARTITIONS_ATTRIBUTE,
+  withScopeAdvice,
+} from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
-import { countParser, parseDuration, parseSize } from "../../args/values.ts";
+import { countParser } from "../../args/values.ts";
 import { jobAttributePairs } from "../../render/jobs.ts";
-import { formatBytes, formatDuration } from "../../render/table.ts";
+import { scalarPairs } from "../../render/scalar-attributes.ts";
+import { scalarIn, scalarOption } from "./scalar-options.ts";
 
-/** The parsed attribute options. */
+/** The parsed options of the compound attributes. `scalarIn` reads the others. */
 export interface AttributeOptions {
-  readonly visibilityTimeout?: number;
-  readonly delay?: number;
-  readonly retention?: number;
-  readonly maximumMessageSize?: number;
-  readonly receiveWait?: number;
   readonly deadLetterQueue?: string;
   readonly maximumReceives?: number;
   readonly noisyInFlight?: number;
   readonly noisyPercent?: number;
-  readonly partitions?: number;
 }
 
 const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
@@ -44,20 +44,8 @@ export function adviseOnScope(queue: string, options: string): (error: unknown) 
 
 /** Adds the attribute options to a command. */
 export function addAttributeOptions(command: Command): Command {
+  for (const row of BASIC_SCALARS) command.addOption(scalarOption(row));
   return command
-    .option(
-      "--visibility-timeout <time>",
-      "how long a received message is leased: 0 to 12h",
-      parseDuration,
-    )
-    .option("--delay <time>", "delivery delay of new messages: 0 to 15m", parseDuration)
-    .option(
-      "--retention <time>",
-      "how long a message is kept: 1m to 49d (the SQS API allows 14d)",
-      parseDuration,
-    )
-    .option("--maximum-message-size <bytes>", "1KiB to 1MiB, including attributes", parseSize)
-    .option("--receive-wait <time>", "default long-poll wait time: 0 to 20s", parseDuration)
     .option("--dead-letter-queue <queue>", "queue for messages that exceed --maximum-receives")
     .option(
       "--maximum-receives <count>",
@@ -74,11 +62,7 @@ export function addAttributeOptions(command: Command): Command {
       "share of all in-flight messages that a noisy group exceeds: 1 to 100; 100 disables fairness",
       countParser(1, 100),
     )
-    .option(
-      "--partitions <count>",
-      "spread a busy queue over this many partitions: 1 to 64",
-      countParser(RELAXED_LIMITS.partitions.min, RELAXED_LIMITS.partitions.max),
-    );
+    .addOption(scalarOption(PARTITIONS_ATTRIBUTE));
 }
 
 /** Returns the dead-letter policy of the options, if any. Throws if only one of its two options is given. */
@@ -109,18 +93,13 @@ function fairnessOf(options: AttributeOptions): Fairness | undefined {
 
 /** Converts the options to queue attributes, leaving out those that were not given. */
 export function attributesOf(options: AttributeOptions): NewQueueAttributes {
-  const { visibilityTimeout, delay, retention, maximumMessageSize, receiveWait } = options;
   const deadLetter = deadLetterOf(options);
   const fairness = fairnessOf(options);
   return {
-    ...(visibilityTimeout === undefined ? {} : { visibilityTimeoutMs: visibilityTimeout }),
-    ...(delay === undefined ? {} : { delayMs: delay }),
-    ...(retention === undefined ? {} : { retentionMs: retention }),
-    ...(maximumMessageSize === undefined ? {} : { maximumMessageBytes: maximumMessageSize }),
-    ...(receiveWait === undefined ? {} : { receiveWaitMs: receiveWait }),
+    ...mapScalars(BASIC_SCALARS, (row) => scalarIn(options, row)),
     ...(deadLetter === undefined ? {} : { deadLetter }),
     ...(fairness === undefined ? {} : { fairness }),
-    ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
+    ...mapScalars([PARTITIONS_ATTRIBUTE], (row) => scalarIn(options, row)),
   };
 }
 
@@ -132,11 +111,7 @@ export function attributePairs(
   const target =
     deadLetter === undefined ? "none" : `${deadLetter.queue} after ${deadLetter.maximumReceives}`;
   return [
-    ["visibility timeout", formatDuration(attributes.visibilityTimeoutMs)],
-    ["delay", formatDuration(attributes.delayMs)],
-    ["retention", formatDuration(attributes.retentionMs)],
-    ["maximum message size", formatBytes(attributes.maximumMessageBytes)],
-    ["receive wait", formatDuration(attributes.receiveWaitMs)],
+    ...scalarPairs(BASIC_SCALARS, attributes),
     ["dead-letter queue", target],
     ...fifoPairs(attributes),
     ...fairnessPairs(attributes),

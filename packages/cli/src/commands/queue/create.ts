@@ -1,5 +1,6 @@
 /** `kqueuey queue create`: creates a standard or FIFO queue. */
 import type { FifoAttributes } from "@kqueuey/client";
+import { FIFO_DEFAULTS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { collectPair } from "../../args/values.ts";
@@ -79,7 +80,7 @@ function fifoOf(options: Options): { readonly fifo?: FifoAttributes } {
   }
   return {
     fifo: {
-      deduplicationScope: deduplicationScope ?? "queue",
+      deduplicationScope: deduplicationScope ?? FIFO_DEFAULTS.deduplicationScope,
       contentBasedDeduplication: contentBasedDeduplication === true,
     },
   };

@@ -3,15 +3,26 @@
  * as a whole, while an option changes one part of it, so the options are merged into the queue's current attributes.
  */
 import type { JobAttributeChanges, JobAttributes, Limit, RetryPolicy } from "@kqueuey/client";
-import { type CountPerPeriod, JOB_LIMITS, parseRateText } from "@kqueuey/contract";
+import {
+  type CountPerPeriod,
+  JOB_LIMITS,
+  JOB_SCALARS,
+  mapScalars,
+  parseRateText,
+} from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
-import { countParser, optionValueOf, parseDuration } from "../../args/values.ts";
+import {
+  countParser,
+  OFF,
+  type OrOff,
+  optionValueOf,
+  orOff,
+  parseDuration,
+} from "../../args/values.ts";
+import { scalarIn, scalarOption } from "./scalar-options.ts";
 
-const OFF = "off";
-type OrOff<T> = T | typeof OFF;
-
-/** The parsed job control options. */
+/** The parsed options of the compound job attributes. `scalarIn` reads the others. */
 export interface JobAttributeOptions {
   readonly rate?: OrOff<CountPerPeriod>;
   readonly burst?: number;
@@ -26,9 +37,6 @@ export interface JobAttributeOptions {
   readonly retryMaxDelay?: number;
   readonly retryFactor?: number;
   readonly retryJitter?: number;
-  readonly maxMessages?: OrOff<number>;
-  readonly deadLetterExpired?: boolean;
-  readonly strictPriority?: boolean;
 }
 
 /** The options of one limit. `prefix` is the part that their flags share. */
@@ -48,7 +56,7 @@ const parseInFlight = orOff(countParser(1, JOB_LIMITS.inFlight.max));
 export function addJobAttributeOptions(command: Command, isExisting: boolean): Command {
   const undoing = (flags: string, description: string): Option =>
     new Option(flags, description).hideHelp(!isExisting);
-  return command
+  command
     .optionsGroup("Limits across all workers (off removes a limit):")
     .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
     .option("--burst <count>", "deliveries at once (default: one second's worth)", parseBurst)
@@ -70,12 +78,9 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
         collect,
       ),
     )
-    .addOption(undoing("--remove-all-overrides", "remove the overrides of all groups"))
-    .option(
-      "--max-messages <count>",
-      "refuse sends while the queue holds this many messages",
-      orOff(countParser(1, JOB_LIMITS.maxMessages.max)),
-    )
+    .addOption(undoing("--remove-all-overrides", "remove the overrides of all groups"));
+  for (const row of JOB_SCALARS) if (row.type !== "flag") command.addOption(scalarOption(row));
+  command
     .optionsGroup("Retries, expiry and priorities:")
     .option(
       "--retry-delay <time>",
@@ -88,12 +93,12 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
       "--retry-jitter <percent>",
       "shorten each delay by up to this percentage (default: 20)",
       countParser(JOB_LIMITS.retryJitterPercent.min, JOB_LIMITS.retryJitterPercent.max),
-    )
-    .option("--dead-letter-expired", "dead-letter messages whose --ttl has ended")
-    .addOption(undoing("--no-dead-letter-expired", "delete them instead"))
-    .option("--strict-priority", "always deliver higher priorities first")
-    .addOption(undoing("--no-strict-priority", "give every tenth delivery to the oldest message"))
-    .optionsGroup("Options:");
+    );
+  for (const row of JOB_SCALARS.filter((each) => each.type === "flag")) {
+    command.addOption(scalarOption(row));
+    command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
+  }
+  return command.optionsGroup("Options:");
 }
 
 /** Returns whether the changes that the options ask for depend on the queue's current attributes. */
@@ -107,7 +112,7 @@ export function jobChangesOf(
   options: JobAttributeOptions,
   current: JobAttributes,
 ): JobAttributeChanges {
-  const { maxMessages, deadLetterExpired, strictPriority, forGroup } = options;
+  const { forGroup } = options;
   const [queue, group] = [queueLimitOf(options), groupLimitOf(options)];
   if (forGroup !== undefined && !isGiven(group)) {
     throw new UsageError(
@@ -123,16 +128,16 @@ export function jobChangesOf(
       ? { groupLimit: nullIfEmpty(mergeLimit(group, current.groupLimit)) }
       : {}),
     ...(changesOverrides ? { groupOverrides: nullIfEmpty(mergeOverrides(options, current)) } : {}),
-    ...(maxMessages === undefined ? {} : { maxMessages: maxMessages === OFF ? null : maxMessages }),
-    ...(deadLetterExpired === undefined ? {} : { deadLetterExpired }),
-    ...(strictPriority === undefined ? {} : { strictPriority }),
+    ...mapScalars(JOB_SCALARS, (row) => scalarIn(options, row)),
   };
 }
 
 /** Returns the attributes that the options give a new queue. */
 export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes {
   const changes = Object.entries(jobChangesOf(options, {}));
-  return Object.fromEntries(changes.filter(([, value]) => value !== null && value !== false));
+  return Object.fromEntries(
+    changes.filter(([, value]) => value !== null && value !== false && value !== 0),
+  );
 }
 
 function queueLimitOf({ rate, burst, maxInFlight }: JobAttributeOptions): LimitOptions {
@@ -204,17 +209,6 @@ function mergeOverrides(
 
 function nullIfEmpty<T extends object>(value: T): T | null {
   return Object.keys(value).length === 0 ? null : value;
-}
-
-function orOff<T>(parse: (text: string) => T): (text: string) => OrOff<T> {
-  return (text) => {
-    try {
-      return text === OFF ? OFF : parse(text);
-    } catch (error) {
-      if (!(error instanceof InvalidArgumentError)) throw error;
-      throw new InvalidArgumentError(error.message.replace(/\.$/, ", or be off."));
-    }
-  };
 }
 
 function collect(text: string, previous: readonly string[] = []): readonly string[] {
