@@ -10,6 +10,7 @@ import { describeConfig } from "../../packages/server/src/config/print.ts";
 import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
 import { BEHAVIOURS } from "../../packages/server/test/sqs/conformance/index.ts";
 import { ROOT } from "../bootstrap.mjs";
+import { ATTRIBUTE_NAMES, ATTRIBUTE_VALUES } from "./queue-attributes.ts";
 
 const errors = table(
   ["Code", "HTTP", "Connect, gRPC", "Retryable", "Meaning"],
@@ -37,9 +38,17 @@ const sqsDifferences = table(
   ),
 );
 
+const queueAttributes = [
+  "## Ranges and defaults",
+  table(["Attribute", "Description", "Values", "Default", "Queues"], ATTRIBUTE_VALUES),
+  "## Names in each interface",
+  table(["Native API", "SQS API", "Command line", "YAML"], ATTRIBUTE_NAMES),
+].join("\n\n");
+
 const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>> = {
   "docs/api/cli.md": regenerateManual,
   "docs/api/errors.md": withTable(errors),
+  "docs/api/queue-attributes.md": withTable(queueAttributes),
   "docs/api/sqs.md": withTable(sqsDifferences),
   "docs/operate/config.md": withTable(describeConfig().trimEnd()),
   "docs/operate/metrics.md": withTable(metrics),
