@@ -16,23 +16,16 @@ import {
   type RequestId,
   sequence,
 } from "@kqueuey/queue";
-import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encodeCommand } from "../../../queue/test/commands.ts";
+import { AdmissionBench, PROPOSED_BYTES_MAX, QUEUE } from "../../test/admission-bench.ts";
 import { jobOf, RAISE_TO_JOBS, sendJobsOf } from "../../test/job-commands.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import type { Ticket } from "../api/ticket.ts";
-import type { ReceiveRequest } from "../receives/receive-handler.ts";
-import { creationOf, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { RequestAdmission } from "./admission.ts";
+import { creationOf, sendOf } from "../testing/manual-log.ts";
 import { receivePrecondition, sendPrecondition } from "./attribute-precondition.ts";
-import type { PendingRead } from "./pending-reads.ts";
-import type { PendingCommand } from "./proposals.ts";
 
-const QUEUE = queueId(1);
 const NAMED: RequestId = { kind: "hash", hash: new Uint8Array(16).fill(7) };
 const DONE: Outcome = { kind: "done", changed: true, replayed: false };
-const PROPOSED_BYTES_MAX = 1_000;
 
 function commandOf(encode: (writer: ByteWriter) => void): Uint8Array {
   const writer = new ByteWriter();
@@ -55,98 +48,9 @@ function undelivered(requestId: RequestId): Uint8Array {
   );
 }
 
-interface Submitted {
-  readonly replies: readonly EngineReply[];
-  readonly ticket: Ticket;
-}
-
-/** A leader's admission control with a fake log, fake reads and fake receives. */
-class Bench {
-  readonly log = new ManualLog();
-  readonly proposed: PendingCommand[] = [];
-  readonly reads = new Map<number, PendingRead>();
-  readonly receives: ReceiveRequest[] = [];
-  /** The number of sends that were announced to the waiting receives. */
-  expected = 0;
-  role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
-  isReady = true;
-  isFull = false;
-  allSupportLevel = false;
-  mayUndo = false;
-  proposedBytes = 0;
-  read: ReadIndexResult = { ok: true };
-  readonly requests: RequestAdmission;
-
-  constructor(group = groupId(0)) {
-    this.log.write(creationOf(QUEUE, "orders"));
-    this.requests = new RequestAdmission(
-      { proposedBytesMax: PROPOSED_BYTES_MAX },
-      {
-        group,
-        results: { submit: () => undefined },
-        raft: { readIndex: () => this.read },
-        reads: {
-          add: (read) => {
-            this.reads.set(this.reads.size, read);
-            return this.reads.size - 1;
-          },
-          remove: (context) => this.reads.delete(context),
-        },
-        history: { read: () => ({ ageMs: 0, samples: [] }) },
-        receives: {
-          submit: (_ticket, request) => this.receives.push(request),
-          expectSend: (_queue, _send, pending) => {
-            this.expected += 1;
-            return pending;
-          },
-          mayUndo: () => this.mayUndo,
-          watch: () => undefined,
-          knows: () => false,
-          readBodies: (_refs, done) => done([]),
-          waitingFor: () => 0,
-          peakReceives: () => 0,
-          lastReceiveMs: () => undefined,
-        },
-        reconciler: { reply: (ticket, _queue, reply) => ticket.reply(reply) },
-        role: () => this.role,
-        isReady: () => this.isReady,
-        machine: () => this.log.machine,
-        proposedBytes: () => this.proposedBytes,
-        propose: (_command, _operations, pending) => {
-          if (pending !== undefined) this.proposed.push(pending);
-        },
-        isStorageFull: () => this.isFull,
-        clusterNow: () => 0,
-        supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
-      },
-    );
-  }
-
-  /** Submits a request and returns its ticket and the array that collects its replies. */
-  submit(request: EngineRequest, nowMs = 5): Submitted {
-    const replies: EngineReply[] = [];
-    const reply = (response: EngineReply): void => void replies.push(response);
-    const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
-    this.requests.submit(ticket, request, monotonic(nowMs));
-    return { replies, ticket };
-  }
-
-  /** Submits a request and returns the error code, rejection reason or kind of its synchronous reply. */
-  immediateReply(request: EngineRequest): string | undefined {
-    const [reply] = this.submit(request).replies;
-    if (reply?.kind === "failed") return reply.code;
-    if (reply?.kind === "outcome" && reply.outcome.kind === "rejected") return reply.outcome.reason;
-    return reply?.kind;
-  }
-
-  command(command: Uint8Array): string | undefined {
-    return this.immediateReply({ kind: "command", command });
-  }
-}
-
-let bench = new Bench();
+let bench = new AdmissionBench();
 beforeEach(() => {
-  bench = new Bench();
+  bench = new AdmissionBench();
 });
 
 describe("a leader that is not ready yet", () => {
@@ -223,7 +127,7 @@ describe("a command", () => {
     });
     const raise = commandOf((writer) => encodeRaiseLevel(writer, { requestId: NAMED, level: 2 }));
     expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", "wrong-state"]);
-    bench.allSupportLevel = true;
+    bench.supportedLevel = LEVEL_MAX;
     expect([bench.command(fail), bench.command(raise)]).toEqual(["wrong-state", undefined]);
     bench.log.write(raise);
     expect(bench.command(fail)).toBeUndefined();
@@ -285,7 +189,7 @@ describe("job control", () => {
   test("a data group accepts a job command before it has followed the level of group 0", () => {
     const command = sendJobsOf(QUEUE, jobOf("a", { priority: "high" }));
     const proposals = [0, 1].map((group) => {
-      const leader = new Bench(groupId(group));
+      const leader = new AdmissionBench(groupId(group));
       leader.log.write(
         commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 4 })),
       );
@@ -298,7 +202,7 @@ describe("job control", () => {
   test("a description has job counts only from feature level 5 on, because earlier versions cannot read them", () => {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
     const queue = queueId(2);
-    const leader = new Bench();
+    const leader = new AdmissionBench();
     const { machine } = leader.log;
     leader.log.write(creationOf(queue, "a.fifo", { attributes: { ...DEFAULT_ATTRIBUTES, fifo } }));
     const messages = [{ size: 1, group: "a", deduplicationId: "a" }];

@@ -1,0 +1,216 @@
+/**
+ * Pins the encoding of every command form, and what the state machine derives from it. Released versions have written
+ * these commands to their logs, so an existing row must never change.
+ */
+import { crc32 } from "node:zlib";
+import { assert, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { isKnownVersion } from "../src/commands/entry.ts";
+import { replayOutcome } from "../src/dedup/replay.ts";
+import { unlessSafeToRepeat } from "../src/dedup/request-archive.ts";
+import {
+  bodyRecordsOf,
+  COMMAND,
+  type CommandKind,
+  commandVersion,
+  EntryBuilder,
+  QueueMachine,
+  validateCommand,
+} from "../src/index.ts";
+import { COMMAND_FORMS, parseTable } from "./command-forms.ts";
+import { encodeCommand } from "./commands.ts";
+
+/**
+ * The body offsets are those in an entry that has no other command. The last column is the feature level of a data
+ * group that was at level 3 before it applied the command.
+ */
+const FORMS = `
+form                            bytes  CRC-32    entry version  operations  body offsets  level afterwards
+send                            96     d64f3ec1  1              2           [34 74]       3
+send, request hash              112    8667f928  1              2           [50 90]       3
+send, session                   112    5132fd5c  1              2           [50 90]       3
+receive                         22     c6fbe90f  1              3           []            3
+receive, request hash           38     00523b61  1              3           []            3
+receive, session                38     45517f48  1              3           []            3
+receive, in-flight limit        26     3652e448  2              3           []            3
+receive, attempt id             38     656fdd0c  2              3           []            3
+tombstone                       38     effb7e17  1              2           []            3
+extend                          46     553e6497  1              2           []            3
+extend, reviving                62     65a975a1  2              2           []            3
+release                         46     2af7ff04  1              2           []            3
+undelivered                     54     6ef600d1  1              2           []            3
+createQueue                     54     1954e697  1              1           []            3
+createQueue, FIFO               45     a265596d  2              1           []            3
+createQueue, fairness           50     ae7ef34b  2              1           []            3
+createQueue, jobs               50     ce8443b5  6              1           []            5
+setQueue                        31     221b5df7  1              1           []            3
+setQueue, dead letters          37     960d6ad7  1              1           []            3
+setQueue, FIFO                  28     73185f22  2              1           []            3
+setQueue, fairness              33     0895ce61  2              1           []            3
+setQueue, conditional           34     59c21c64  2              1           []            3
+setQueue, pause                 30     8be641f8  4              1           []            3
+setQueue, jobs                  33     93cd1a97  6              1           []            5
+setQueue, resume, jobs          36     37386c17  6              1           []            3
+deleteQueue                     12     041b3ad8  1              1           []            3
+purgeQueue                      12     7385e828  1              1           []            3
+purgeQueue, interval            16     1ee0cc8b  2              1           []            3
+reserveQueue                    53     d56d6dc2  1              1           []            3
+reserveQueue, FIFO              54     1b298b10  2              1           []            3
+reserveQueue, candidates        59     6ceff622  4              1           []            3
+reserveQueue, partitions        60     804c2542  5              1           []            3
+reserveQueue, jobs              59     541c49c2  6              1           []            3
+reserveQueue, partitions, jobs  66     ce881608  6              1           []            3
+confirmQueue                    12     9cb84dc8  1              1           []            3
+markDeleting                    12     071d01a7  1              1           []            3
+forgetQueue                     12     7083d357  1              1           []            3
+openSession                     12     207a4c9d  1              1           []            3
+initCluster                     44     77afaf14  1              1           []            3
+startMove                       38     c4d3c508  2              1           []            3
+startMove, shares               40     e089b963  5              1           []            3
+cancelMove                      28     b86ab8bc  2              1           []            3
+sendFifo                        152    fbfd6789  2              2           [62 130]      3
+sendGrouped                     128    18b03b81  2              2           [50 106]      3
+fail                            315    fd2ead13  3              2           []            3
+raiseLevel, to 2                13     097224e7  3              1           []            3
+raiseLevel, to 3                13     7e751471  4              1           []            3
+raiseLevel, to 4                13     e01181d2  5              1           []            4
+raiseLevel, to 5                13     9716b144  6              1           []            5
+setLayout                       23     2b93694f  4              1           []            3
+syncQueue                       76     a2ef1f09  4              1           []            3
+syncQueue, deletion             25     11ac24b4  4              1           []            3
+syncQueue, partition            105    e7cad5bd  5              1           []            4
+syncQueue, retirement           25     88a5750e  5              1           []            4
+syncQueue, jobs                 82     cdea2713  6              1           []            5
+syncQueue, partition, jobs      111    13a9b8b3  6              1           []            5
+confirmSync                     18     f628dce3  4              1           []            3
+ship                            58     15182b43  4              2           []            3
+deliver                         191    67511999  4              3           [96 173]      3
+deliver, all omitted            23     5061425f  4              1           []            3
+deliver, job record             129    f2beb277  6              1           [111]         5
+deliver, retry                  174    e006f482  6              2           [80 156]      5
+settleShipment                  24     61577f02  4              2           []            3
+settleShipment, queue full      24     ff33eaa1  6              2           []            3
+recall                          51     a02a0d0c  4              2           []            3
+hold                            20     f0055a1b  4              1           []            3
+endHold                         24     1409c8d4  4              1           []            3
+recoverGroup                    32     25fa1660  4              1           []            3
+partitionQueue                  20     2ddd52fb  5              1           []            3
+advancePartition                13     dcc81aab  5              1           []            3
+sendJobs                        123    672616f5  6              2           [42 103]      5
+sendFifoJobs                    87     69ed2d1b  6              1           [67]          5
+extendJobs                      35     4da6c73b  6              1           []            5
+releaseJobs                     39     bd53a13b  6              1           []            5
+complete                        72     984486c5  6              2           [52]          5
+changeMessage                   20     d3eb48c9  6              1           []            5
+putSchedule                     72     73710d9c  6              1           []            5
+changeSchedule                  15     521446cd  6              1           []            5
+fireSchedule                    117    ed640461  6              1           [49]          5
+complete, no follow-ups         26     2e61a57e  6              1           []            5
+changeMessage, by sequence      24     05b81ede  6              1           []            5
+fireSchedule, advance           33     5ed650ac  6              1           []            5
+fireSchedule, manual            133    3959c7ea  6              1           [65]          5
+`;
+
+/** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */
+const RETRIES = `
+command           recorded kind  outcome of a retry  archived
+send              1              sent                yes
+tombstone         3              settled             no
+extend            4              settled             no
+release           5              settled             no
+undelivered       6              settled             no
+createQueue       7              done                yes
+setQueue          8              done                yes
+deleteQueue       9              done                yes
+purgeQueue        10             done                yes
+reserveQueue      11             reserved            yes
+confirmQueue      12             done                yes
+markDeleting      13             done                yes
+forgetQueue       14             done                yes
+openSession       15             session             yes
+initCluster       16             done                yes
+startMove         19             move                yes
+cancelMove        20             move                yes
+sendFifo          21             sent                no
+sendGrouped       1              sent                yes
+fail              23             settled             yes
+raiseLevel        24             done                yes
+setLayout         25             done                yes
+syncQueue         26             done                yes
+confirmSync       27             done                yes
+ship              28             done                yes
+deliver           none
+settleShipment    30             done                yes
+recall            31             done                yes
+hold              32             done                yes
+endHold           33             done                yes
+recoverGroup      34             done                yes
+partitionQueue    35             done                yes
+advancePartition  36             done                yes
+sendJobs          1              sent                yes
+sendFifoJobs      21             sent                no
+extendJobs        39             settled             no
+releaseJobs       40             settled             no
+complete          41             job                 yes
+changeMessage     42             job                 yes
+putSchedule       43             job                 yes
+changeSchedule    44             job                 yes
+fireSchedule      45             job                 yes
+`;
+
+const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));
+
+test("every kind of command has a sample, whose entry version this build can apply", () => {
+  expect(KINDS).toEqual(new Set(Object.keys(COMMAND)));
+  const versions = Object.values(COMMAND_FORMS).map(commandVersion);
+  expect(versions.filter((version) => !isKnownVersion(version))).toEqual([]);
+});
+
+test("every command form keeps its bytes, entry version, body offsets and effect on the feature level", () => {
+  const rows = Object.entries(COMMAND_FORMS).map(([name, command]) => [
+    name,
+    String(command.length),
+    crc32(command).toString(16).padStart(8, "0"),
+    String(commandVersion(command)),
+    String(validated(command).operations),
+    `[${bodyRecordsOf(entryOf(command))?.join(" ")}]`,
+    String(levelAfter(command)),
+  ]);
+  expect(rows).toEqual(parseTable(FORMS));
+});
+
+test("every kind of command recognises the retry records that it has always written", () => {
+  const rows = [...KINDS].filter((kind) => kind !== "receive").map(describeRetry);
+  expect(rows).toEqual(parseTable(RETRIES));
+});
+
+function validated(command: Uint8Array): { kind: CommandKind; operations: number } {
+  const valid = validateCommand(command);
+  assert(valid.ok && valid.length === command.length, "a sample must be one valid command");
+  return valid;
+}
+
+function entryOf(...commands: readonly Uint8Array[]): Uint8Array {
+  const builder = new EntryBuilder();
+  for (const command of commands) builder.append(command, 1);
+  return builder.finish({ clusterTimeMs: clusterTime(1), wallTimeMs: wallTime(1) });
+}
+
+function levelAfter(command: Uint8Array): number {
+  const machine = new QueueMachine({ group: groupId(1) });
+  const raise = encodeCommand({ op: "raise", level: 3 });
+  const create = encodeCommand({ op: "create", queue: 1, attributes: {} });
+  machine.apply(logIndex(1), entryOf(raise, create, command), undefined);
+  return machine.level;
+}
+
+/** Offers the command a retry record of each kind, and describes those that it accepts. */
+function describeRetry(kind: Exclude<CommandKind, "receive">): string[] {
+  const accepted = Object.values(COMMAND).flatMap((byte) => {
+    const record = new Uint8Array(32).with(0, byte);
+    const outcome = replayOutcome({ kind, queueId: 0 }, record);
+    const archived = unlessSafeToRepeat(record) === undefined ? "no" : "yes";
+    return outcome.kind === "rejected" ? [] : [String(byte), outcome.kind, archived];
+  });
+  return [kind, ...(accepted.length > 0 ? accepted : ["none"])];
+}

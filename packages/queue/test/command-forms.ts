@@ -1,0 +1,170 @@
+/**
+ * One encoded sample of every form of every command. A form is a variant that differs in its optional fields, and
+ * therefore possibly in its entry version. Each name begins with the command's kind.
+ */
+import { groupId, logIndex } from "@kqueuey/base";
+import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
+import {
+  DEFAULT_ATTRIBUTES,
+  DELIVERY,
+  encodeRecoverGroup,
+  encodeReserveQueue,
+  encodeSetQueue,
+  encodeStartMove,
+  encodeSyncQueue,
+  endHoldCommand,
+  holdCommand,
+  NO_REQUEST_ID,
+  queueId,
+  type ReserveQueueCommand,
+  type SetQueueCommand,
+} from "../src/index.ts";
+import { jobFor } from "../src/jobs/job.ts";
+import { encodeCommand as command, keyOf } from "./commands.ts";
+import {
+  advancePartition,
+  confirmSync,
+  encoded,
+  partitionQueue,
+  setLayout,
+  syncQueue,
+} from "./group-commands.ts";
+import { deadLettersTo, encodeJobCommand, FIFO_QUEUE, JOB_COMMANDS } from "./job-driver.ts";
+import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
+
+const queue = 1;
+const address = { requestId: NO_REQUEST_ID, queueId: queueId(queue) };
+const session = { session: 3, count: 4 };
+const texts = { extra: new Map([["e", "1"]]), tags: new Map([["t", "2"]]) };
+const messages = [{ size: 3 }, { size: 5, delayMs: 7 }];
+const grouped = messages.map(({ size }) => ({ size, group: "g", deduplicationId: `d${size}` }));
+const leases = [
+  [1, 2, 3],
+  [4, 7, 6],
+] as const;
+const fair = { fairness: { inFlightMin: 2, inFlightPercent: 20 } };
+const jobs = { jobs: { maxMessages: 9 } };
+const withJobs = { attributes: { ...DEFAULT_ATTRIBUTES, ...jobs } };
+const candidates = [groupId(1), groupId(2)];
+const tick = { op: "fireSchedule", queue, name: "n", version: 1, tickMs: 2, nextMs: 3 } as const;
+
+/** The samples by name. */
+export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
+  send: command({ op: "send", queue, messages }),
+  "send, request hash": command({ op: "send", queue, messages, id: "a" }),
+  "send, session": command({ op: "send", queue, messages, id: session }),
+  receive: command({ op: "receive", queue, limit: 3 }),
+  "receive, request hash": command({ op: "receive", queue, limit: 3, id: "a" }),
+  "receive, session": command({ op: "receive", queue, limit: 3, id: session }),
+  "receive, in-flight limit": command({ op: "receive", queue, limit: 3, inFlightMax: 5 }),
+  "receive, attempt id": command({ op: "receive", queue, limit: 3, attempt: "a" }),
+  tombstone: command({ op: "tombstone", queue, leases }),
+  extend: command({ op: "extend", queue, leases }),
+  "extend, reviving": command({ op: "extend", queue, leases, revives: true, id: "a" }),
+  release: command({ op: "release", queue, leases }),
+  undelivered: command({ op: "undelivered", queue, leases, id: "a" }),
+  createQueue: command({ op: "create", queue: 2, attributes: {}, ...texts }),
+  "createQueue, FIFO": command({ op: "create", queue: 2, attributes: FIFO_QUEUE }),
+  "createQueue, fairness": command({ op: "create", queue: 2, attributes: fair }),
+  "createQueue, jobs": command({ op: "create", queue: 2, attributes: jobs }),
+  setQueue: update({ attributes: { delayMs: 5 } }),
+  "setQueue, dead letters": update({ attributes: deadLettersTo(2, 3) }),
+  "setQueue, FIFO": update({ attributes: FIFO_QUEUE }),
+  "setQueue, fairness": update({ attributes: fair }),
+  "setQueue, conditional": update({ expected: texts.extra }),
+  "setQueue, pause": update({ isPaused: true }),
+  "setQueue, jobs": update({ attributes: jobs }),
+  "setQueue, resume, jobs": update({ isPaused: false, attributes: jobs }),
+  deleteQueue: command({ op: "delete", queue }),
+  purgeQueue: command({ op: "purge", queue }),
+  "purgeQueue, interval": command({ op: "purge", queue, intervalMs: 5 }),
+  reserveQueue: reserve({}),
+  "reserveQueue, FIFO": reserve({ attributes: { ...DEFAULT_ATTRIBUTES, ...FIFO_QUEUE } }),
+  "reserveQueue, candidates": reserve({ candidates }),
+  "reserveQueue, partitions": reserve({ candidates, partitions: 2 }),
+  "reserveQueue, jobs": reserve(withJobs),
+  "reserveQueue, partitions, jobs": reserve({ candidates, partitions: 2, ...withJobs }),
+  confirmQueue: command({ op: "confirm", queue }),
+  markDeleting: command({ op: "mark", queue }),
+  forgetQueue: command({ op: "forget", queue }),
+  openSession: command({ op: "openSession" }),
+  initCluster: command({ op: "init", secret: 7 }),
+  startMove: command({ op: "startMove", queue, task: 1, destination: 2, perSecond: 3 }),
+  "startMove, shares": encoded((writer) =>
+    encodeStartMove(writer, { taskId: keyOf("t"), shares: 2, ...address }),
+  ),
+  cancelMove: command({ op: "cancelMove", queue, task: 1 }),
+  sendFifo: command({ op: "sendFifo", queue, messages: grouped }),
+  sendGrouped: command({ op: "send", queue, messages: grouped }),
+  fail: command({ op: "fail", queue, leases }),
+  "raiseLevel, to 2": command({ op: "raise", level: 2 }),
+  "raiseLevel, to 3": command({ op: "raise", level: 3 }),
+  "raiseLevel, to 4": command({ op: "raise", level: 4 }),
+  "raiseLevel, to 5": command({ op: "raise", level: 5 }),
+  setLayout: setLayout(1, 7, 8, 9),
+  syncQueue: syncQueue(queue, 1, {}),
+  "syncQueue, deletion": syncQueue(queue, 1, "deleted"),
+  "syncQueue, partition": syncPartition({ attributes: DEFAULT_ATTRIBUTES }),
+  "syncQueue, retirement": sync({ queue: undefined, isRetirement: true }),
+  "syncQueue, jobs": syncQueue(queue, 1, withJobs),
+  "syncQueue, partition, jobs": syncPartition(withJobs),
+  confirmSync: confirmSync(queue, 1),
+  ship: command(ship(1, itemsOf(queue, 2, 3, 4))),
+  deliver: command(deliver(1, arriving(queue, { group: "g" }), undefined, arriving(queue))),
+  "deliver, all omitted": command(deliver(1, undefined)),
+  "deliver, job record": command(deliver(1, arriving(queue, { job: jobFor({ ttlMs: 5 }) }))),
+  "deliver, retry": command(deliver(1, arriving(queue), arriving(queue, { isRetry: true }))),
+  settleShipment: command(settle(1, DELIVERY.stored, DELIVERY.full)),
+  "settleShipment, queue full": command(settle(1, DELIVERY.stored, DELIVERY.queueFull)),
+  recall: command(recall(itemsOf(queue, 2, 3, 4))),
+  hold: holdCommand(5, 250),
+  endHold: endHoldCommand(5, logIndex(9)),
+  recoverGroup: encoded((writer) =>
+    encodeRecoverGroup(writer, { shipmentFloor: 7, targets: [groupId(2)], queueIds: [queue] }),
+  ),
+  partitionQueue: partitionQueue(queue, 3),
+  advancePartition: advancePartition(queue, "quiet"),
+  ...Object.fromEntries(JOB_COMMANDS.map(([job]) => [job.op, encodeJobCommand(job)])),
+  "complete, no follow-ups": encodeJobCommand({ op: "complete", queue, lease: [1, 2] }),
+  "changeMessage, by sequence": encodeJobCommand({
+    op: "changeMessage",
+    queue,
+    action: "cancel",
+    message: 1,
+  }),
+  "fireSchedule, advance": encodeJobCommand({ mode: "advance", ...tick }),
+  "fireSchedule, manual": encodeJobCommand({ mode: "manual", id: "a", ...tick }),
+};
+
+/** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */
+export function parseTable(table: string): string[][] {
+  const [, ...rows] = table.trim().split("\n");
+  return rows.map((row) => row.split(/ {2,}/));
+}
+
+function update(fields: Partial<SetQueueCommand>): Uint8Array {
+  return encoded((writer) =>
+    encodeSetQueue(writer, { attributes: {}, ...address, ...texts, ...fields }),
+  );
+}
+
+function reserve(fields: Partial<ReserveQueueCommand>): Uint8Array {
+  const plain = { name: "new", group: groupId(0), attributes: DEFAULT_ATTRIBUTES, ...texts };
+  return encoded((writer) => encodeReserveQueue(writer, { ...address, ...plain, ...fields }));
+}
+
+function sync(fields: Pick<SyncQueueCommand, "queue" | "isRetirement">): Uint8Array {
+  return encoded((writer) =>
+    encodeSyncQueue(writer, { version: 1, createdBelow: 0, ...address, ...fields }),
+  );
+}
+
+function syncPartition({ attributes }: Pick<ReserveQueueCommand, "attributes">): Uint8Array {
+  const times = { createdAtMs: 1, modifiedAtMs: 1, pausedAtMs: undefined };
+  const definition = { attributes, purges: 0, ...texts, ...times };
+  const partition = {
+    role: { parent: address.queueId, firstNumber: 1, numberOffset: 0 },
+    isSealed: false,
+  };
+  return sync({ queue: { name: "q1", placement: 1, definition, partition } });
+}

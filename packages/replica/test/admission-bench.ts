@@ -1,0 +1,113 @@
+/** Test support: runs the leader's admission control without Raft or storage. */
+import { groupId, monotonic, nodeId, term } from "@kqueuey/base";
+import { type QueueId, queueId } from "@kqueuey/queue";
+import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
+import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
+import type { Ticket } from "../src/api/ticket.ts";
+import { RequestAdmission } from "../src/leader/admission.ts";
+import type { PendingRead } from "../src/leader/pending-reads.ts";
+import type { PendingCommand } from "../src/leader/proposals.ts";
+import type { ReceiveRequest } from "../src/receives/receive-handler.ts";
+import { creationOf, ManualLog } from "../src/testing/manual-log.ts";
+
+/** The queue that exists from the start. */
+export const QUEUE: QueueId = queueId(1);
+/** The limit on commands in flight, above which the leader throttles. */
+export const PROPOSED_BYTES_MAX = 1_000;
+
+interface Submitted {
+  readonly replies: readonly EngineReply[];
+  readonly ticket: Ticket;
+}
+
+/** A leader's admission control with a fake log, fake reads and fake receives. */
+export class AdmissionBench {
+  readonly log = new ManualLog();
+  readonly proposed: PendingCommand[] = [];
+  readonly reads = new Map<number, PendingRead>();
+  readonly receives: ReceiveRequest[] = [];
+  /** The number of sends that were announced to the waiting receives. */
+  expected = 0;
+  /** The number of replies that went through the reconciler. */
+  reconciled = 0;
+  role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
+  isReady = true;
+  isFull = false;
+  /** The highest feature level that all members support. */
+  supportedLevel = 1;
+  mayUndo = false;
+  proposedBytes = 0;
+  read: ReadIndexResult = { ok: true };
+  readonly requests: RequestAdmission;
+
+  constructor(group = groupId(0)) {
+    this.log.write(creationOf(QUEUE, "orders"));
+    this.requests = new RequestAdmission(
+      { proposedBytesMax: PROPOSED_BYTES_MAX },
+      {
+        group,
+        results: { submit: () => undefined },
+        raft: { readIndex: () => this.read },
+        reads: {
+          add: (read) => {
+            this.reads.set(this.reads.size, read);
+            return this.reads.size - 1;
+          },
+          remove: (context) => this.reads.delete(context),
+        },
+        history: { read: () => ({ ageMs: 0, samples: [] }) },
+        receives: {
+          submit: (_ticket, request) => this.receives.push(request),
+          expectSend: (_queue, _send, pending) => {
+            this.expected += 1;
+            return pending;
+          },
+          mayUndo: () => this.mayUndo,
+          watch: () => undefined,
+          knows: () => false,
+          readBodies: (_refs, done) => done([]),
+          waitingFor: () => 0,
+          peakReceives: () => 0,
+          lastReceiveMs: () => undefined,
+        },
+        reconciler: {
+          reply: (ticket, _queue, reply) => {
+            this.reconciled += 1;
+            ticket.reply(reply);
+          },
+        },
+        role: () => this.role,
+        isReady: () => this.isReady,
+        machine: () => this.log.machine,
+        proposedBytes: () => this.proposedBytes,
+        propose: (_command, _operations, pending) => {
+          if (pending !== undefined) this.proposed.push(pending);
+        },
+        isStorageFull: () => this.isFull,
+        clusterNow: () => 0,
+        supportedLevel: () => this.supportedLevel,
+      },
+    );
+  }
+
+  /** Submits a request and returns its ticket and the array that collects its replies. */
+  submit(request: EngineRequest, nowMs = 5): Submitted {
+    const replies: EngineReply[] = [];
+    const reply = (response: EngineReply): void => void replies.push(response);
+    const ticket: Ticket = { reply, cancelled: false, origin: 0, receive: 0 };
+    this.requests.submit(ticket, request, monotonic(nowMs));
+    return { replies, ticket };
+  }
+
+  /** Submits a request and returns the error code, rejection reason or kind of its synchronous reply. */
+  immediateReply(request: EngineRequest): string | undefined {
+    const [reply] = this.submit(request).replies;
+    if (reply?.kind === "failed") return reply.code;
+    if (reply?.kind === "outcome" && reply.outcome.kind === "rejected") return reply.outcome.reason;
+    return reply?.kind;
+  }
+
+  command(command: Uint8Array): string | undefined {
+    return this.immediateReply({ kind: "command", command });
+  }
+}
