@@ -67,10 +67,8 @@ export {
   attemptKeyBytes,
   COMMAND,
   DEAD_LETTER_NOW,
-  isJobCommand,
   NO_REQUEST_ID,
   requestIdBytes,
-  SENDS,
 } from "./commands/command.ts";
 export {
   encodeCancelMove,
@@ -99,12 +97,18 @@ export {
   encodeTombstone,
   encodeUndelivered,
 } from "./commands/command-encoders.ts";
+export {
+  type CommandSpec,
+  commandSpec,
+  commandVersion,
+  requiredLevel,
+  storesBodies,
+} from "./commands/command-spec.ts";
 export type { ValidateResult } from "./commands/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
-export { commandVersion } from "./commands/command-version.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
-export { bodyRecordCrc, bodyRecordsOf, carriesBodies } from "./commands/entry-records.ts";
+export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
 export {
   attemptOfEndHold,
   endHoldCommand,

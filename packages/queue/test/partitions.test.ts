@@ -1,7 +1,7 @@
 /** Tests how group 0 and the data groups take a queue through a change of its partitions, across checkpoints. */
 import { clusterTime, groupId, logIndex, must, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { commandVersion } from "../src/commands/command-version.ts";
+import { commandVersion } from "../src/commands/command-spec.ts";
 import { EntryBuilder } from "../src/commands/entry.ts";
 import type { Outcome } from "../src/commands/outcome.ts";
 import { encodeSyncQueue } from "../src/commands/sync-commands.ts";

@@ -47,7 +47,6 @@ export { type Admission, REMOVED } from "./membership/address-book.ts";
 export {
   areGroupsPending,
   candidateGroups,
-  groupOfCommand,
   isFirstGroupImminent,
 } from "./metadata/queue-routing.ts";
 export { NodeEngine } from "./node.ts";

@@ -10,7 +10,6 @@ import {
   decodeTexts,
   encodeAttributes,
   encodeTexts,
-  hasKindAttributes,
   type QueueAttributeChanges,
   type TextChanges,
   textsWithoutRemovals,
@@ -86,18 +85,6 @@ describe("queue attributes", () => {
     const reader = new ByteReader(Uint8Array.from(bytes));
     decodeAttributes(reader);
     expect(reader.ok).toBe(false);
-  });
-
-  it("hasKindAttributes is true only for FIFO and fairness attributes", () => {
-    const fairness = { inFlightMin: 5, inFlightPercent: 20 };
-    const has = (changes: QueueAttributeChanges): boolean => {
-      const writer = new ByteWriter();
-      encodeAttributes(writer, changes);
-      return hasKindAttributes(new ByteReader(writer.view()));
-    };
-    expect([{ fifo }, { fairness }, { delayMs: 5 }, deadLetter(1, 1)].map(has)).toEqual([
-      ...[true, true, false, false],
-    ]);
   });
 
   it("changeAttributes applies changes but preserves the queue type", () => {

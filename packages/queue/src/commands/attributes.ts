@@ -230,11 +230,6 @@ export function decodeAttributes(reader: ByteReader): QueueAttributeChanges {
   return changes;
 }
 
-/** Whether the encoded attributes at the reader's position include FIFO attributes or fairness thresholds. */
-export function hasKindAttributes(reader: ByteReader): boolean {
-  return (reader.u8() & KIND_SET) !== 0;
-}
-
 /** Encodes a text map sorted by name, so that equal maps produce equal bytes. */
 export function encodeTexts(writer: ByteWriter, texts: TextChanges): void {
   const names = [...texts.keys()].sort();

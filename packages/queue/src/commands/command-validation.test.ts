@@ -3,6 +3,7 @@ import { crc32 } from "node:zlib";
 import { clusterTime, incarnation, logIndex, nodeId, wallTime } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { COMMAND_FORMS } from "../../test/command-forms.ts";
 import { encodeCommand, keyOf, recordBytes, sum32, type TestCommand } from "../../test/commands.ts";
 import { encodeEntry } from "../../test/driver.ts";
 import { GROUP_COMMANDS } from "../../test/group-commands.ts";
@@ -140,7 +141,7 @@ describe("validateCommand", () => {
       expect(validateCommand(bytes)).toEqual({ ok: true, kind, queueId, operations, length });
       kinds.add(kind);
     }
-    for (const bytes of GROUP_COMMANDS) {
+    for (const bytes of [...GROUP_COMMANDS, ...Object.values(COMMAND_FORMS)]) {
       const valid = validateCommand(bytes);
       expect(valid).toMatchObject({ ok: true, length: bytes.length });
       if (valid.ok) kinds.add(valid.kind);

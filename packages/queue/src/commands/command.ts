@@ -6,7 +6,7 @@
  *     u8 kind · u32 length of what follows · request id · u48 queue id · fields of the kind
  *     request id: u8 0 | u8 1, 16 bytes of hash | u8 2, u64 session, u64 sequence
  *
- * The format version is stored in the entry (see entry.ts).
+ * The format version is stored in the entry (see entry.ts). command-table.ts declares the properties of each kind.
  */
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
@@ -65,33 +65,6 @@ export const COMMAND = {
 /** The name of a command. */
 export type CommandKind = keyof typeof COMMAND;
 
-/** The name of a command of job control. */
-export type JobCommandKind =
-  | "sendJobs"
-  | "sendFifoJobs"
-  | "extendJobs"
-  | "releaseJobs"
-  | "complete"
-  | "changeMessage"
-  | "putSchedule"
-  | "changeSchedule"
-  | "fireSchedule";
-
-/** Whether a command belongs to job control, and therefore needs feature level 5. */
-export function isJobCommand(kind: CommandKind): kind is JobCommandKind {
-  return COMMAND[kind] >= COMMAND.sendJobs;
-}
-
-/** The commands that always carry new message bodies. `complete` and `fireSchedule` may do so too. */
-export const SENDS: ReadonlySet<CommandKind> = new Set([
-  "send",
-  "sendGrouped",
-  "sendFifo",
-  "sendJobs",
-  "sendFifoJobs",
-  "deliver",
-]);
-
 /** A u32 sentinel in place of a duration: use the queue's default. */
 export const QUEUE_DEFAULT = 0xffff_ffff;
 /** A flag in the duration of an extension: the extension also applies to a lease that has already expired. */
@@ -112,6 +85,7 @@ export const REQUEST_HASH = 1;
 export const REQUEST_SESSION = 2;
 /** The size of a hash or session request id, including its tag. */
 const REQUEST_ID_BYTES = 17;
+const QUEUE_ID_BYTES = 6;
 
 /** Identifies a request so that its retries are deduplicated. */
 export type RequestId =
@@ -134,9 +108,15 @@ export function requestIdBytes(command: Uint8Array): Uint8Array | undefined {
   return command.subarray(COMMAND_HEADER_BYTES, COMMAND_HEADER_BYTES + REQUEST_ID_BYTES);
 }
 
+/** Returns the offset of the fields of the validated command at `start`. They follow its queue id. */
+export function fieldsOffset(bytes: Uint8Array, start = 0): number {
+  const tagAt = start + COMMAND_HEADER_BYTES;
+  return tagAt + (bytes[tagAt] === REQUEST_NONE ? 1 : REQUEST_ID_BYTES) + QUEUE_ID_BYTES;
+}
+
 /** Returns a view of a validated receive's attempt key, or undefined if it has none. */
 export function attemptKeyBytes(command: Uint8Array): Uint8Array | undefined {
-  const limit = COMMAND_HEADER_BYTES + (requestIdBytes(command)?.length ?? 1) + 6;
+  const limit = fieldsOffset(command);
   const isBounded = ((command[limit + 1] ?? 0) & (RECEIVE_BOUNDED >>> 8)) !== 0;
   const key = limit + 10 + (isBounded ? 4 : 0);
   return command.length < key + KEY_BYTES ? undefined : command.subarray(key, key + KEY_BYTES);

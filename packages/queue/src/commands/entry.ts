@@ -17,8 +17,8 @@ import {
   ENTRY_OPERATIONS_MAX,
   MATCH_VECTOR_MAX,
 } from "../limits.ts";
+import { commandVersion } from "./command-spec.ts";
 import { validateCommand } from "./command-validation.ts";
-import { commandVersion } from "./command-version.ts";
 
 /**
  * The newest entry version that this build supports. A replica that does not support an entry's version stops before

@@ -13,8 +13,8 @@ import {
 import { arriving, deliver } from "../../test/transfer-commands.ts";
 import { jobFor } from "../jobs/job.ts";
 import { bodyRecordLength, isIntactBodyRecord } from "./body-record.ts";
+import { commandVersion } from "./command-spec.ts";
 import { validateCommand } from "./command-validation.ts";
-import { commandVersion } from "./command-version.ts";
 import { bodyRecordsOf } from "./entry-records.ts";
 
 const retry = { initialMs: 1, maxMs: 2, factorPercent: 150, jitterPercent: 3 };

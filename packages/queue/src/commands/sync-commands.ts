@@ -18,8 +18,6 @@ import { begin, end } from "./command-encoders.ts";
 
 /** What a `syncQueue` asks for. The last two need feature level 4. */
 const FORM = { deletion: 0, queue: 1, partition: 2, retirement: 3 } as const;
-/** The offset of the form within the fields. */
-const FORM_OFFSET = 12;
 
 /** For group 0: records that the queue's data group has applied `version`. */
 export interface ConfirmSyncCommand {
@@ -88,11 +86,6 @@ export function decodeSyncQueue(reader: ByteReader): Omit<SyncQueueCommand, "que
     createdBelow,
     queue: { partition: { role, isSealed: sealed === 1 }, ...queue },
   };
-}
-
-/** Whether a valid `syncQueue`, whose fields begin at `fields`, concerns a partition. */
-export function isPartitionSync(command: Uint8Array, fields: number): boolean {
-  return (command[fields + FORM_OFFSET] ?? 0) >= FORM.partition;
 }
 
 /** Appends a `confirmSync`. */

@@ -5,6 +5,7 @@
 import type { GroupId } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
+import { type CommandSpec, specOfKind } from "../commands/command-spec.ts";
 import {
   type GrantedOutcome,
   JOB_RESULTS,
@@ -17,7 +18,7 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
-import { type Call, recordedKind, reject } from "../operations/call.ts";
+import { type Call, reject } from "../operations/call.ts";
 import { hasToken } from "../operations/granting.ts";
 import { grantedOutcome } from "../operations/receive.ts";
 import { STATE } from "../pages/page.ts";
@@ -28,14 +29,14 @@ import { STATE } from "../pages/page.ts";
  */
 export function replay(core: Core, call: Call, record: Uint8Array): void {
   const reader = new ByteReader(record);
-  if (!matchesCall(reader, call)) {
+  if (!matchesCall(reader, call.spec, call.queueId)) {
     reject(core, call, "request-id-reused");
     return;
   }
   core.chain.mix(STEP.replay);
   if (!call.needsOutcome) return;
-  if (call.kind === "receive") replayReceive(core, call, reader);
-  else call.outcome = outcomeOf(call.kind, call.queueId as QueueId, reader);
+  if (call.spec.replay === "granted") replayReceive(core, call, reader);
+  else call.outcome = outcomeOf(call.spec, call.queueId as QueueId, reader);
 }
 
 /** Rebuilds the outcome of any command except a receive, without applying an entry. */
@@ -44,79 +45,48 @@ export function replayOutcome(
   record: Uint8Array,
 ): Exclude<Outcome, GrantedOutcome> {
   const reader = new ByteReader(record);
-  if (!matchesCall(reader, call)) return { kind: "rejected", reason: "request-id-reused" };
-  return outcomeOf(call.kind, call.queueId as QueueId, reader);
+  const spec = specOfKind(call.kind);
+  if (!matchesCall(reader, spec, call.queueId))
+    return { kind: "rejected", reason: "request-id-reused" };
+  return outcomeOf(spec, call.queueId as QueueId, reader);
 }
 
-function matchesCall(reader: ByteReader, call: Pick<Call, "kind" | "queueId">): boolean {
-  return reader.u8() === recordedKind(call.kind) && reader.u48() === call.queueId;
+function matchesCall(reader: ByteReader, spec: CommandSpec, queueId: QueueId | 0): boolean {
+  return reader.u8() === spec.recordedKind && reader.u48() === queueId;
 }
 
 function outcomeOf(
-  kind: Exclude<CommandKind, "receive">,
+  spec: CommandSpec,
   queueId: QueueId,
   reader: ByteReader,
 ): Exclude<Outcome, GrantedOutcome> {
-  switch (kind) {
-    case "send":
-    case "sendGrouped":
-    case "sendJobs":
-    case "sendFifoJobs":
-    case "sendFifo": {
+  switch (spec.replay) {
+    case "sent": {
       const firstSequence = reader.u48() as Sequence;
       const sent = { kind: "sent", queueId, firstSequence, count: reader.u16() } as const;
       const each = reader.remaining > 0 ? { sequences: readSequences(reader, sent.count) } : {};
       return { ...sent, ...each, replayed: true };
     }
-    case "tombstone":
-    case "extend":
-    case "release":
-    case "undelivered":
-    case "extendJobs":
-    case "releaseJobs":
-    case "fail": {
+    case "settled": {
       const count = reader.u16();
       const results = reader.u8() === 1 ? new Uint8Array(count) : reader.raw(count).slice();
       return { kind: "settled", queueId, results, replayed: true };
     }
-    case "complete":
-    case "changeMessage":
-    case "putSchedule":
-    case "changeSchedule":
-    case "fireSchedule":
+    case "job":
       return readJobOutcome(reader);
-    case "reserveQueue":
+    case "reserved":
       return readReserved(reader);
-    case "openSession":
+    case "session":
       return { kind: "session", sessionId: reader.u48() as SessionId, replayed: true };
-    case "startMove":
-    case "cancelMove": {
+    case "move": {
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       return { kind: "move", taskId, moved: reader.u48(), replayed: true };
     }
-    // A delivery stores no retry record, so this record belongs to another command.
-    case "deliver":
+    // Only `replayReceive` can rebuild a grant. If a command stores no retry record, this one belongs to another.
+    case "granted":
+    case "none":
       return { kind: "rejected", reason: "request-id-reused" };
-    case "createQueue":
-    case "setQueue":
-    case "deleteQueue":
-    case "purgeQueue":
-    case "confirmQueue":
-    case "markDeleting":
-    case "forgetQueue":
-    case "initCluster":
-    case "hold":
-    case "endHold":
-    case "recoverGroup":
-    case "ship":
-    case "settleShipment":
-    case "recall":
-    case "raiseLevel":
-    case "setLayout":
-    case "syncQueue":
-    case "confirmSync":
-    case "partitionQueue":
-    case "advancePartition":
+    case "done":
       return { kind: "done", changed: reader.u8() === 1, replayed: true };
   }
 }

@@ -11,7 +11,7 @@
  * harmless, and a FIFO queue tracks its own deduplication ids. Every replica archives the same records.
  */
 import { ByteReader, type ByteWriter } from "@kqueuey/base";
-import { COMMAND } from "../commands/command.ts";
+import { findCommandSpec } from "../commands/command-spec.ts";
 import { type ArchivedGeneration, IndexedRecords, RecordChunker } from "./archived-generation.ts";
 import { DedupKeyArchive } from "./dedup-key-archive.ts";
 import { isKeyHash } from "./request-hash.ts";
@@ -31,17 +31,6 @@ const STEP_BYTES = 8 * 1024;
  * would slow down a whole quorum. The generation must be on disk well before the ledger drops it, a minute later.
  */
 const ARCHIVING_MS = 10_000;
-
-const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
-  COMMAND.receive,
-  COMMAND.tombstone,
-  COMMAND.extend,
-  COMMAND.release,
-  COMMAND.undelivered,
-  COMMAND.sendFifo,
-  COMMAND.extendJobs,
-  COMMAND.releaseJobs,
-]);
 
 /**
  * A completed generation (up to one minute of request ids) of the request ledger, the replicated table that recognises
@@ -244,7 +233,11 @@ export class RequestArchive {
 
 /** Returns the record, or undefined if its command is safe to repeat. */
 export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
-  return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
+  return isSafeToRepeat(record) ? undefined : record;
+}
+
+function isSafeToRepeat(record: Uint8Array): boolean {
+  return findCommandSpec(record[0] ?? 0)?.isSafeToRepeat === true;
 }
 
 /** Copies about `bytes` of the generation's current chunk. Returns true if the whole generation is copied. */
@@ -270,7 +263,7 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
   while (reader.remaining > 0 && reader.position - offset < bytes) {
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
-    if (SAFE_TO_REPEAT.has(outcome[0] ?? 0)) continue;
+    if (isSafeToRepeat(outcome)) continue;
     if (isKeyHash(hash)) keyed.add(hash, outcome);
     else calls.add(hash, outcome);
   }

@@ -21,7 +21,7 @@ export function applyCommands(
   for (let ordinal = 0; ordinal < count; ordinal++) {
     const command = broken ? undefined : validateCommand(call.data, at);
     if (command?.ok) {
-      call.begin(command.kind, at);
+      call.begin(at);
       execute(core, call);
       at += command.length;
       operations += command.operations;

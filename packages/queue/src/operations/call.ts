@@ -3,12 +3,12 @@
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
 import {
-  COMMAND,
   COMMAND_HEADER_BYTES,
   REQUEST_HASH,
   REQUEST_NONE,
   REQUEST_SESSION,
 } from "../commands/command.ts";
+import { type CommandSpec, commandSpec, specOfKind } from "../commands/command-spec.ts";
 import { FLAG_WIDE_WINDOW } from "../commands/entry.ts";
 import {
   JOB_RESULTS,
@@ -46,7 +46,7 @@ export class Call {
   hasNarrowWindow = false;
   /** Whether the entry has no other command. */
   isOnlyCommand = false;
-  kind: CommandKind = "send";
+  spec: CommandSpec = specOfKind("send");
   queueId: QueueId | 0 = 0;
   /** The request id including its tag, or undefined if the command has none. */
   requestId: Uint8Array | undefined = undefined;
@@ -59,6 +59,10 @@ export class Call {
   /** The `SETTLED` result for each receipt of the current command. */
   readonly results: Uint8Array = new Uint8Array(COMMAND_OPERATIONS_MAX);
 
+  get kind(): CommandKind {
+    return this.spec.kind;
+  }
+
   /** Starts on a new entry. */
   enter(index: number, data: Uint8Array, needsOutcome: boolean): void {
     this.index = index;
@@ -69,8 +73,8 @@ export class Call {
   }
 
   /** Starts on the validated command at `start`. */
-  begin(kind: CommandKind, start: number): void {
-    this.kind = kind;
+  begin(start: number): void {
+    this.spec = commandSpec(this.data, start);
     this.outcome = undefined;
     this.record.truncate(0);
     this.pages.length = 0;
@@ -140,16 +144,10 @@ export class Call {
   /** Starts the record from which retries get their outcome. Returns undefined if the command has no request id. */
   beginRecord(): ByteWriter | undefined {
     if (this.requestId === undefined) return undefined;
-    this.record.u8(recordedKind(this.kind));
+    this.record.u8(this.spec.recordedKind);
     this.record.u48(this.queueId);
     return this.record;
   }
-}
-
-/** Returns the kind byte for a retry record. Sends with and without groups or job options count as the same action. */
-export function recordedKind(kind: CommandKind): number {
-  if (kind === "sendGrouped" || kind === "sendJobs") return COMMAND.send;
-  return COMMAND[kind === "sendFifoJobs" ? "sendFifo" : kind];
 }
 
 const REASON_CODES: Readonly<Record<RejectionReason, number>> = {

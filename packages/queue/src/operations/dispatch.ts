@@ -1,9 +1,14 @@
 /** Routes each command kind to the function that applies it. */
-import { type CommandKind, isJobCommand, type JobCommandKind } from "../commands/command.ts";
+import type { CommandKind } from "../commands/command.ts";
 import type { Core } from "../core.ts";
-import { applyJobCommand } from "../jobs/apply-job-command.ts";
+import { applyChangeMessage } from "../jobs/change-message.ts";
+import { applyComplete } from "../jobs/complete.ts";
+import { applyChangeSchedule, applyFireSchedule, applyPutSchedule } from "../jobs/schedules.ts";
+import { applySendJobs } from "../jobs/send-jobs.ts";
+import { applyExtendJobs, applyReleaseJobs } from "../jobs/settle-jobs.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
@@ -28,103 +33,64 @@ import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
 import { applySyncQueue } from "./sync-queue.ts";
 
-const BETWEEN_GROUPS = {
+type Apply = (core: Core, call: Call) => void;
+
+const APPLY: Readonly<Record<CommandKind, Apply>> = {
+  send: applySend,
+  sendGrouped: applySend,
+  sendFifo: applySendFifo,
+  receive: applyReceive,
+  tombstone: (core, call) => applySettle(core, call, "tombstone"),
+  extend: (core, call) => applySettle(core, call, "extend"),
+  release: (core, call) => applySettle(core, call, "release"),
+  undelivered: (core, call) => applySettle(core, call, "undelivered"),
+  fail: (core, call) => applySettle(core, call, "fail"),
+  startMove: applyStartMove,
+  cancelMove: applyCancelMove,
+  reserveQueue: applyReserve,
+  createQueue: remoteOrLocal(applyCreate),
+  setQueue: remoteOrLocal(applySet),
+  purgeQueue: remoteOrLocal(applyPurge),
+  confirmQueue: remoteOrLocal(applyCatalogueStep),
+  markDeleting: remoteOrLocal(applyCatalogueStep),
+  deleteQueue: remoteOrLocal(applyDelete),
+  forgetQueue: remoteOrLocal(applyCatalogueStep),
   syncQueue: applySyncQueue,
   confirmSync: applyConfirmSync,
   partitionQueue: applyPartitionQueue,
   advancePartition: applyAdvancePartition,
+  openSession: applyOpenSession,
+  initCluster: applyInit,
+  raiseLevel: applyRaiseLevel,
+  setLayout: applySetLayout,
+  hold: (_core, call) => applyHold(call),
+  endHold: applyEndHold,
+  recoverGroup: applyRecoverGroup,
   ship: applyShip,
   deliver: applyDeliver,
   settleShipment: applySettleShipment,
   recall: applyRecall,
-} as const;
+  sendJobs: applySendJobs,
+  sendFifoJobs: applySendJobs,
+  extendJobs: applyExtendJobs,
+  releaseJobs: applyReleaseJobs,
+  complete: applyComplete,
+  changeMessage: applyChangeMessage,
+  putSchedule: applyPutSchedule,
+  changeSchedule: applyChangeSchedule,
+  fireSchedule: applyFireSchedule,
+};
 
 /** Executes the validated command at which `call` is positioned. */
 export function dispatch(core: Core, call: Call): void {
-  const { kind } = call;
-  if (isJobCommand(kind)) applyJobCommand(core, call, kind);
-  else applyOtherCommand(core, call, kind);
+  const { kind, raisesLevel } = call.spec;
+  raiseLevel(core, raisesLevel);
+  APPLY[kind](core, call);
 }
 
-function applyOtherCommand(
-  core: Core,
-  call: Call,
-  kind: Exclude<CommandKind, JobCommandKind>,
-): void {
-  switch (kind) {
-    case "send":
-    case "sendGrouped":
-      applySend(core, call);
-      return;
-    case "sendFifo":
-      applySendFifo(core, call);
-      return;
-    case "receive":
-      applyReceive(core, call);
-      return;
-    case "tombstone":
-    case "extend":
-    case "release":
-    case "undelivered":
-    case "fail":
-      applySettle(core, call, kind);
-      return;
-    case "reserveQueue":
-      applyReserve(core, call);
-      return;
-    case "createQueue":
-    case "setQueue":
-    case "deleteQueue":
-    case "purgeQueue":
-    case "confirmQueue":
-    case "markDeleting":
-    case "forgetQueue":
-      if (!applyToRemoteQueue(core, call)) applyToLocalQueue(core, call);
-      return;
-    case "hold":
-      applyHold(call);
-      return;
-    case "endHold":
-      applyEndHold(core, call);
-      return;
-    case "recoverGroup":
-      applyRecoverGroup(core, call);
-      return;
-    case "openSession":
-      applyOpenSession(core, call);
-      return;
-    case "initCluster":
-      applyInit(core, call);
-      return;
-    case "raiseLevel":
-      applyRaiseLevel(core, call);
-      return;
-    case "setLayout":
-      applySetLayout(core, call);
-      return;
-    case "syncQueue":
-    case "confirmSync":
-    case "partitionQueue":
-    case "advancePartition":
-    case "ship":
-    case "deliver":
-    case "settleShipment":
-    case "recall":
-      BETWEEN_GROUPS[kind](core, call);
-      return;
-    case "startMove":
-      applyStartMove(core, call);
-      return;
-    case "cancelMove":
-      applyCancelMove(core, call);
-      return;
-  }
-}
-
-function applyToLocalQueue(core: Core, call: Call): void {
-  if (call.kind === "createQueue") applyCreate(core, call);
-  else if (call.kind === "setQueue") applySet(core, call);
-  else if (call.kind === "deleteQueue") applyDelete(core, call);
-  else if (call.kind === "purgeQueue") applyPurge(core, call);
-  else applyCatalogueStep(core, call);
+/** Applies an administrative command with `applyLocally`, unless the queue's messages are in another Raft group. */
+function remoteOrLocal(applyLocally: Apply): Apply {
+  return (core, call) => {
+    if (!applyToRemoteQueue(core, call)) applyLocally(core, call);
+  };
 }

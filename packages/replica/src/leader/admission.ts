@@ -4,20 +4,17 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import type { CommandKind, DrainWindows, QueueId, QueueMachine } from "@kqueuey/queue";
+import type { CommandKind, CommandSpec, DrainWindows, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
-  COMMAND,
-  carriesBodies,
-  commandVersion,
-  GROUPS_LEVEL,
+  commandSpec,
   isKeyHash,
   JOBS_LEVEL,
   KEY_WINDOW_MS,
   leasesOf,
-  PARTITIONS_LEVEL,
   RETRY_WINDOW_MS,
   requestIdBytes,
-  SENDS,
+  requiredLevel,
+  storesBodies,
   validateCommand,
 } from "@kqueuey/queue";
 import type { Raft, SoftState } from "@kqueuey/raft";
@@ -28,9 +25,7 @@ import type { Ticket } from "../api/ticket.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { ResultWaits } from "../jobs/result-waits.ts";
 import { readSchedules } from "../jobs/schedule-page.ts";
-import { ADMINISTRATIVE } from "../metadata/queue-routing.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { PendingReads } from "./pending-reads.ts";
@@ -65,18 +60,13 @@ const STORAGE_FULL = failure(
   "STORAGE_FULL",
   "the disk is full on the leader or on a node needed for a quorum: drain queues, free disk space or add capacity",
 );
+/** The caller handles this rejection: it falls back to an older command, or lets the leases expire. */
+const WRONG_STATE: EngineReply = {
+  kind: "outcome",
+  outcome: { kind: "rejected", reason: "wrong-state" },
+};
 /** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
-/** The feature level from which all members support the `fail` command, which records why processing failed. */
-const LEVEL_OF_FAIL = 2;
-
-/** `syncQueue` is not among these. It raises the level of its data group, because group 0 has that level already. */
-const MAY_NEED_PARTITIONS: ReadonlySet<CommandKind> = new Set([
-  "reserveQueue",
-  "partitionQueue",
-  "advancePartition",
-  "startMove",
-]);
 const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDOW_MS };
 
 /** A linearizable read. */
@@ -210,16 +200,16 @@ export class RequestAdmission {
       return;
     }
     const { operations, queueId } = valid;
+    const spec = commandSpec(command);
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
-    if (isRejected || !this.#isSupportedByAll(valid.kind, command)) {
-      // The caller handles this rejection: it falls back to an older command, or lets the leases expire.
-      ticket.reply({ kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } });
+    if (isRejected || !this.#isSupportedByAll(spec, command)) {
+      ticket.reply(WRONG_STATE);
       return;
     }
     if (this.#collides(ticket, request)) return;
     const earlierOutcome = this.#outcomeWithoutLog(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
-      this.#replyWithOutcome(ticket, valid, earlierOutcome);
+      this.#replyWithOutcome(ticket, spec, queueId, earlierOutcome);
       return;
     }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
@@ -228,8 +218,7 @@ export class RequestAdmission {
     if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
-    const stores =
-      storesBodies(valid.kind, command) && !this.#deps.machine().isKnownRequest(command);
+    const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
     if (stores && this.#deps.isStorageFull()) {
       // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
       // that error only when no sends are in flight.
@@ -246,7 +235,7 @@ export class RequestAdmission {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
-        this.#replyWithOutcome(ticket, valid, outcome);
+        this.#replyWithOutcome(ticket, spec, queueId, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
@@ -268,12 +257,14 @@ export class RequestAdmission {
   ): Extract<EngineReply, { kind: "outcome" }>["outcome"] | undefined {
     const machine = this.#deps.machine();
     const archived = machine.archivedOutcome(command, of);
-    if (archived !== undefined || !SENDS.has(of.kind)) return archived;
-    if (of.queueId === 0) {
+    if (archived !== undefined) return archived;
+    if (of.kind === "deliver") {
       const results = machine.transfers.resultsOf(command);
       return results && { kind: "delivered", results };
     }
-    const isFifo = of.kind === "sendFifo" || of.kind === "sendFifoJobs";
+    const { partitionBy } = commandSpec(command);
+    if (partitionBy === undefined || of.queueId === 0) return undefined;
+    const isFifo = partitionBy === "messageGroup";
     const isMoved = machine.partitions.turnsAway(of.queueId, command, isFifo);
     return isMoved && !machine.isKnownRequest(command)
       ? { kind: "rejected", reason: "moved" }
@@ -283,28 +274,22 @@ export class RequestAdmission {
   /** The reply to a change of a queue waits until the queue's data group has that change. */
   #replyWithOutcome(
     ticket: Ticket,
-    { kind, queueId }: { readonly kind: CommandKind; readonly queueId: QueueId | 0 },
+    spec: CommandSpec,
+    queueId: QueueId | 0,
     outcome: Extract<EngineReply, { kind: "outcome" }>["outcome"],
   ): void {
     const reply: EngineReply = { kind: "outcome", outcome };
-    if (queueId !== 0 && ADMINISTRATIVE.has(kind))
+    if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
     else ticket.reply(reply);
   }
 
-  /** Returns true if every member supports this kind of command. */
-  #isSupportedByAll(kind: CommandKind, command: Uint8Array): boolean {
-    if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();
-    // A data group raises its own level for job control, because the caller has checked the level of group 0.
-    const lacksJobs =
-      this.#deps.group === METADATA_GROUP && this.#deps.machine().level < JOBS_LEVEL;
-    if (lacksJobs && commandVersion(command) > JOBS_LEVEL) return false;
-    if (MAY_NEED_PARTITIONS.has(kind) && commandVersion(command) > PARTITIONS_LEVEL)
-      return this.#deps.machine().level >= PARTITIONS_LEVEL;
-    const needsGroups = ADMINISTRATIVE.has(kind) && commandVersion(command) > GROUPS_LEVEL;
-    if (needsGroups || COMMAND[kind] >= COMMAND.setLayout)
-      return this.#deps.machine().level >= GROUPS_LEVEL;
-    return kind !== "fail" || this.#deps.machine().level >= LEVEL_OF_FAIL;
+  /** Returns true if every member can apply this form of the command. */
+  #isSupportedByAll(spec: CommandSpec, command: Uint8Array): boolean {
+    const level = requiredLevel(spec, command, this.#deps.group);
+    // The group does not have the new level yet, so the levels that its members advertise decide.
+    if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();
+    return level <= this.#deps.machine().level;
   }
 
   /**
@@ -330,6 +315,10 @@ export class RequestAdmission {
         ? "the request must contain exactly one receive command for a queue"
         : valid.error;
       ticket.reply(failure("MALFORMED_REQUEST", why));
+      return;
+    }
+    if (!this.#isSupportedByAll(commandSpec(command), command)) {
+      ticket.reply(WRONG_STATE);
       return;
     }
     if (this.#collides(ticket, request) || this.#throttled(ticket, command.length)) return;
@@ -416,12 +405,6 @@ export class RequestAdmission {
     ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
     return true;
   }
-}
-
-/** Returns true if a valid command stores a message body. An acknowledgement without one frees space. */
-function storesBodies(kind: CommandKind, command: Uint8Array): boolean {
-  if (SENDS.has(kind)) return true;
-  return (kind === "complete" || kind === "fireSchedule") && carriesBodies(command, kind);
 }
 
 /** Below feature level 5 the counts are left out, because an earlier version could not decode them. */

@@ -1,26 +1,8 @@
-/** Decides which Raft group gets a command, and which data groups may get a new queue. */
+/** Decides which data groups may get a new queue. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { type CommandKind, GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
+import { GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
 import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { LEVEL_3 } from "../wire/features.ts";
-
-/** The commands that change a queue itself, as opposed to its messages. */
-export const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
-  "reserveQueue",
-  "createQueue",
-  "confirmQueue",
-  "setQueue",
-  "purgeQueue",
-  "partitionQueue",
-  "markDeleting",
-  "deleteQueue",
-  "forgetQueue",
-]);
-
-/** Returns the group to which a client's command goes, given the group that holds the queue's messages. */
-export function groupOfCommand(kind: CommandKind, queueGroup: GroupId): GroupId {
-  return ADMINISTRATIVE.has(kind) ? METADATA_GROUP : queueGroup;
-}
 
 /**
  * Returns the candidates for a `reserveQueue`: the active groups with a known leader or, if no leader is known, all

@@ -4,7 +4,7 @@
  * docs/internals/groups/partitions.md.
  */
 import type { GroupId } from "@kqueuey/base";
-import { type QueueId, type QueueMachine, validateCommand } from "@kqueuey/queue";
+import { commandSpec, type QueueId, type QueueMachine, validateCommand } from "@kqueuey/queue";
 import {
   type CommandRequest,
   type EngineReply,
@@ -163,10 +163,10 @@ export class PartitionRouter {
 
   #send(request: CommandRequest, call: PartitionedCall): void {
     const valid = validateCommand(request.command);
-    const kind = valid.ok && valid.length === request.command.length ? valid.kind : undefined;
-    if (kind === "sendFifo" || kind === "sendFifoJobs")
-      new FifoSend(this.#deps, call, request).start();
-    else if (kind === "send" || kind === "sendGrouped" || kind === "sendJobs") {
+    const isValid = valid.ok && valid.length === request.command.length;
+    const partitionBy = isValid ? commandSpec(request.command).partitionBy : undefined;
+    if (partitionBy === "messageGroup") new FifoSend(this.#deps, call, request).start();
+    else if (partitionBy === "route") {
       this.#sends += 1;
       new StandardSend(this.#deps, call, request).start(this.#sends);
     } else call.end(MALFORMED);

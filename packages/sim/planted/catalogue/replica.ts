@@ -174,8 +174,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/leader/admission.ts",
-        find: 'if (kind === "raiseLevel") return (command.at(-1) ?? 0) <= this.#deps.supportedLevel();',
-        replace: 'if (kind === "raiseLevel") return true;',
+        find: 'if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();',
+        replace: 'if (spec.kind === "raiseLevel") return true;',
       },
     ],
     caughtBy: ["scenario"],

@@ -1,0 +1,380 @@
+/**
+ * The command table, which has one row for each kind of log command. Validation, entry versions, corruption checks,
+ * retries, admission and partition routing all read it. command-row.ts describes the columns.
+ *
+ * The rows determine how existing logs are replayed, so the values for a released command form must never change. The
+ * functions that apply the commands are listed in operations/dispatch.ts, so that codecs do not import the state
+ * machine.
+ */
+import type { ByteReader } from "@kqueuey/base";
+import { KEY_BYTES } from "../dedup/key-index.ts";
+import { GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL } from "../limits.ts";
+import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
+import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
+import type { CommandKind } from "./command.ts";
+import {
+  DELIVERED_BODIES,
+  FIFO_BODIES,
+  FOLLOW_UP_BODIES,
+  GROUPED_BODIES,
+  JOB_BODIES,
+  SEND_BODIES,
+  TICK_BODIES,
+} from "./command-bodies.ts";
+import {
+  walkConfirmSync,
+  walkCreateQueue,
+  walkLayout,
+  walkLeases,
+  walkPurgeQueue,
+  walkRaiseLevel,
+  walkReceive,
+  walkReserveQueue,
+  walkSend,
+  walkSendFifo,
+  walkSetQueue,
+  walkStartMove,
+} from "./command-fields.ts";
+import type { CommandRow, EarlyAdmission } from "./command-row.ts";
+import {
+  createVersion,
+  deliverVersion,
+  extendVersion,
+  purgeVersion,
+  raiseLevelVersion,
+  receiveVersion,
+  reserveVersion,
+  settleShipmentVersion,
+  startMoveVersion,
+  syncVersion,
+  updateVersion,
+} from "./form-versions.ts";
+import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
+import {
+  readChangeMessage,
+  readComplete,
+  readExtendJobs,
+  readReleaseJobs,
+  readSendJobs,
+} from "./job-commands.ts";
+import { readRecoverGroup } from "./recover-command.ts";
+import { readChangeSchedule, readFireSchedule, readPutSchedule } from "./schedule-commands.ts";
+import { decodeSyncQueue } from "./sync-commands.ts";
+import { readDeliver, readRecall, readResults, readShip } from "./transfer-commands.ts";
+
+/** A data group admits job control before it has followed group 0 to level 5, because the caller checks group 0. */
+const JOBS_IN_DATA_GROUPS: EarlyAdmission = { version: 6, fromLevel: GROUPS_LEVEL, groups: "data" };
+/** A data group that has admitted a job command early raises its own level when it applies the command. */
+const RAISES_TO_JOBS = { admittedEarly: [JOBS_IN_DATA_GROUPS], raisesLevel: JOBS_LEVEL };
+
+/** The row of each kind of command. */
+export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
+  // Messages
+  send: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkSend(reader, 0),
+    bodies: SEND_BODIES,
+    replay: "sent",
+    partitionBy: "route",
+  },
+  sendGrouped: {
+    version: 2,
+    target: "queue",
+    walk: (reader) => walkSend(reader, KEY_BYTES),
+    bodies: GROUPED_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+  },
+  sendFifo: {
+    version: 2,
+    target: "queue",
+    walk: walkSendFifo,
+    bodies: FIFO_BODIES,
+    replay: "sent",
+    isSafeToRepeat: true,
+    partitionBy: "messageGroup",
+  },
+  receive: {
+    version: receiveVersion,
+    target: "queue",
+    walk: walkReceive,
+    bodies: "none",
+    replay: "granted",
+    isSafeToRepeat: true,
+  },
+  tombstone: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("tombstone", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  extend: {
+    version: extendVersion,
+    target: "queue",
+    walk: (reader) => walkLeases("extend", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  release: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("release", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  undelivered: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("undelivered", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  fail: {
+    version: 3,
+    target: "queue",
+    walk: (reader) => walkLeases("fail", reader),
+    bodies: "none",
+    replay: "settled",
+  },
+  startMove: {
+    version: startMoveVersion,
+    target: "queue",
+    walk: walkStartMove,
+    bodies: "none",
+    replay: "move",
+  },
+  cancelMove: {
+    version: 2,
+    target: "queue",
+    walk: fixed(TASK_ID_BYTES),
+    bodies: "none",
+    replay: "move",
+  },
+
+  // Queues and partitions
+  reserveQueue: {
+    version: reserveVersion,
+    target: "group",
+    walk: walkReserveQueue,
+    bodies: "none",
+    replay: "reserved",
+    admittedEarly: [{ version: 6, fromLevel: PARTITIONS_LEVEL, groups: "data" }],
+  },
+  createQueue: {
+    version: createVersion,
+    target: "catalogue",
+    walk: walkCreateQueue,
+    bodies: "none",
+    replay: "done",
+    admittedEarly: [JOBS_IN_DATA_GROUPS],
+  },
+  setQueue: {
+    version: updateVersion,
+    target: "catalogue",
+    walk: walkSetQueue,
+    bodies: "none",
+    replay: "done",
+    admittedEarly: [JOBS_IN_DATA_GROUPS],
+  },
+  purgeQueue: {
+    version: purgeVersion,
+    target: "catalogue",
+    walk: walkPurgeQueue,
+    bodies: "none",
+    replay: "done",
+  },
+  confirmQueue: { version: 1, target: "catalogue", walk: fixed(0), bodies: "none", replay: "done" },
+  markDeleting: { version: 1, target: "catalogue", walk: fixed(0), bodies: "none", replay: "done" },
+  deleteQueue: { version: 1, target: "catalogue", walk: fixed(0), bodies: "none", replay: "done" },
+  forgetQueue: { version: 1, target: "catalogue", walk: fixed(0), bodies: "none", replay: "done" },
+  syncQueue: {
+    version: syncVersion,
+    target: "queue",
+    walk: one(decodeSyncQueue),
+    bodies: "none",
+    replay: "done",
+    // Group 0 already has the level of what it copies, and the receiving group raises its own level to match.
+    admittedEarly: [{ version: 5, fromLevel: GROUPS_LEVEL, groups: "all" }, JOBS_IN_DATA_GROUPS],
+  },
+  confirmSync: {
+    version: 4,
+    target: "queue",
+    walk: walkConfirmSync,
+    bodies: "none",
+    replay: "done",
+  },
+  partitionQueue: {
+    version: 5,
+    target: "catalogue",
+    walk: one(readPartitionQueue),
+    bodies: "none",
+    replay: "done",
+  },
+  advancePartition: {
+    version: 5,
+    target: "queue",
+    walk: one(readDrainStep),
+    bodies: "none",
+    replay: "done",
+  },
+
+  // The cluster and its Raft groups
+  openSession: { version: 1, target: "group", walk: fixed(0), bodies: "none", replay: "session" },
+  initCluster: { version: 1, target: "group", walk: fixed(32), bodies: "none", replay: "done" },
+  raiseLevel: {
+    version: raiseLevelVersion,
+    target: "group",
+    walk: walkRaiseLevel,
+    bodies: "none",
+    replay: "done",
+  },
+  setLayout: { version: 4, target: "group", walk: walkLayout, bodies: "none", replay: "done" },
+  hold: { version: 4, target: "group", walk: fixed(HOLD_BYTES), bodies: "none", replay: "done" },
+  endHold: {
+    version: 4,
+    target: "group",
+    walk: fixed(END_HOLD_BYTES),
+    bodies: "none",
+    replay: "done",
+  },
+  recoverGroup: {
+    version: 4,
+    target: "group",
+    walk: one(readRecoverGroup),
+    bodies: "none",
+    replay: "done",
+  },
+
+  // Transfers between Raft groups
+  ship: {
+    version: 4,
+    target: "group",
+    walk: (reader) => readShip(reader).items.length,
+    bodies: "none",
+    replay: "done",
+  },
+  deliver: {
+    version: deliverVersion,
+    target: "group",
+    walk: (reader) => readDeliver(reader).messages.length,
+    bodies: DELIVERED_BODIES,
+    replay: "none",
+    admittedEarly: [JOBS_IN_DATA_GROUPS],
+  },
+  settleShipment: {
+    version: settleShipmentVersion,
+    target: "group",
+    walk: (reader) => readResults(reader).results.length,
+    bodies: "none",
+    replay: "done",
+    admittedEarly: [JOBS_IN_DATA_GROUPS],
+  },
+  recall: {
+    version: 4,
+    target: "group",
+    walk: (reader) => readRecall(reader).items.length,
+    bodies: "none",
+    replay: "done",
+  },
+
+  // Job control
+  sendJobs: {
+    version: 6,
+    target: "queue",
+    walk: (reader) => readSendJobs(reader, false).length,
+    bodies: JOB_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+    ...RAISES_TO_JOBS,
+  },
+  sendFifoJobs: {
+    version: 6,
+    target: "queue",
+    walk: (reader) => readSendJobs(reader, true).length,
+    bodies: JOB_BODIES,
+    replay: "sent",
+    recordedAs: "sendFifo",
+    partitionBy: "messageGroup",
+    ...RAISES_TO_JOBS,
+  },
+  extendJobs: {
+    version: 6,
+    target: "queue",
+    walk: (reader) => readExtendJobs(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+    ...RAISES_TO_JOBS,
+  },
+  releaseJobs: {
+    version: 6,
+    target: "queue",
+    walk: (reader) => readReleaseJobs(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+    ...RAISES_TO_JOBS,
+  },
+  complete: {
+    version: 6,
+    target: "queue",
+    walk: (reader) => 1 + readComplete(reader).messages.length,
+    bodies: FOLLOW_UP_BODIES,
+    replay: "job",
+    ...RAISES_TO_JOBS,
+  },
+  changeMessage: {
+    version: 6,
+    target: "queue",
+    walk: one(readChangeMessage),
+    bodies: "none",
+    replay: "job",
+    ...RAISES_TO_JOBS,
+  },
+  putSchedule: {
+    version: 6,
+    target: "queue",
+    walk: one(readPutSchedule),
+    // The schedule's message is copied into the state, so nothing refers to it in the log.
+    bodies: "none",
+    replay: "job",
+    ...RAISES_TO_JOBS,
+  },
+  changeSchedule: {
+    version: 6,
+    target: "queue",
+    walk: one(readChangeSchedule),
+    bodies: "none",
+    replay: "job",
+    ...RAISES_TO_JOBS,
+  },
+  fireSchedule: {
+    version: 6,
+    target: "queue",
+    walk: one(readFireSchedule),
+    bodies: TICK_BODIES,
+    replay: "job",
+    ...RAISES_TO_JOBS,
+  },
+};
+
+/** Returns the walker of a command that counts as one operation, and whose decoder validates its fields. */
+function one(read: (reader: ByteReader) => unknown): CommandRow["walk"] {
+  return (reader) => {
+    read(reader);
+    return 1;
+  };
+}
+
+/** Returns the walker of a command that counts as one operation, and whose fields are any bytes of a fixed size. */
+function fixed(bytes: number): CommandRow["walk"] {
+  return one((reader) => reader.skip(bytes));
+}

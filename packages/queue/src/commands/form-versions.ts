@@ -1,0 +1,98 @@
+/**
+ * The entry versions of the commands that have several forms, because later releases added optional fields to them.
+ * Each function takes a validated command and the offset of its fields.
+ */
+
+import { ByteReader } from "@kqueuey/base";
+import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
+import { decodeSyncQueue } from "./sync-commands.ts";
+import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
+
+/** The size of the fields of a `startMove` without the optional number of shares. */
+const START_MOVE_BYTES = 26;
+/** The size of a receive's fields without the optional in-flight limit and attempt id. */
+const RECEIVE_BYTES = 10;
+/** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
+const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
+
+/** A `receive` needs version 2 if it has an in-flight limit or an attempt id. */
+export function receiveVersion(command: Uint8Array, fields: number): number {
+  return command.length > fields + RECEIVE_BYTES ? 2 : 1;
+}
+
+/** An `extend` needs version 2 if it revives expired leases. All of its leases have the same `EXTEND_REVIVES` bit. */
+export function extendVersion(command: Uint8Array, fields: number): number {
+  return (command[fields + LEASE_MS_HIGH_BYTE] ?? 0) >= 0x80 ? 2 : 1;
+}
+
+/** A `createQueue` needs the version of its attributes. */
+export function createVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields + 4);
+  reader.text();
+  return readSettingsVersion(reader);
+}
+
+/** A `reserveQueue` needs the version of its attributes, and at least 4 with candidate groups or 5 with partitions. */
+export function reserveVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields + 2);
+  reader.text();
+  const version = readSettingsVersion(reader);
+  if (reader.remaining === 0) return version;
+  reader.skip(2 * reader.u16());
+  return Math.max(version, reader.remaining > 0 ? 5 : 4);
+}
+
+/** A `setQueue` needs the version of its attributes, and at least 2 with expected texts or 4 with a pause flag. */
+export function updateVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields);
+  const version = readSettingsVersion(reader);
+  if (reader.remaining === 0) return version;
+  decodeTexts(reader);
+  return Math.max(version, reader.remaining > 0 ? 4 : 2);
+}
+
+/** A `syncQueue` needs the version of its attributes, and at least 4, or 5 if it concerns a partition. */
+export function syncVersion(command: Uint8Array, fields: number): number {
+  const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
+  const isPartition = isRetirement === true || queue?.partition !== undefined;
+  return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
+}
+
+/** A `purgeQueue` needs version 2 if it has a minimum interval. */
+export function purgeVersion(command: Uint8Array, fields: number): number {
+  return command.length > fields ? 2 : 1;
+}
+
+/** A `startMove` needs version 5 if several partitions share its rate. */
+export function startMoveVersion(command: Uint8Array, fields: number): number {
+  return command.length > fields + START_MOVE_BYTES ? 5 : 2;
+}
+
+/** A `raiseLevel` has the version that its level introduces, so that a release without that level stops at it. */
+export function raiseLevelVersion(command: Uint8Array, fields: number): number {
+  return (command[fields] ?? 0) + 1;
+}
+
+/** A `deliver` needs version 6 if one of its messages uses job control. */
+export function deliverVersion(command: Uint8Array, fields: number): number {
+  const { messages } = readDeliver(new ByteReader(command, fields));
+  return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
+}
+
+/** A `settleShipment` needs version 6 if it reports a queue that has reached its maximum length. */
+export function settleShipmentVersion(command: Uint8Array, fields: number): number {
+  return readResults(new ByteReader(command, fields)).results.includes(DELIVERY.queueFull) ? 6 : 4;
+}
+
+/** Advances past the attributes, extra attributes and tags of a queue, and returns the version that they need. */
+function readSettingsVersion(reader: ByteReader): number {
+  const attributes = decodeAttributes(reader);
+  decodeTexts(reader);
+  decodeTexts(reader);
+  return attributesVersion(attributes);
+}
+
+function attributesVersion({ jobs, fifo, fairness }: QueueAttributeChanges): number {
+  if (jobs !== undefined) return 6;
+  return fifo !== undefined || fairness !== undefined ? 2 : 1;
+}
