@@ -5,20 +5,25 @@
  * Raft is not Byzantine fault tolerant: a forged entry from the leader cannot be detected without
  * signatures. Frames that Raft must trust are therefore excluded.
  */
-import { assert, groupId } from "@kqueuey/base";
+import { assert, groupId, must, nodeId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { encodeCommand, type TestCommand } from "../../../../packages/queue/test/commands.ts";
+import { FEATURES } from "../../../../packages/replica/src/wire/features.ts";
 import { decodeFrame } from "../../../../packages/replica/src/wire/frame.ts";
 import { decodeRaftMessage } from "../../../../packages/replica/src/wire/raft-message.ts";
+import {
+  EngineCluster,
+  type EngineNode,
+  type Frame,
+} from "../../../../packages/replica/test/engine-cluster.ts";
 import { Decisions } from "../decisions.ts";
-import { MemoryCluster } from "../memory-cluster.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
 const FRAMES_MAX = 12;
 const MESSAGES = 5;
-const RESPONSE_TIMEOUT_MS = 60_000;
+const ELECTION_MS_MAX = 60_000;
 
 /** The `peer-injection` fuzz target. */
 export const peerInjection: Target = {
@@ -31,27 +36,25 @@ export const peerInjection: Target = {
 /** The input is a sequence of frames, each with a byte that selects sender and receiver, a length and the bytes. */
 function run(input: Uint8Array): void {
   const cluster = bootstrapCluster();
-  cluster.recording = false;
   const decisions = new Decisions(input);
   for (let count = 0; count < FRAMES_MAX && !decisions.empty; count++) {
     const route = decisions.byte();
     const bytes = decisions.take(decisions.byte() + decisions.byte() * 0x100);
     const from = 1 + (route % 3);
     const to = 1 + ((route + 1 + (Math.floor(route / 3) % 2)) % 3);
-    if (!isTrusted(bytes)) cluster.injectFrame(from, to, bytes);
-    cluster.run(20 + (route % 8) * 40);
+    if (!isTrusted(bytes)) nodeOf(cluster, to).engine.onFrame(nodeId(from), "main", bytes);
+    cluster.pass(20 + (route % 8) * 40);
   }
-  ensure(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
-  const hasLeader = (): boolean => cluster.leader !== 0;
-  ensure(cluster.runUntil(hasLeader, RESPONSE_TIMEOUT_MS), "the cluster no longer elects a leader");
-  const reply = cluster.request(1, { kind: "describe", queueId: queueId(1) }, RESPONSE_TIMEOUT_MS);
+  ensureNoNodeStopped(cluster);
+  ensure(electsLeader(cluster), "the cluster no longer elects a leader");
+  const reply = cluster.call(nodeOf(cluster, 1), { kind: "describe", queueId: queueId(1) });
   ensure(
     reply?.kind === "described",
     `describing the queue failed: ${reply?.kind ?? "no response"}`,
   );
   const waiting = (reply.view?.available ?? 0) + (reply.view?.inFlight ?? 0);
   ensure(waiting >= MESSAGES, `only ${waiting} of ${MESSAGES} messages remain`);
-  ensure(cluster.fatalError === undefined, `a node stopped: ${cluster.fatalError}`);
+  ensureNoNodeStopped(cluster);
 }
 
 /**
@@ -69,20 +72,40 @@ function isTrusted(bytes: Uint8Array): boolean {
   });
 }
 
-/** Builds the same cluster on every call, with one queue that holds messages. */
-function bootstrapCluster(): MemoryCluster {
-  const cluster = new MemoryCluster(3);
-  assert(
-    cluster.runUntil(() => cluster.leader !== 0, 30_000),
-    "a leader is elected in time",
-  );
+function nodeOf(cluster: EngineCluster, id: number): EngineNode {
+  return must(cluster.nodes[id - 1], "the node id is 1, 2 or 3");
+}
+
+function ensureNoNodeStopped(cluster: EngineCluster): void {
+  for (const { id, log } of cluster.nodes) {
+    const event = log.find((line) => line.startsWith("fatal ") || line.startsWith("refused "));
+    ensure(event === undefined, `a node stopped: node ${id}: ${event}`);
+  }
+}
+
+function electsLeader(cluster: EngineCluster): boolean {
+  return cluster.pass(ELECTION_MS_MAX, () => cluster.leader !== undefined);
+}
+
+/**
+ * Builds the same cluster on every call, with one queue that holds messages. The frames of the main channel are added
+ * to `recorded`.
+ */
+function bootstrapCluster(recorded?: Frame[]): EngineCluster {
+  const cluster = new EngineCluster(3, { features: FEATURES });
+  cluster.delivers = (frame) => {
+    if (frame.channel === "main") recorded?.push(frame);
+    return true;
+  };
+  for (const node of cluster.nodes) cluster.start(node);
+  assert(electsLeader(cluster), "a leader is elected in time");
   const setup: readonly TestCommand[] = [
     { op: "create", queue: 1, attributes: {} },
     { op: "send", queue: 1, messages: Array.from({ length: MESSAGES }, () => ({ size: 20 })) },
   ];
   for (const command of setup) {
     const request = { kind: "command", command: encodeCommand(command) } as const;
-    const reply = cluster.request(2, request, 30_000);
+    const reply = cluster.call(nodeOf(cluster, 2), request);
     assert(reply?.kind === "outcome", `the setup command succeeds: ${JSON.stringify(reply)}`);
   }
   return cluster;
@@ -90,10 +113,12 @@ function bootstrapCluster(): MemoryCluster {
 
 /** Returns one recorded frame of each kind and direction, and two sequences of them. */
 function samples(): readonly Uint8Array[] {
-  const cluster = bootstrapCluster();
+  const recorded: Frame[] = [];
+  // Heartbeats and reports about data groups are sent only after some time.
+  bootstrapCluster(recorded).pass(1_000);
   const kinds = new Map<string, Uint8Array>();
-  for (const { from, to, bytes } of cluster.recorded) {
-    const route = from - 1 + ((to - from + 3) % 3 === 1 ? 0 : 3);
+  for (const { from, to, bytes } of recorded) {
+    const route = from.id - 1 + ((to.id - from.id + 3) % 3 === 1 ? 0 : 3);
     const step = concatBytes([Uint8Array.of(route), numberBytes(bytes.length, 2, "little"), bytes]);
     kinds.set(`${kindOf(bytes)}/${route}`, step);
   }
