@@ -97,6 +97,16 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
+export type {
+  MessageMethod,
+  RpcRequest,
+  RpcRequestInit,
+  RpcResponse,
+  RpcResponseInit,
+  RpcSchema,
+  SchemaMethod,
+} from "./methods.ts";
+export { RPC } from "./methods.ts";
 export {
   describeDraining,
   describeUnavailablePartition,

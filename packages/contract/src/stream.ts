@@ -52,41 +52,7 @@ export const FRAME_KIND: {
 export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];
 
 /** The method numbers. The first three methods have hand-written codecs (ADR 10). */
-export const METHOD: {
-  readonly send: 1;
-  readonly receive: 2;
-  readonly tombstone: 3;
-  readonly extend: 4;
-  readonly release: 5;
-  readonly createQueue: 16;
-  readonly describeQueue: 17;
-  readonly listQueues: 18;
-  readonly setQueueAttributes: 19;
-  readonly deleteQueue: 20;
-  readonly purgeQueue: 21;
-  readonly startMoveTask: 22;
-  readonly listMoveTasks: 23;
-  readonly cancelMoveTask: 24;
-  readonly pauseQueue: 25;
-  readonly resumeQueue: 26;
-  readonly clusterStatus: 32;
-  readonly peekMessages: 40;
-  readonly explainMessage: 41;
-  /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
-  readonly listQueueFigures: 42;
-  readonly getQueueHistory: 43;
-  readonly cancelMessage: 48;
-  readonly rescheduleMessage: 49;
-  readonly retryMessage: 50;
-  readonly complete: 51;
-  readonly getResult: 52;
-  readonly putSchedule: 53;
-  readonly listSchedules: 54;
-  readonly deleteSchedule: 55;
-  readonly pauseSchedule: 56;
-  readonly resumeSchedule: 57;
-  readonly runSchedule: 58;
-} = {
+export const METHOD = {
   send: 1,
   receive: 2,
   tombstone: 3,
@@ -106,6 +72,7 @@ export const METHOD: {
   clusterStatus: 32,
   peekMessages: 40,
   explainMessage: 41,
+  /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
   listQueueFigures: 42,
   getQueueHistory: 43,
   cancelMessage: 48,
@@ -119,7 +86,7 @@ export const METHOD: {
   pauseSchedule: 56,
   resumeSchedule: 57,
   runSchedule: 58,
-};
+} as const;
 
 /** The name of a stream method. */
 export type MethodName = keyof typeof METHOD;

@@ -17,6 +17,7 @@ import {
   type MethodName,
   PROTOCOL_VERSION,
   QueueService,
+  RPC,
   STREAM_PATH,
   StreamHelloSchema,
   WireWriter,
@@ -126,7 +127,7 @@ async function callSqs(
 }
 
 export function connect(name: MethodName, body: JsonObject): ApiCall {
-  const { parent, name: method } = methodOf(name);
+  const { parent, name: method } = RPC[name];
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
@@ -143,19 +144,6 @@ const SCHEMA_METHODS = [
   ClusterService,
   LookService,
 ].flatMap((service): readonly DescMethod[] => service.methods);
-
-/** The stream methods whose name in the schema differs. */
-const SCHEMA_NAMES: Partial<Record<MethodName, string>> = {
-  clusterStatus: "status",
-  listQueueFigures: "listQueueStats",
-};
-
-export function methodOf(name: MethodName): DescMethod {
-  const localName = SCHEMA_NAMES[name] ?? name;
-  const method = SCHEMA_METHODS.find((each) => each.localName === localName);
-  if (method === undefined) throw new Error(`the schema has no method ${name}`);
-  return method;
-}
 
 /** The URL path of the native method with this name in the schema, such as "Send". */
 export function pathOf(name: string): string {
@@ -294,7 +282,7 @@ export async function callOnStream(
   name: MethodName,
   body: JsonObject,
 ): Promise<AccessOutcome> {
-  const { input } = methodOf(name);
+  const { input } = RPC[name];
   const payload = toBinary(input, fromJson(input, body));
   const response = new Promise<Uint8Array>((resolve) => {
     socket.once("message", (data: Buffer) => resolve(data));

@@ -1,13 +1,13 @@
 /** Makes native API calls over gRPC and gRPC-Web, and classifies the responses for access control tests. */
-import { fromJson, type JsonObject } from "@bufbuild/protobuf";
+import { type DescMethodUnary, fromJson, type JsonObject } from "@bufbuild/protobuf";
 import { Code, ConnectError, type Transport } from "@connectrpc/connect";
 import {
   createGrpcTransport,
   createGrpcWebTransport,
   Http2SessionManager,
 } from "@connectrpc/connect-node";
-import { authorizationOf, ErrorDetailSchema, type MethodName } from "@kqueuey/contract";
-import { type AccessOutcome, type ApiCall, methodOf, type TestKey } from "./api-calls.ts";
+import { authorizationOf, ErrorDetailSchema, type MethodName, RPC } from "@kqueuey/contract";
+import type { AccessOutcome, ApiCall, TestKey } from "./api-calls.ts";
 
 export function grpc(name: MethodName, body: JsonObject): ApiCall {
   return (baseUrl, key) => {
@@ -28,7 +28,7 @@ async function callUnary(
   name: MethodName,
   body: JsonObject,
 ): Promise<AccessOutcome> {
-  const method = { ...methodOf(name), methodKind: "unary" } as const;
+  const method: DescMethodUnary = RPC[name];
   const headers = key && { authorization: authorizationOf(key) };
   try {
     await transport.unary(method, undefined, undefined, headers, fromJson(method.input, body));

@@ -1,27 +1,22 @@
 /** Registers the native API's services with a Connect router, which serves JSON (for curl), gRPC and gRPC-Web. */
 import { setMaxListeners } from "node:events";
-import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import type { ConnectRouter, ContextKey, HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import type {
+  DescMessage,
+  DescMethodServerStreaming,
+  DescMethodUnary,
+  MessageInitShape,
+  MessageShape,
+} from "@bufbuild/protobuf";
+import type { ConnectRouter, ContextKey, HandlerContext } from "@connectrpc/connect";
 import { createContextKey } from "@connectrpc/connect";
-import {
-  ClusterService,
-  InspectService,
-  JobService,
-  ListQueueFiguresResponseSchema,
-  ListQueueStatsResponseSchema,
-  LookService,
-  QueueService,
-  StatusResponseSchema,
-  summarizeSend,
-} from "@kqueuey/contract";
+import { ClusterService, InspectService, LookService, RPC, summarizeSend } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
-import { type Administration, createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
-import { createInspection } from "./inspection.ts";
-import { createJobControl, type JobControl } from "./job-control.ts";
+import { bindHandlers, HANDLERS } from "./handlers.ts";
+import { listQueueStats } from "./inspection.ts";
 import {
   fromReceiveRequest,
   fromSendRequest,
@@ -87,178 +82,88 @@ export function registerServices(
       throw converted;
     }
   };
-  const watch: Watch = (schema, context, call) =>
-    watchResults({
-      schema,
-      poll: () => run(context, call),
-      disconnected: context.signal,
-      stopping,
-    });
-  const administration = createAdministration(broker);
-  router.service(QueueService, {
-    ...administrativeMethods(administration, run),
-    ...messageMethods(broker, run),
-  });
-  router.service(JobService, jobMethods(createJobControl(broker), run));
-  registerInspection(router, createInspection(broker), { run, watch });
+  const unary = <I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    handle: NoInfer<MethodHandler<I, O>>,
+  ): void => {
+    router.rpc(method, (request, context) =>
+      run(context, (caller) => handle(broker, caller, request)),
+    );
+  };
+  /** Registers a method that streams the changing results of a unary handler. */
+  const watch = <I extends DescMessage, O extends DescMessage>(
+    method: DescMethodServerStreaming<I, O>,
+    handle: NoInfer<MethodHandler<I, O>>,
+  ): void => {
+    router.rpc(method, (request, context) =>
+      watchResults({
+        schema: method.output,
+        poll: () => run(context, (caller) => handle(broker, caller, request)),
+        disconnected: context.signal,
+        stopping,
+      }),
+    );
+  };
+  registerMessageMethods(router, broker, run);
+  bindHandlers(unary);
+  watch(ClusterService.method.watchStatus, HANDLERS.clusterStatus);
+  watch(InspectService.method.watchQueueStats, listQueueStats);
+  // LookService is the deprecated alias of InspectService, and gains no new methods.
+  unary(LookService.method.peekMessages, HANDLERS.peekMessages);
+  unary(LookService.method.explainMessage, HANDLERS.explainMessage);
+  unary(LookService.method.listQueueFigures, listQueueStats);
+  watch(LookService.method.watchQueueFigures, listQueueStats);
   registerMore?.(router, run);
-  router.service(ClusterService, {
-    status: (request, context) =>
-      run(context, (caller) => administration.clusterStatus(caller, request)),
-    watchStatus: (request, context) =>
-      watch(StatusResponseSchema, context, (caller) =>
-        administration.clusterStatus(caller, request),
-      ),
-  });
 }
 
-/** Turns a unary call into a stream of its changing results. */
-type Watch = <Schema extends DescMessage>(
-  schema: Schema,
-  context: HandlerContext,
-  call: (caller: Caller) => Promise<MessageInitShape<Schema>>,
-) => AsyncIterable<MessageShape<Schema>>;
+/** The handler of a method whose request has the schema `I` and whose response has the schema `O`. */
+type MethodHandler<I extends DescMessage, O extends DescMessage> = (
+  broker: Broker,
+  caller: Caller,
+  request: MessageShape<I>,
+) => Promise<MessageInitShape<O>>;
 
-/** Registers InspectService, and LookService as its deprecated alias. */
-function registerInspection(
-  router: ConnectRouter,
-  inspection: ReturnType<typeof createInspection>,
-  { run, watch }: { readonly run: Run; readonly watch: Watch },
-): void {
-  const shared: Pick<ServiceImpl<typeof InspectService>, "peekMessages" | "explainMessage"> = {
-    peekMessages: (request, context) =>
-      run(context, (caller) => inspection.peekMessages(caller, request)),
-    explainMessage: (request, context) =>
-      run(context, (caller) => inspection.explainMessage(caller, request)),
-  };
-  router.service(InspectService, {
-    ...shared,
-    listQueueStats: (request, context) =>
-      run(context, (caller) => inspection.listQueueStats(caller, request)),
-    getQueueHistory: (request, context) =>
-      run(context, (caller) => inspection.getQueueHistory(caller, request)),
-    watchQueueStats: (request, context) =>
-      watch(ListQueueStatsResponseSchema, context, (caller) =>
-        inspection.listQueueStats(caller, request),
-      ),
-  });
-  router.service(LookService, {
-    ...shared,
-    listQueueFigures: (request, context) =>
-      run(context, (caller) => inspection.listQueueStats(caller, request)),
-    watchQueueFigures: (request, context) =>
-      watch(ListQueueFiguresResponseSchema, context, (caller) =>
-        inspection.listQueueStats(caller, request),
-      ),
-  });
-}
-
-type AdministrativeMethod =
-  | "createQueue"
-  | "describeQueue"
-  | "listQueues"
-  | "setQueueAttributes"
-  | "deleteQueue"
-  | "purgeQueue"
-  | "pauseQueue"
-  | "resumeQueue"
-  | "startMoveTask"
-  | "listMoveTasks"
-  | "cancelMoveTask";
-type QueueMethods = ServiceImpl<typeof QueueService>;
-
-function administrativeMethods(
-  administration: Administration,
-  run: Run,
-): Pick<QueueMethods, AdministrativeMethod> {
-  return {
-    createQueue: (request, context) =>
-      run(context, (caller) => administration.createQueue(caller, request)),
-    describeQueue: (request, context) =>
-      run(context, (caller) => administration.describeQueue(caller, request)),
-    listQueues: (request, context) =>
-      run(context, (caller) => administration.listQueues(caller, request)),
-    setQueueAttributes: (request, context) =>
-      run(context, (caller) => administration.setQueueAttributes(caller, request)),
-    deleteQueue: (request, context) =>
-      run(context, (caller) => administration.deleteQueue(caller, request)),
-    purgeQueue: (request, context) =>
-      run(context, (caller) => administration.purgeQueue(caller, request)),
-    pauseQueue: (request, context) =>
-      run(context, (caller) => administration.pauseQueue(caller, request)),
-    resumeQueue: (request, context) =>
-      run(context, (caller) => administration.resumeQueue(caller, request)),
-    startMoveTask: (request, context) =>
-      run(context, (caller) => administration.startMoveTask(caller, request)),
-    listMoveTasks: (request, context) =>
-      run(context, (caller) => administration.listMoveTasks(caller, request)),
-    cancelMoveTask: (request, context) =>
-      run(context, (caller) => administration.cancelMoveTask(caller, request)),
-  };
-}
-
-function jobMethods(jobs: JobControl, run: Run): ServiceImpl<typeof JobService> {
-  return {
-    cancelMessage: (request, context) =>
-      run(context, (caller) => jobs.cancelMessage(caller, request)),
-    rescheduleMessage: (request, context) =>
-      run(context, (caller) => jobs.rescheduleMessage(caller, request)),
-    retryMessage: (request, context) =>
-      run(context, (caller) => jobs.retryMessage(caller, request)),
-    complete: (request, context) => run(context, (caller) => jobs.complete(caller, request)),
-    getResult: (request, context) => run(context, (caller) => jobs.getResult(caller, request)),
-    putSchedule: (request, context) => run(context, (caller) => jobs.putSchedule(caller, request)),
-    listSchedules: (request, context) =>
-      run(context, (caller) => jobs.listSchedules(caller, request)),
-    deleteSchedule: (request, context) =>
-      run(context, (caller) => jobs.deleteSchedule(caller, request)),
-    pauseSchedule: (request, context) =>
-      run(context, (caller) => jobs.pauseSchedule(caller, request)),
-    resumeSchedule: (request, context) =>
-      run(context, (caller) => jobs.resumeSchedule(caller, request)),
-    runSchedule: (request, context) => run(context, (caller) => jobs.runSchedule(caller, request)),
-  };
-}
-
-function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, AdministrativeMethod> {
-  return {
-    send: (request, context) =>
-      run(context, async (caller) => {
-        const results = await send(broker, caller, fromSendRequest(request));
-        return {
-          results: toSendResults(results, request.omitSuccesses),
-          ...summarizeSend(results),
-        };
-      }),
-    receive: (request, context) =>
-      run(context, async (caller) => {
-        const delivery = await receive(broker, caller, fromReceiveRequest(request));
-        if (caller.signal.aborted || !delivery.stillFresh()) {
-          delivery.undelivered();
-          return { messages: [] };
-        }
-        context.values.get(DELIVERY_TRACKER)(delivery);
-        const { bodiesAsData } = request;
-        const { pacing } = delivery;
-        const messages = delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData));
-        return pacing === undefined ? { messages } : { messages, pacing };
-      }),
-    tombstone: (request, context) =>
-      run(context, async (caller) => {
-        const results = await tombstone(broker, caller, fromTombstoneRequest(request));
-        return { results: toReceiptResults(results, request.omitSuccesses) };
-      }),
-    extend: (request, context) =>
-      run(context, async (caller) => {
-        const results = await extend(broker, caller, request);
-        return { results: toReceiptResults(results, request.omitSuccesses) };
-      }),
-    release: (request, context) =>
-      run(context, async (caller) => {
-        const results = await release(broker, caller, request);
-        return { results: toReceiptResults(results, request.omitSuccesses) };
-      }),
-  };
+function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run): void {
+  router.rpc(RPC.send, (request, context) =>
+    run(context, async (caller) => {
+      const results = await send(broker, caller, fromSendRequest(request));
+      return {
+        results: toSendResults(results, request.omitSuccesses),
+        ...summarizeSend(results),
+      };
+    }),
+  );
+  router.rpc(RPC.receive, (request, context) =>
+    run(context, async (caller) => {
+      const delivery = await receive(broker, caller, fromReceiveRequest(request));
+      if (caller.signal.aborted || !delivery.stillFresh()) {
+        delivery.undelivered();
+        return { messages: [] };
+      }
+      context.values.get(DELIVERY_TRACKER)(delivery);
+      const { bodiesAsData } = request;
+      const messages = delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData));
+      return { messages, pacing: delivery.pacing };
+    }),
+  );
+  router.rpc(RPC.tombstone, (request, context) =>
+    run(context, async (caller) => {
+      const results = await tombstone(broker, caller, fromTombstoneRequest(request));
+      return { results: toReceiptResults(results, request.omitSuccesses) };
+    }),
+  );
+  router.rpc(RPC.extend, (request, context) =>
+    run(context, async (caller) => {
+      const results = await extend(broker, caller, request);
+      return { results: toReceiptResults(results, request.omitSuccesses) };
+    }),
+  );
+  router.rpc(RPC.release, (request, context) =>
+    run(context, async (caller) => {
+      const results = await release(broker, caller, request);
+      return { results: toReceiptResults(results, request.omitSuccesses) };
+    }),
+  );
 }
 
 /** Whether an error indicates a bug in the server rather than an expected failure. */

@@ -5,20 +5,17 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
-  ExplainMessageRequest,
-  ExplainMessageResponseSchema,
-  GetQueueHistoryRequest,
-  GetQueueHistoryResponseSchema,
+  InspectService,
   ListQueueStatsRequest,
   PeekedMessageSchema,
   PeekMessagesRequest,
-  PeekMessagesResponseSchema,
   QueueStats as StatsMessage,
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { PeekedMessage, PeekedState, QueueStats } from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
+import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
 import { toAttribute } from "./proto-conversion.ts";
 
@@ -44,75 +41,65 @@ interface StatsPage {
   readonly total: Partial<Fields<StatsMessage>>;
 }
 
-/** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
-export interface Inspection {
-  peekMessages(
-    caller: Caller,
-    request: PeekMessagesRequest,
-  ): Promise<MessageInitShape<typeof PeekMessagesResponseSchema>>;
-  explainMessage(
-    caller: Caller,
-    request: ExplainMessageRequest,
-  ): Promise<MessageInitShape<typeof ExplainMessageResponseSchema>>;
-  listQueueStats(caller: Caller, request: Fields<ListQueueStatsRequest>): Promise<StatsPage>;
-  getQueueHistory(
-    caller: Caller,
-    request: GetQueueHistoryRequest,
-  ): Promise<MessageInitShape<typeof GetQueueHistoryResponseSchema>>;
-}
+/** The handlers of InspectService. */
+export const INSPECTION_HANDLERS: Handlers<
+  keyof typeof InspectService.method | "listQueueFigures"
+> = {
+  async peekMessages(broker, caller, request) {
+    const context = contextFor(caller, request.queue, "");
+    const page = await broker.peekMessages(context, request.queue, queryOf(request));
+    const { nextAfter, queue } = page;
+    return {
+      messages: page.messages.map(toPeekedMessage),
+      queue,
+      nextAfter: nextAfter === undefined ? undefined : BigInt(nextAfter),
+    };
+  },
+  async explainMessage(broker, caller, { queue, messageId }) {
+    const context = contextFor(caller, queue, "");
+    const explanation = await broker.explainMessage(context, queue, messageId);
+    const { text, reason, receiveCount, sequence, remainingMs, blockedBy, deadLetterQueue } =
+      explanation;
+    return {
+      text,
+      reason,
+      receiveCount,
+      sequence: sequence === undefined ? undefined : BigInt(sequence),
+      remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
+      blockedBy,
+      deadLetterQueue,
+      job: explanation.job && toJobDetails(explanation.job),
+    };
+  },
+  listQueueFigures: listQueueStats,
+  async getQueueHistory(broker, caller, { queue }) {
+    const context = queue === "" ? caller : contextFor(caller, queue, "");
+    const samples = await broker.getQueueHistory(context, queue);
+    return {
+      samples: samples.map((sample) => ({
+        ...sample,
+        atMs: BigInt(Math.round(sample.atMs)),
+        oldestMs: BigInt(Math.round(sample.oldestMs)),
+      })),
+    };
+  },
+};
 
-/** Implements the inspection methods on `broker`. */
-export function createInspection(broker: Broker): Inspection {
-  return {
-    async peekMessages(caller, request) {
-      const context = contextFor(caller, request.queue, "");
-      const page = await broker.peekMessages(context, request.queue, queryOf(request));
-      const { nextAfter, queue } = page;
-      return {
-        messages: page.messages.map(toPeekedMessage),
-        queue,
-        ...(nextAfter === undefined ? {} : { nextAfter: BigInt(nextAfter) }),
-      };
-    },
-    async explainMessage(caller, { queue, messageId }) {
-      const context = contextFor(caller, queue, "");
-      const explanation = await broker.explainMessage(context, queue, messageId);
-      const { text, reason, receiveCount, sequence, remainingMs, blockedBy, deadLetterQueue } =
-        explanation;
-      return {
-        text,
-        reason,
-        receiveCount,
-        ...(sequence === undefined ? {} : { sequence: BigInt(sequence) }),
-        ...(remainingMs === undefined ? {} : { remainingMs: wholeMs(remainingMs) }),
-        ...(blockedBy === undefined ? {} : { blockedBy }),
-        ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
-        ...(explanation.job === undefined ? {} : { job: toJobDetails(explanation.job) }),
-      };
-    },
-    async listQueueStats(caller, request) {
-      const { search, descending, offset } = request;
-      const sort = request.sort === "" ? "name" : request.sort;
-      const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
-      checkRange("limit", limit, RELAXED_LIMITS.listLimit);
-      const query = { search, queues: request.queues, sort, descending, offset, limit };
-      const page = await broker.listQueueStats(caller, query);
-      const { found, queueCount } = page;
-      const queues = page.queues.map(toQueueStats);
-      return { queues, found, queueCount, total: toQueueStats(page.total) };
-    },
-    async getQueueHistory(caller, { queue }) {
-      const context = queue === "" ? caller : contextFor(caller, queue, "");
-      const samples = await broker.getQueueHistory(context, queue);
-      return {
-        samples: samples.map((sample) => ({
-          ...sample,
-          atMs: BigInt(Math.round(sample.atMs)),
-          oldestMs: BigInt(Math.round(sample.oldestMs)),
-        })),
-      };
-    },
-  };
+/** Returns one page of queue statistics. Its request and its result fit both InspectService and LookService. */
+export async function listQueueStats(
+  broker: Broker,
+  caller: Caller,
+  request: Fields<ListQueueStatsRequest>,
+): Promise<StatsPage> {
+  const { search, descending, offset } = request;
+  const sort = request.sort === "" ? "name" : request.sort;
+  const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
+  checkRange("limit", limit, RELAXED_LIMITS.listLimit);
+  const query = { search, queues: request.queues, sort, descending, offset, limit };
+  const page = await broker.listQueueStats(caller, query);
+  const { found, queueCount } = page;
+  const queues = page.queues.map(toQueueStats);
+  return { queues, found, queueCount, total: toQueueStats(page.total) };
 }
 
 function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"]>[2] {
@@ -155,14 +142,14 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
     sentAtMs: BigInt(message.sentAtMs),
     receiveCount,
     isLost,
-    ...(traceHeader === undefined ? {} : { traceHeader }),
-    ...(firstReceivedAtMs === undefined ? {} : { firstReceivedAtMs: BigInt(firstReceivedAtMs) }),
-    ...(remainingMs === undefined ? {} : { remainingMs: wholeMs(remainingMs) }),
-    ...(groupId === undefined ? {} : { groupId }),
-    ...(deduplicationId === undefined ? {} : { deduplicationId }),
-    ...(deadLetterSource === undefined ? {} : { deadLetterSource }),
-    ...(lastFailure === undefined ? {} : { lastFailure }),
-    ...(message.job === undefined ? {} : { job: toJobDetails(message.job) }),
+    traceHeader,
+    firstReceivedAtMs: firstReceivedAtMs === undefined ? undefined : BigInt(firstReceivedAtMs),
+    remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
+    groupId,
+    deduplicationId,
+    deadLetterSource,
+    lastFailure,
+    job: message.job && toJobDetails(message.job),
   };
 }
 
@@ -177,13 +164,12 @@ function textOf(body: Uint8Array, length: number): string | undefined {
 }
 
 function toQueueStats(stats: QueueStats): StatsPage["total"] {
-  const { deadLetterQueue, lastExpiredAtMs, ...rest } = stats;
+  const { lastExpiredAtMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return {
     ...rest,
     oldestMs,
     expired: BigInt(stats.expired),
-    ...(lastExpiredAtMs === undefined ? {} : { lastExpiredAtMs: BigInt(lastExpiredAtMs) }),
-    ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }),
+    lastExpiredAtMs: lastExpiredAtMs === undefined ? undefined : BigInt(lastExpiredAtMs),
   };
 }

@@ -2,7 +2,7 @@
  * The native API's JobService, on the generated protobuf messages. Both transports share it. The broker validates the
  * job control parameters. This file checks what the API also checks in a send: queue names and new messages.
  */
-import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
   CancelMessageRequest,
@@ -13,110 +13,81 @@ import type {
   ScheduleSchema,
 } from "@kqueuey/contract";
 import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { Broker, NewMessage } from "../../broker/broker.ts";
+import type { NewMessage } from "../../broker/broker.ts";
 import type {
   FollowUpMessage,
   MessageTarget,
   Schedule,
   ScheduleInput,
 } from "../../broker/job-api.ts";
-import { type Caller, checkQueueName, contextFor } from "./calls.ts";
+import { checkQueueName, contextFor } from "./calls.ts";
+import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
 import { validateMessage } from "./message-validation.ts";
 import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
 
-type Methods = (typeof JobService)["method"];
-
-/** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
-export type JobControl = {
-  readonly [Name in keyof Methods]: (
-    caller: Caller,
-    request: MessageShape<Methods[Name]["input"]>,
-  ) => Promise<MessageInitShape<Methods[Name]["output"]>>;
+/** The handlers of JobService. */
+export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
+  async cancelMessage(broker, caller, { queue, target, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    return { outcome: await broker.cancelMessage(context, queue, fromTarget(target)) };
+  },
+  async rescheduleMessage(broker, caller, { queue, target, delayMs, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    const change = { target: fromTarget(target), delayMs };
+    return { outcome: await broker.rescheduleMessage(context, queue, change) };
+  },
+  async retryMessage(broker, caller, { queue, messageId, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    return { outcome: await broker.retryMessage(context, queue, messageId) };
+  },
+  async complete(broker, caller, { queue, receiptHandle, result, messages, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    const { outcome } = await broker.complete(context, queue, {
+      receiptHandle,
+      result: result.case === undefined ? undefined : bytesOf(result),
+      messages: fromFollowUps(messages),
+    });
+    return { outcome };
+  },
+  async getResult(broker, caller, { queue, messageId, waitMs }) {
+    const context = contextFor(caller, queue, "");
+    const found = await broker.getResult(context, queue, { messageId, waitMs });
+    const { status, result, progress, failure } = found;
+    return {
+      status,
+      result: result === undefined ? { case: undefined } : toTextOrData(result),
+      progress,
+      failure,
+    };
+  },
+  async putSchedule(broker, caller, { queue, name, definition, onlyIfMissing, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    const put = { name, definition: fromDefinition(definition), onlyIfMissing };
+    const { outcome, schedule } = await broker.putSchedule(context, queue, put);
+    return { outcome, schedule: schedule && toSchedule(schedule) };
+  },
+  async listSchedules(broker, caller, { queue, after, limit, name }) {
+    const context = contextFor(caller, queue, "");
+    const page = await broker.listSchedules(context, queue, { after, limit, name });
+    const { schedules, nextAfter } = page;
+    return { schedules: schedules.map(toSchedule), nextAfter };
+  },
+  async deleteSchedule(broker, caller, { queue, name, requestId }) {
+    await broker.deleteSchedule(contextFor(caller, queue, requestId), queue, name);
+    return { changed: true };
+  },
+  pauseSchedule: setPaused(true),
+  resumeSchedule: setPaused(false),
+  async runSchedule(broker, caller, { queue, name, requestId }) {
+    return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
+  },
 };
 
-type MessageMethod =
-  | "cancelMessage"
-  | "rescheduleMessage"
-  | "retryMessage"
-  | "complete"
-  | "getResult";
-
-/** Implements JobService on `broker`. */
-export function createJobControl(broker: Broker): JobControl {
-  return { ...messageMethods(broker), ...scheduleMethods(broker) };
-}
-
-function messageMethods(broker: Broker): Pick<JobControl, MessageMethod> {
-  return {
-    async cancelMessage(caller, { queue, target, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      return { outcome: await broker.cancelMessage(context, queue, fromTarget(target)) };
-    },
-    async rescheduleMessage(caller, { queue, target, delayMs, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      const change = { target: fromTarget(target), delayMs };
-      return { outcome: await broker.rescheduleMessage(context, queue, change) };
-    },
-    async retryMessage(caller, { queue, messageId, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      return { outcome: await broker.retryMessage(context, queue, messageId) };
-    },
-    async complete(caller, { queue, receiptHandle, result, messages, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      const { outcome } = await broker.complete(context, queue, {
-        receiptHandle,
-        result: result.case === undefined ? undefined : bytesOf(result),
-        messages: fromFollowUps(messages),
-      });
-      return { outcome };
-    },
-    async getResult(caller, { queue, messageId, waitMs }) {
-      const context = contextFor(caller, queue, "");
-      const found = await broker.getResult(context, queue, { messageId, waitMs });
-      const { status, result, progress, failure } = found;
-      return {
-        status,
-        ...(result !== undefined && { result: toTextOrData(result) }),
-        ...(progress !== undefined && { progress }),
-        ...(failure !== undefined && { failure }),
-      };
-    },
-  };
-}
-
-function scheduleMethods(broker: Broker): Omit<JobControl, MessageMethod> {
-  const setPaused =
-    (isPaused: boolean): JobControl["pauseSchedule"] =>
-    async (caller, { queue, name, requestId }) => {
-      const context = contextFor(caller, queue, requestId);
-      return { changed: await broker.pauseSchedule(context, queue, { name, isPaused }) };
-    };
-  return {
-    async putSchedule(caller, { queue, name, definition, onlyIfMissing, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      const put = { name, definition: fromDefinition(definition), onlyIfMissing };
-      const { outcome, schedule } = await broker.putSchedule(context, queue, put);
-      return { outcome, ...(schedule && { schedule: toSchedule(schedule) }) };
-    },
-    async listSchedules(caller, { queue, after, limit, name }) {
-      const context = contextFor(caller, queue, "");
-      const page = await broker.listSchedules(context, queue, { after, limit, name });
-      const { schedules, nextAfter } = page;
-      return {
-        schedules: schedules.map(toSchedule),
-        ...(nextAfter !== undefined && { nextAfter }),
-      };
-    },
-    async deleteSchedule(caller, { queue, name, requestId }) {
-      await broker.deleteSchedule(contextFor(caller, queue, requestId), queue, name);
-      return { changed: true };
-    },
-    pauseSchedule: setPaused(true),
-    resumeSchedule: setPaused(false),
-    async runSchedule(caller, { queue, name, requestId }) {
-      return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
-    },
+function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule"> {
+  return async (broker, caller, { queue, name, requestId }) => {
+    const context = contextFor(caller, queue, requestId);
+    return { changed: await broker.pauseSchedule(context, queue, { name, isPaused }) };
   };
 }
 
@@ -189,14 +160,14 @@ function toSchedule(schedule: Schedule): MessageInitShape<typeof ScheduleSchema>
         message: {
           body: toTextOrData(body),
           attributes: attributes.map(toAttribute),
-          ...(traceHeader !== undefined && { traceHeader }),
-          ...(groupId !== undefined && { groupId }),
-          ...(job && { job: toJobOptions(job) }),
+          traceHeader,
+          groupId,
+          job: job && toJobOptions(job),
         },
       }),
     },
     nextRunsMs: nextRunsMs.map(BigInt),
-    ...(lastRunMs !== undefined && { lastRunMs: BigInt(lastRunMs) }),
+    lastRunMs: lastRunMs === undefined ? undefined : BigInt(lastRunMs),
   };
 }
 

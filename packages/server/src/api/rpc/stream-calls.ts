@@ -3,24 +3,14 @@
  * response. Send, receive and tombstone use hand-written codecs (ADR 10), and extend and release share the tombstone
  * response. All other messages use the generated protobuf codecs.
  */
-import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { DescMethodUnary } from "@bufbuild/protobuf";
 import { create, toBinary } from "@bufbuild/protobuf";
-import type { Frame, MethodName, PartitionKey, WireWriter } from "@kqueuey/contract";
+import type { Frame, MessageMethod, MethodName, PartitionKey, WireWriter } from "@kqueuey/contract";
 import {
-  CancelMoveTaskRequestSchema,
-  CancelMoveTaskResponseSchema,
-  CreateQueueRequestSchema,
-  CreateQueueResponseSchema,
-  DeleteQueueRequestSchema,
-  DeleteQueueResponseSchema,
-  DescribeQueueRequestSchema,
-  DescribeQueueResponseSchema,
   decodeMessage,
   decodeReceiveRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
-  ExplainMessageRequestSchema,
-  ExplainMessageResponseSchema,
   ExtendRequestSchema,
   encodePacing,
   encodePackedMessages,
@@ -28,38 +18,13 @@ import {
   encodeReceiptResponse,
   encodeReceiveResponse,
   encodeSendResponse,
-  GetQueueHistoryRequestSchema,
-  GetQueueHistoryResponseSchema,
   groupOfReceipt,
-  JobService,
-  ListMoveTasksRequestSchema,
-  ListMoveTasksResponseSchema,
-  ListQueueStatsRequestSchema,
-  ListQueueStatsResponseSchema,
-  ListQueuesRequestSchema,
-  ListQueuesResponseSchema,
-  PauseQueueRequestSchema,
-  PauseQueueResponseSchema,
-  PeekMessagesRequestSchema,
-  PeekMessagesResponseSchema,
-  PurgeQueueRequestSchema,
-  PurgeQueueResponseSchema,
   ReleaseRequestSchema,
-  ResumeQueueRequestSchema,
-  ResumeQueueResponseSchema,
-  SetQueueAttributesRequestSchema,
-  SetQueueAttributesResponseSchema,
-  StartMoveTaskRequestSchema,
-  StartMoveTaskResponseSchema,
-  StatusRequestSchema,
-  StatusResponseSchema,
 } from "@kqueuey/contract";
 import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
-import { createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
-import { createInspection } from "./inspection.ts";
-import { createJobControl, type JobControl } from "./job-control.ts";
+import { bindHandlers, type UntypedHandler } from "./handlers.ts";
 
 /** The result of a stream call. */
 export interface StreamResponse {
@@ -88,13 +53,9 @@ function respondWith(
 export function createStreamCalls(broker: Broker): Readonly<Record<MethodName, StreamCall>> {
   return {
     ...messageCalls(broker),
-    ...administrativeCalls(broker),
-    ...inspectionCalls(broker),
-    ...jobCalls(broker),
+    ...bindHandlers((method, handle) => schemaCall(broker, method, handle)),
   };
 }
-
-type MessageMethod = "send" | "receive" | "tombstone" | "extend" | "release";
 
 function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall>> {
   return {
@@ -172,137 +133,14 @@ function encodePacked(writer: WireWriter, packed: PackedMessages): void {
 
 const NONE: Uint8Array = new Uint8Array(0);
 
-function administrativeCalls(
+function schemaCall(
   broker: Broker,
-): Readonly<
-  Record<Exclude<MethodName, MessageMethod | InspectionMethod | keyof JobControl>, StreamCall>
-> {
-  const administration = createAdministration(broker);
-  return {
-    createQueue: schemaCall(
-      CreateQueueRequestSchema,
-      CreateQueueResponseSchema,
-      administration.createQueue,
-    ),
-    describeQueue: schemaCall(
-      DescribeQueueRequestSchema,
-      DescribeQueueResponseSchema,
-      administration.describeQueue,
-    ),
-    listQueues: schemaCall(
-      ListQueuesRequestSchema,
-      ListQueuesResponseSchema,
-      administration.listQueues,
-    ),
-    setQueueAttributes: schemaCall(
-      SetQueueAttributesRequestSchema,
-      SetQueueAttributesResponseSchema,
-      administration.setQueueAttributes,
-    ),
-    deleteQueue: schemaCall(
-      DeleteQueueRequestSchema,
-      DeleteQueueResponseSchema,
-      administration.deleteQueue,
-    ),
-    purgeQueue: schemaCall(
-      PurgeQueueRequestSchema,
-      PurgeQueueResponseSchema,
-      administration.purgeQueue,
-    ),
-    startMoveTask: schemaCall(
-      StartMoveTaskRequestSchema,
-      StartMoveTaskResponseSchema,
-      administration.startMoveTask,
-    ),
-    listMoveTasks: schemaCall(
-      ListMoveTasksRequestSchema,
-      ListMoveTasksResponseSchema,
-      administration.listMoveTasks,
-    ),
-    cancelMoveTask: schemaCall(
-      CancelMoveTaskRequestSchema,
-      CancelMoveTaskResponseSchema,
-      administration.cancelMoveTask,
-    ),
-    pauseQueue: schemaCall(
-      PauseQueueRequestSchema,
-      PauseQueueResponseSchema,
-      administration.pauseQueue,
-    ),
-    resumeQueue: schemaCall(
-      ResumeQueueRequestSchema,
-      ResumeQueueResponseSchema,
-      administration.resumeQueue,
-    ),
-    clusterStatus: schemaCall(
-      StatusRequestSchema,
-      StatusResponseSchema,
-      administration.clusterStatus,
-    ),
-  };
-}
-
-type InspectionMethod = "peekMessages" | "explainMessage" | "listQueueFigures" | "getQueueHistory";
-
-function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, StreamCall>> {
-  const inspection = createInspection(broker);
-  return {
-    peekMessages: schemaCall(
-      PeekMessagesRequestSchema,
-      PeekMessagesResponseSchema,
-      inspection.peekMessages,
-    ),
-    explainMessage: schemaCall(
-      ExplainMessageRequestSchema,
-      ExplainMessageResponseSchema,
-      inspection.explainMessage,
-    ),
-    listQueueFigures: schemaCall(
-      ListQueueStatsRequestSchema,
-      ListQueueStatsResponseSchema,
-      inspection.listQueueStats,
-    ),
-    getQueueHistory: schemaCall(
-      GetQueueHistoryRequestSchema,
-      GetQueueHistoryResponseSchema,
-      inspection.getQueueHistory,
-    ),
-  };
-}
-
-function jobCalls(broker: Broker): Readonly<Record<keyof JobControl, StreamCall>> {
-  const jobs = createJobControl(broker);
-  const { method } = JobService;
-  return {
-    cancelMessage: methodCall(method.cancelMessage, jobs.cancelMessage),
-    rescheduleMessage: methodCall(method.rescheduleMessage, jobs.rescheduleMessage),
-    retryMessage: methodCall(method.retryMessage, jobs.retryMessage),
-    complete: methodCall(method.complete, jobs.complete),
-    getResult: methodCall(method.getResult, jobs.getResult),
-    putSchedule: methodCall(method.putSchedule, jobs.putSchedule),
-    listSchedules: methodCall(method.listSchedules, jobs.listSchedules),
-    deleteSchedule: methodCall(method.deleteSchedule, jobs.deleteSchedule),
-    pauseSchedule: methodCall(method.pauseSchedule, jobs.pauseSchedule),
-    resumeSchedule: methodCall(method.resumeSchedule, jobs.resumeSchedule),
-    runSchedule: methodCall(method.runSchedule, jobs.runSchedule),
-  };
-}
-
-function methodCall<I extends DescMessage, O extends DescMessage>(
-  { input, output }: { readonly input: I; readonly output: O },
-  call: (caller: Caller, request: MessageShape<I>) => Promise<MessageInitShape<O>>,
-): StreamCall {
-  return schemaCall(input, output, call);
-}
-
-function schemaCall<I extends DescMessage, O extends DescMessage>(
-  input: I,
-  output: O,
-  call: (caller: Caller, request: MessageShape<I>) => Promise<MessageInitShape<O>>,
+  { input, output }: DescMethodUnary,
+  handle: UntypedHandler,
 ): StreamCall {
   return async (caller, frame) => {
     const request = decodeMessage(input, frame.bytes, frame.payloadStart);
-    const bytes = toBinary(output, create(output, await call(caller, request)));
+    const bytes = toBinary(output, create(output, await handle(broker, caller, request)));
     return respondWith(queueOf(request), undefined, (writer) => writer.raw(bytes));
   };
 }
