@@ -3,43 +3,11 @@
  * codec and not the hand-optimised codec of sends and receives.
  */
 import {
-  create,
-  type DescMessage,
-  fromBinary,
-  type MessageShape,
-  toBinary,
-} from "@bufbuild/protobuf";
-import {
-  type QueueAttributes as AttributesMessage,
-  CancelMoveTaskRequestSchema,
-  CancelMoveTaskResponseSchema,
-  CreateQueueRequestSchema,
-  CreateQueueResponseSchema,
-  DeleteQueueRequestSchema,
-  DeleteQueueResponseSchema,
-  DescribeQueueRequestSchema,
-  DescribeQueueResponseSchema,
   KQueueyError,
-  ListMoveTasksRequestSchema,
-  ListMoveTasksResponseSchema,
-  ListQueuesRequestSchema,
-  ListQueuesResponseSchema,
-  METHOD,
-  type MethodName,
   type MoveTask as MoveTaskMessage,
   type QueuePartition as PartitionMessage,
-  PauseQueueRequestSchema,
-  PauseQueueResponseSchema,
-  PurgeQueueRequestSchema,
-  PurgeQueueResponseSchema,
-  ResumeQueueRequestSchema,
-  ResumeQueueResponseSchema,
-  SetQueueAttributesRequestSchema,
-  SetQueueAttributesResponseSchema,
-  StartMoveTaskRequestSchema,
-  StartMoveTaskResponseSchema,
-  StatusRequestSchema,
-  StatusResponseSchema,
+  type RpcRequestInit,
+  type RpcResponse,
   withScopeAdvice,
 } from "@kqueuey/contract";
 import type {
@@ -56,20 +24,10 @@ import type {
 } from "../api/client-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { jobCountsOf } from "../jobs/job-details.ts";
+import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
-
-/** Describes a call by its protobuf request and response types. */
-export interface ProtobufCall<Q extends DescMessage, A extends DescMessage> {
-  readonly method: MethodName;
-  readonly queue: string;
-  readonly mutates: boolean;
-  /** See `Call.jobFeature`. */
-  readonly jobFeature?: string | undefined;
-  readonly request: readonly [Q, MessageShape<Q>];
-  readonly response: A;
-}
 
 /** The feature level from which every node knows partitions. */
 const PARTITIONS_LEVEL = 4;
@@ -87,23 +45,14 @@ export class Admin {
   }
 
   async createQueue(queue: string, options: CreateQueueOptions): Promise<{ created: boolean }> {
-    const request = create(CreateQueueRequestSchema, {
+    const request: RpcRequestInit<"createQueue"> = {
       queue,
       attributes: newAttributesMessage(queue, options.attributes ?? {}),
       tags: { ...options.tags },
       requestId: this.#ids.next(),
-    });
-    const result = this.exchange(
-      {
-        method: "createQueue",
-        queue,
-        mutates: true,
-        jobFeature: jobFeatureOf(request.attributes),
-        request: [CreateQueueRequestSchema, request],
-        response: CreateQueueResponseSchema,
-      },
-      options,
-    );
+    };
+    const jobFeature = jobFeatureOf(request.attributes);
+    const result = this.exchange("createQueue", request, options, { jobFeature });
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
@@ -129,17 +78,7 @@ export class Admin {
     request: { readonly queue: string; readonly omitCounts: boolean },
     options: CallOptions,
   ): Promise<QueueDescription> {
-    const { queue } = request;
-    const result = await this.exchange(
-      {
-        method: "describeQueue",
-        queue,
-        mutates: false,
-        request: [DescribeQueueRequestSchema, create(DescribeQueueRequestSchema, request)],
-        response: DescribeQueueResponseSchema,
-      },
-      options,
-    );
+    const result = await this.exchange("describeQueue", request, options);
     return {
       name: result.queue,
       attributes: attributesOf(result.attributes),
@@ -160,15 +99,9 @@ export class Admin {
 
   async listQueues(options: ListQueuesOptions): Promise<QueuePage> {
     const { prefix = "", after = "", limit = 0 } = options;
-    const request = create(ListQueuesRequestSchema, { prefix, after, limit });
     const { queues, nextAfter } = await this.exchange(
-      {
-        method: "listQueues",
-        queue: "",
-        mutates: false,
-        request: [ListQueuesRequestSchema, request],
-        response: ListQueuesResponseSchema,
-      },
+      "listQueues",
+      { prefix, after, limit },
       options,
     );
     return { queues, nextAfter };
@@ -179,25 +112,18 @@ export class Admin {
     changes: QueueAttributeChanges,
     options: CallOptions,
   ): Promise<void> {
-    const request = create(SetQueueAttributesRequestSchema, {
+    const request: RpcRequestInit<"setQueueAttributes"> = {
       queue,
       attributes: attributesMessage(changes),
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
-    });
-    await this.exchange(
-      {
-        method: "setQueueAttributes",
-        queue,
-        mutates: true,
-        jobFeature: jobFeatureOf(request.attributes),
-        request: [SetQueueAttributesRequestSchema, request],
-        response: SetQueueAttributesResponseSchema,
+    };
+    const jobFeature = jobFeatureOf(request.attributes);
+    await this.exchange("setQueueAttributes", request, options, { jobFeature }).catch(
+      (error: unknown) => {
+        throw withScopeAdvice(error, queue, SCOPE_ADVICE);
       },
-      options,
-    ).catch((error: unknown) => {
-      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
-    });
+    );
     await this.#confirmPartitions(queue, changes.partitions, options);
   }
 
@@ -214,87 +140,31 @@ export class Admin {
   }
 
   async deleteQueue(queue: string, options: CallOptions): Promise<void> {
-    const request = create(DeleteQueueRequestSchema, { queue, requestId: this.#ids.next() });
-    await this.exchange(
-      {
-        method: "deleteQueue",
-        queue,
-        mutates: true,
-        request: [DeleteQueueRequestSchema, request],
-        response: DeleteQueueResponseSchema,
-      },
-      options,
-    );
+    await this.exchange("deleteQueue", { queue, requestId: this.#ids.next() }, options);
   }
 
   async purgeQueue(queue: string, options: CallOptions): Promise<void> {
-    const request = create(PurgeQueueRequestSchema, { queue, requestId: this.#ids.next() });
-    await this.exchange(
-      {
-        method: "purgeQueue",
-        queue,
-        mutates: true,
-        request: [PurgeQueueRequestSchema, request],
-        response: PurgeQueueResponseSchema,
-      },
-      options,
-    );
+    await this.exchange("purgeQueue", { queue, requestId: this.#ids.next() }, options);
   }
 
   /** Pauses or resumes a queue. Resolves to false if it was already in that state. */
   async pauseQueue(queue: string, isPaused: boolean, options: CallOptions): Promise<boolean> {
-    const pausing = {
-      method: "pauseQueue",
-      queue,
-      mutates: true,
-      request: [PauseQueueRequestSchema, create(PauseQueueRequestSchema, { queue })],
-      response: PauseQueueResponseSchema,
-    } as const;
-    const resuming = {
-      method: "resumeQueue",
-      queue,
-      mutates: true,
-      request: [ResumeQueueRequestSchema, create(ResumeQueueRequestSchema, { queue })],
-      response: ResumeQueueResponseSchema,
-    } as const;
-    const result = isPaused
-      ? await this.exchange(pausing, options)
-      : await this.exchange(resuming, options);
+    const result = await this.exchange(isPaused ? "pauseQueue" : "resumeQueue", { queue }, options);
     return result.changed;
   }
 
   async startMoveTask(queue: string, options: StartMoveTaskOptions): Promise<{ taskId: string }> {
     const { destination, messagesPerSecond } = options;
-    const request = create(StartMoveTaskRequestSchema, {
-      queue,
-      ...(destination === undefined ? {} : { destination }),
-      ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
-      requestId: this.#ids.next(),
-    });
     const { taskId } = await this.exchange(
-      {
-        method: "startMoveTask",
-        queue,
-        mutates: true,
-        request: [StartMoveTaskRequestSchema, request],
-        response: StartMoveTaskResponseSchema,
-      },
+      "startMoveTask",
+      { queue, destination, messagesPerSecond, requestId: this.#ids.next() },
       options,
     );
     return { taskId };
   }
 
   async listMoveTasks(queue: string, options: CallOptions): Promise<readonly MoveTask[]> {
-    const { tasks } = await this.exchange(
-      {
-        method: "listMoveTasks",
-        queue,
-        mutates: false,
-        request: [ListMoveTasksRequestSchema, create(ListMoveTasksRequestSchema, { queue })],
-        response: ListMoveTasksResponseSchema,
-      },
-      options,
-    );
+    const { tasks } = await this.exchange("listMoveTasks", { queue }, options);
     return tasks.map(moveTaskOf);
   }
 
@@ -303,32 +173,16 @@ export class Admin {
     taskId: string,
     options: CallOptions,
   ): Promise<{ moved: number }> {
-    const requestId = this.#ids.next();
-    const request = create(CancelMoveTaskRequestSchema, { queue, taskId, requestId });
     const { moved } = await this.exchange(
-      {
-        method: "cancelMoveTask",
-        queue,
-        mutates: true,
-        request: [CancelMoveTaskRequestSchema, request],
-        response: CancelMoveTaskResponseSchema,
-      },
+      "cancelMoveTask",
+      { queue, taskId, requestId: this.#ids.next() },
       options,
     );
     return { moved: Number(moved) };
   }
 
   async clusterStatus(options: CallOptions): Promise<ClusterStatus> {
-    const result = await this.exchange(
-      {
-        method: "clusterStatus",
-        queue: "",
-        mutates: false,
-        request: [StatusRequestSchema, create(StatusRequestSchema)],
-        response: StatusResponseSchema,
-      },
-      options,
-    );
+    const result = await this.exchange("clusterStatus", {}, options);
     const { failuresTolerated } = result;
     const groups = result.groups.map(({ $typeName, $unknown, id, leader, ...group }) => ({
       id,
@@ -355,28 +209,17 @@ export class Admin {
   }
 
   /** Executes one call with the generated protobuf codec. */
-  exchange<Q extends DescMessage, A extends DescMessage>(
-    exchange: ProtobufCall<Q, A>,
+  exchange<M extends ProtobufMethod>(
+    method: M,
+    request: RpcRequestInit<M>,
     options: CallOptions,
-  ): Promise<MessageShape<A>> {
-    const { method, queue, mutates, jobFeature, request, response } = exchange;
-    const payload = toBinary(...request);
-    return this.#rpc.call(
-      {
-        method: METHOD[method],
-        queue,
-        mutates,
-        isLongPoll: false,
-        jobFeature,
-        write: (writer) => writer.raw(payload),
-        read: (bytes, start) => fromBinary(response, bytes.subarray(start)),
-      },
-      options,
-    );
+    overrides?: CallOverrides,
+  ): Promise<RpcResponse<M>> {
+    return this.#rpc.call(protobufCall(method, request, overrides), options);
   }
 }
 
-function jobFeatureOf(attributes: AttributesMessage | undefined): string | undefined {
+function jobFeatureOf(attributes: RpcRequestInit<"createQueue">["attributes"]): string | undefined {
   return attributes?.jobs === undefined ? undefined : "the job control attributes of a queue";
 }
 

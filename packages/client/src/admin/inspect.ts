@@ -1,15 +1,6 @@
 /** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
-import { create } from "@bufbuild/protobuf";
 import {
-  ExplainMessageRequestSchema,
-  ExplainMessageResponseSchema,
-  GetQueueHistoryRequestSchema,
-  GetQueueHistoryResponseSchema,
-  ListQueueStatsRequestSchema,
-  ListQueueStatsResponseSchema,
   type PeekedMessage as PeekedMessageMessage,
-  PeekMessagesRequestSchema,
-  PeekMessagesResponseSchema,
   RELAXED_LIMITS,
   type QueueStats as StatsMessage,
 } from "@kqueuey/contract";
@@ -69,21 +60,9 @@ export class Inspector {
     const options = checkOptions("peekMessages", given, PEEK);
     const queue = checkQueueName(name);
     const { state = "next", after = 0, limit = 0, bodyBytes } = options;
-    const request = create(PeekMessagesRequestSchema, {
-      queue,
-      state,
-      after: BigInt(after),
-      limit,
-      ...(bodyBytes === undefined ? {} : { bodyBytes }),
-    });
     const response = await this.#admin.exchange(
-      {
-        method: "peekMessages",
-        queue,
-        mutates: false,
-        request: [PeekMessagesRequestSchema, request],
-        response: PeekMessagesResponseSchema,
-      },
+      "peekMessages",
+      { queue, state, after: BigInt(after), limit, bodyBytes },
       options,
     );
     const { nextAfter } = response;
@@ -98,17 +77,7 @@ export class Inspector {
     const options = checkOptions("explainMessage", given, CALL_RULES);
     const queue = checkQueueName(name);
     checkMessageId(messageId);
-    const request = create(ExplainMessageRequestSchema, { queue, messageId });
-    const response = await this.#admin.exchange(
-      {
-        method: "explainMessage",
-        queue,
-        mutates: false,
-        request: [ExplainMessageRequestSchema, request],
-        response: ExplainMessageResponseSchema,
-      },
-      options,
-    );
+    const response = await this.#admin.exchange("explainMessage", { queue, messageId }, options);
     const { text, reason, receiveCount, sequence, remainingMs } = response;
     return {
       text,
@@ -126,15 +95,9 @@ export class Inspector {
     const options = checkOptions("listQueueStats", given, QUEUE_STATS);
     const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
     const queues = (options.queues ?? []).map(checkQueueName);
-    const request = { search, queues, sort, descending, offset, limit };
     const response = await this.#admin.exchange(
-      {
-        method: "listQueueFigures",
-        queue: "",
-        mutates: false,
-        request: [ListQueueStatsRequestSchema, create(ListQueueStatsRequestSchema, request)],
-        response: ListQueueStatsResponseSchema,
-      },
+      "listQueueFigures",
+      { search, queues, sort, descending, offset, limit },
       options,
     );
     return {
@@ -153,16 +116,13 @@ export class Inspector {
   async queueHistory(given: QueueHistoryOptions): Promise<readonly QueueSample[]> {
     const options = checkOptions("queueHistory", given, HISTORY);
     const queue = options.queue === undefined ? "" : checkQueueName(options.queue);
+    // Every replica keeps the history, so the call is not routed to the leader of the queue.
+    const overrides = { queue: "", jobFeature: "queueHistory" };
     const { samples } = await this.#admin.exchange(
-      {
-        method: "getQueueHistory",
-        queue: "",
-        mutates: false,
-        jobFeature: "queueHistory",
-        request: [GetQueueHistoryRequestSchema, create(GetQueueHistoryRequestSchema, { queue })],
-        response: GetQueueHistoryResponseSchema,
-      },
+      "getQueueHistory",
+      { queue },
       options,
+      overrides,
     );
     return samples.map(({ $typeName, $unknown, atMs, oldestMs, ...others }) => ({
       atMs: Number(atMs),

@@ -1,11 +1,5 @@
 /** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
-import {
-  isFifoQueueName,
-  JOB_LIMITS,
-  JobService,
-  KQueueyError,
-  RELAXED_LIMITS,
-} from "@kqueuey/contract";
+import { isFifoQueueName, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
@@ -106,7 +100,7 @@ export async function complete(
     message: toProtobufMessage(message),
   }));
   const request = { receiptHandle, messages, ...stored, ...calls.head() };
-  const { outcome } = await calls.execute("complete", JobService.method.complete, request, options);
+  const { outcome } = await calls.execute("complete", request, options);
   return knownOutcome(outcome, ["effective", "gone", "stale"]);
 }
 

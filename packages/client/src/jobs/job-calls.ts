@@ -1,20 +1,9 @@
 /** Executes the calls of `JobService` for one queue. */
-import {
-  create,
-  type DescMessage,
-  type MessageInitShape,
-  type MessageShape,
-} from "@bufbuild/protobuf";
-import { KQueueyError, type MethodName } from "@kqueuey/contract";
+import { KQueueyError, type RpcRequestInit, type RpcResponse } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
 import type { CallOptions } from "../api/types.ts";
+import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
-
-/** The request and response types of a call. */
-interface Rpc<Q extends DescMessage, A extends DescMessage> {
-  readonly input: Q;
-  readonly output: A;
-}
 
 /** Sends job control calls with the generated protobuf codec. */
 export class JobCalls {
@@ -33,23 +22,12 @@ export class JobCalls {
     return { queue: this.queue, requestId: this.#ids.next() };
   }
 
-  execute<Q extends DescMessage, A extends DescMessage>(
-    method: MethodName,
-    { input, output }: Rpc<Q, A>,
-    request: MessageInitShape<Q>,
+  execute<M extends ProtobufMethod>(
+    method: M,
+    request: RpcRequestInit<M>,
     options: CallOptions,
-  ): Promise<MessageShape<A>> {
-    return this.#admin.exchange(
-      {
-        method,
-        queue: this.queue,
-        mutates: "requestId" in request,
-        jobFeature: method,
-        request: [input, create(input, request)],
-        response: output,
-      },
-      options,
-    );
+  ): Promise<RpcResponse<M>> {
+    return this.#admin.exchange(method, request, options, { jobFeature: method });
   }
 }
 

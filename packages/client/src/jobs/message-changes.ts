@@ -1,5 +1,5 @@
 /** Cancels, reschedules and retries single messages. */
-import { isRecord, JobService, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type {
   CancelOutcome,
   DueTime,
@@ -19,7 +19,6 @@ import {
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
 
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
-const { method: rpc } = JobService;
 
 /** Implements `JobQueue.cancel`. */
 export async function cancelMessage(
@@ -29,7 +28,7 @@ export async function cancelMessage(
 ): Promise<CancelOutcome> {
   const options = checkOptions("cancel", given, CALL_RULES);
   const request = { target: targetOf(target), ...calls.head() };
-  const { outcome } = await calls.execute("cancelMessage", rpc.cancelMessage, request, options);
+  const { outcome } = await calls.execute("cancelMessage", request, options);
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
 }
 
@@ -44,7 +43,7 @@ export async function rescheduleMessage(
   const request = { target: targetOf(target), delayMs: delayUntil(to), ...calls.head() };
   const response = await calls.execute(
     "rescheduleMessage",
-    rpc.rescheduleMessage,
+
     request,
     options,
   );
@@ -59,7 +58,7 @@ export async function retryMessage(
 ): Promise<RetryOutcome> {
   const options = checkOptions("retry", given, CALL_RULES);
   const request = { messageId: checkMessageId(messageId), ...calls.head() };
-  const { outcome } = await calls.execute("retryMessage", rpc.retryMessage, request, options);
+  const { outcome } = await calls.execute("retryMessage", request, options);
   return knownOutcome(outcome, ["retried", "not_dead_letter", ...UNCHANGED]);
 }
 

@@ -4,7 +4,6 @@ import {
   isFifoQueueName,
   isRecord,
   JOB_LIMITS,
-  JobService,
   KQueueyError,
   type ScheduleDefinitionSchema,
   type Schedule as ScheduleMessage,
@@ -52,7 +51,6 @@ const LIST: RulesOf<ListSchedulesOptions> = {
   limit: integerInRange(JOB_LIMITS.scheduleListLimit),
 };
 const NAME_LENGTH_MAX = JOB_LIMITS.scheduleNameLength.max;
-const { method: rpc } = JobService;
 
 /** Implements the schedule methods of `JobQueue`. */
 export class Schedules {
@@ -74,7 +72,7 @@ export class Schedules {
       onlyIfMissing: options.onlyIfMissing ?? false,
       ...this.#calls.head(),
     };
-    const response = await this.#calls.execute("putSchedule", rpc.putSchedule, request, options);
+    const response = await this.#calls.execute("putSchedule", request, options);
     return {
       outcome: knownOutcome(response.outcome, ["created", "updated", "unchanged"]),
       schedule: response.schedule && scheduleOf(response.schedule),
@@ -100,14 +98,14 @@ export class Schedules {
   ): Promise<{ readonly changed: boolean }> {
     const options = checkOptions(method, given, CALL_RULES);
     const request = { name: checkName(name), ...this.#calls.head() };
-    const { changed } = await this.#calls.execute(method, rpc[method], request, options);
+    const { changed } = await this.#calls.execute(method, request, options);
     return { changed };
   }
 
   async run(name: string, given: CallOptions): Promise<{ readonly messageId: string }> {
     const options = checkOptions("runSchedule", given, CALL_RULES);
     const request = { name: checkName(name), ...this.#calls.head() };
-    const response = await this.#calls.execute("runSchedule", rpc.runSchedule, request, options);
+    const response = await this.#calls.execute("runSchedule", request, options);
     return { messageId: response.messageId };
   }
 
@@ -116,7 +114,7 @@ export class Schedules {
     options: CallOptions,
   ): Promise<SchedulePage> {
     const request = { queue: this.#calls.queue, ...filter };
-    const page = await this.#calls.execute("listSchedules", rpc.listSchedules, request, options);
+    const page = await this.#calls.execute("listSchedules", request, options);
     return { schedules: page.schedules.map(scheduleOf), nextAfter: page.nextAfter };
   }
 }

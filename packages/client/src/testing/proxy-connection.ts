@@ -3,22 +3,19 @@
  * that all nodes share. It asks the test's `intercept` callback whether to execute, drop or fail each request (the
  * verdict). In responses, it replaces the engine's node id and leader with those that the test has set.
  */
-import { create, type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
   decodeFrame,
-  ExplainMessageRequestSchema,
   encodeErrorPayload,
   FRAME_KIND,
   type Frame,
   type FrameHeader,
-  JobService,
   KQueueyError,
   METHOD,
   type MethodName,
   methodName,
-  PeekMessagesRequestSchema,
-  QueueService,
+  RPC,
   type StatusResponse,
   StatusResponseSchema,
   StreamGoAwaySchema,
@@ -54,15 +51,6 @@ interface ConnectionOwner {
 
 /** The engine's own tick interval. */
 const TICK_MS = 10;
-
-/** The request type of each method that can name a queue. */
-const REQUEST_SCHEMAS: ReadonlyMap<string, DescMessage> = new Map<string, DescMessage>([
-  ...[...QueueService.methods, ...JobService.methods].map(
-    ({ localName, input }) => [localName, input] as const,
-  ),
-  ["peekMessages", PeekMessagesRequestSchema],
-  ["explainMessage", ExplainMessageRequestSchema],
-]);
 
 /** The client's socket to a scripted node. */
 export class ProxyConnection implements StreamSocket {
@@ -265,8 +253,9 @@ function payloadOf(frame: Frame): Uint8Array {
 
 /** Reads the queue name and the request id from a request. */
 function namesOf(frame: Frame, method: MethodName): Pick<TestRequest, "queue" | "requestId"> {
-  const schema = REQUEST_SCHEMAS.get(method);
-  const request: object = schema === undefined ? {} : fromBinary(schema, payloadOf(frame));
+  // The client does not route a request for the history by its queue, so the request counts as naming none.
+  const request: object =
+    method === "getQueueHistory" ? {} : fromBinary(RPC[method].input, payloadOf(frame));
   return {
     queue: "queue" in request ? String(request.queue) : "",
     requestId: "requestId" in request ? String(request.requestId) : "",
