@@ -29,7 +29,7 @@ export interface PlantedBug {
    * The bug must be caught within this many seeds, which is about three times as many as it took when last measured.
    */
   readonly seedsMax: number;
-  /** Whether the bug is on the short list that runs with the regular tests. */
+  /** Whether the bug is on the short list that runs with the full suite. */
   readonly gate?: boolean;
   /** Adjusts the seed's plan so that the bug is triggered. By default the plan is unchanged. */
   readonly plan?: (plan: Plan) => Plan;

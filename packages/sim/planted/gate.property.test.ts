@@ -1,4 +1,4 @@
-/** Runs the short list of planted bugs as part of the regular tests. */
+/** Runs the short list of planted bugs as part of the full suite. */
 import { expect, test } from "vitest";
 import { PLANTED_BUGS } from "./catalogue.ts";
 import { hunt } from "./hunt.ts";

@@ -15,7 +15,7 @@ Builds the simulator with one planted bug at a time and verifies that a checker 
 
   --only NAME,...   run only these bugs; --list shows the names
   --list            list the bugs and the property that each violates
-  --gate            run only the short list that the regular tests use
+  --gate            run only the short list that the full suite uses
   --seed FIRST      first seed for each bug (default: 1)
   --seeds COUNT     maximum number of seeds per bug (default: each bug's own limit)
   --threads COUNT   number of bugs to run in parallel (default: one per CPU, at most 8)
