@@ -27,7 +27,11 @@ export type {
   TextChanges,
   Texts,
 } from "./commands/attributes.ts";
-export { DEFAULT_ATTRIBUTES } from "./commands/attributes.ts";
+export {
+  DEFAULT_ATTRIBUTES,
+  decodeAllAttributes,
+  encodeAttributes,
+} from "./commands/attributes.ts";
 export type { BodyAttribute, BodyRecord, PlainRecord } from "./commands/body-record.ts";
 export {
   BODY_RECORD_PREFIX_BYTES,

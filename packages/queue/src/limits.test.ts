@@ -19,7 +19,7 @@ it("the limits equal those of every released version", () => {
     BODY_RECORD_BYTES_MAX: 4 * MIB,
     LEASE_MS_MAX: 12 * HOUR,
     FAILURE_BYTES_MAX: 256,
-    LEVEL_MAX: 5,
+    LEVEL_MAX: 6,
     JOBS_LEVEL: 5,
     GROUPS_LEVEL: 3,
     PARTITIONS_LEVEL: 4,

@@ -25,7 +25,7 @@ export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 5;
+export const LEVEL_MAX = 6;
 /** The feature level from which messages live in data groups. */
 export const GROUPS_LEVEL = 3;
 /** The feature level from which a queue can have partitions. */

@@ -26,11 +26,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(6))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(7))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(7))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(8))).toEqual({
     what: "entry 8",
-    found: 7,
-    supported: 6,
+    found: 8,
+    supported: 7,
   });
 });
 

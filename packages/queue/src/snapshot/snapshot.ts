@@ -21,7 +21,6 @@ import {
   ENTRY_INDEX_END,
   FAILURE_BYTES_MAX,
   GROUPS_LEVEL,
-  JOBS_LEVEL,
   LEVEL_MAX,
   PARTITIONS_LEVEL,
 } from "../limits.ts";
@@ -63,10 +62,6 @@ const LEVELLED_HEADER_VERSION = 2;
 const RESTORED_HEADER_VERSION = 3;
 /** The header version of a cluster with data groups, which also stores the layout. An empty backup id means none. */
 const GROUPS_HEADER_VERSION = 4;
-/** The header version from feature level 4. It has the same fields, and tells older versions that they are too old. */
-const PARTITIONS_HEADER_VERSION = 5;
-/** The same for feature level 5. */
-const JOBS_HEADER_VERSION = 6;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends TrackedUnit {
@@ -104,8 +99,8 @@ export class HeaderUnit extends TrackedUnit {
 }
 
 function headerVersionOf(core: Core): number {
-  if (core.level >= JOBS_LEVEL) return JOBS_HEADER_VERSION;
-  if (core.level >= PARTITIONS_LEVEL) return PARTITIONS_HEADER_VERSION;
+  // From level 4, each level has its own version, which tells older releases that they are too old.
+  if (core.level >= PARTITIONS_LEVEL) return core.level + 1;
   if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
     return GROUPS_HEADER_VERSION;
   if (!core.transfers.isUnused) return GROUPS_HEADER_VERSION;

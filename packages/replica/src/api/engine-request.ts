@@ -186,6 +186,8 @@ export type EngineReply =
       readonly jobCounts?: JobCounts;
       /** For a partitioned queue, what the counts were added up from. It has no wire format. */
       readonly depths?: readonly PartitionDepth[];
+      /** Set if the reply is for or from a node without the feature `level-6`. */
+      readonly inEarlierFormat?: true;
     }
   /** The number of messages or FIFO message groups that no receive has claimed. It is 0 if the watch expired. */
   | { readonly kind: "watched"; readonly receivable: number }

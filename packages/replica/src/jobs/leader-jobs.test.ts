@@ -4,7 +4,7 @@ import {
   encodeDeleteQueue,
   encodePurgeQueue,
   holdCommand,
-  JOBS_LEVEL,
+  LEVEL_MAX,
   NO_REQUEST_ID,
   type QueueMachine,
 } from "@kqueuey/queue";
@@ -55,7 +55,7 @@ class JobCluster {
 
   constructor() {
     this.until(5_000, () =>
-      this.cluster.nodes.every((node) => machineOf(node).level === JOBS_LEVEL),
+      this.cluster.nodes.every((node) => machineOf(node).level === LEVEL_MAX),
     );
   }
 

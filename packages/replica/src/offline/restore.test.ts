@@ -1,6 +1,6 @@
 /** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
 import { type GroupId, monotonic, must, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
-import { JOBS_LEVEL, queueId } from "@kqueuey/queue";
+import { LEVEL_MAX, queueId } from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
 import { beforeEach, expect, test } from "vitest";
@@ -185,7 +185,7 @@ test("a restored cluster has the backup's messages, and its time includes the ag
   expect(passed).toBeLessThan(HOUR_MS + 60_000);
 });
 
-test("a cluster restored at feature level 5 has the results and replaced bodies, and continues its schedules", () => {
+test("a restored cluster with job control has the results and replaced bodies, and continues its schedules", () => {
   before = new EngineCluster(1, { features: FEATURES });
   node = must(before.nodes[0], "a node");
   before.start(node);
@@ -204,7 +204,7 @@ test("a cluster restored at feature level 5 has the results and replaced bodies,
   const after = clusterFrom(backup, HOUR_MS, new EngineCluster(3, { features: FEATURES }));
   const leader = must(after.leader, "a leader");
   const { machine } = must(leader.engine.replica(GROUP), "a replica");
-  expect(machine.level).toBe(JOBS_LEVEL);
+  expect(machine.level).toBe(LEVEL_MAX);
   expect(after.pass(40_000, () => machine.available(QUEUE) === 3)).toBe(true);
   expect(textsOf(after.call(leader, receiveOf(QUEUE)))).toEqual(["new", "plain", "tick"]);
   const result = after.call(leader, resultOf(machine, { queueId: QUEUE, sequence: 1 }));

@@ -1,6 +1,6 @@
 /** Tests the repair of corrupt bodies for messages whose body was replaced in their slot. */
 import { must } from "@kqueuey/base";
-import { encodePurgeQueue, JOBS_LEVEL, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
+import { encodePurgeQueue, LEVEL_MAX, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
   createOf,
@@ -25,7 +25,7 @@ function clusterWithReplacement(): ReturnType<typeof runningCluster> {
   const store = { retainedBytesMax: 1, cacheBytesMax: 1, reserveBytes: 0 };
   const running = runningCluster({ features: FEATURES, store });
   const { cluster, leader } = running;
-  cluster.pass(5_000, () => leader.engine.replica(GROUP)?.machine.level === JOBS_LEVEL);
+  cluster.pass(5_000, () => leader.engine.replica(GROUP)?.machine.level === LEVEL_MAX);
   for (const message of [jobOf(OLD, IN_SLOT), jobOf("plain"), jobOf(NEW, IN_SLOT)])
     cluster.call(leader, { kind: "command", command: sendJobsOf(QUEUE, message) });
   cluster.pass(200);

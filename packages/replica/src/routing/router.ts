@@ -12,7 +12,7 @@ import type { Ticket } from "../api/ticket.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
 import { isUndoGrant, undoGrantCommand } from "../receives/undo-grant.ts";
 import type { Replica } from "../replica.ts";
-import { CALL_IDS, INSPECT_QUERIES } from "../wire/features.ts";
+import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
@@ -491,7 +491,9 @@ export class Router {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
+    const isEarlier = reply.kind === "described" && this.#deps.understands(peer, LEVEL_6) !== true;
+    const encoded = encodeReply(isEarlier ? { inEarlierFormat: true, ...reply } : reply);
+    const frame = controlFrame({ kind: "reply", serial, reply: encoded });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {

@@ -42,6 +42,12 @@ export const LEVEL_4 = "level-4";
 /** The node reads the formats of feature level 5, and serves job control. */
 const LEVEL_5 = "level-5";
 
+/** The node reads the formats of feature level 6. */
+export const LEVEL_6 = "level-6";
+
+/** The features of the levels from 2 up, in order. */
+const LEVELS: readonly string[] = [LEVEL_2, LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6];
+
 /** The node honours an entry's `FLAG_WIDE_WINDOW` when it remembers request ids. */
 export const WIDE_WINDOW = "wide-window";
 
@@ -70,19 +76,18 @@ export const FEATURES: readonly string[] = [
   LEVEL_3,
   LEVEL_4,
   LEVEL_5,
+  LEVEL_6,
 ];
 
 /** The features below level 3. Tests use them to found a cluster that keeps all its queues in group 0. */
 export const FEATURES_WITHOUT_GROUPS: readonly string[] = FEATURES.filter(
-  (name) => name !== LEVEL_3 && name !== LEVEL_4 && name !== LEVEL_5,
+  (name) => name === LEVEL_2 || !LEVELS.includes(name),
 );
 
 /** Returns the highest feature level for which `supports` accepts the feature name. */
 export function highestLevel(supports: (feature: string) => boolean): number {
-  if (!supports(LEVEL_2)) return 1;
-  if (!supports(LEVEL_3)) return 2;
-  if (!supports(LEVEL_4)) return 3;
-  return supports(LEVEL_5) ? 5 : 4;
+  const missing = LEVELS.findIndex((name) => !supports(name));
+  return 1 + (missing < 0 ? LEVELS.length : missing);
 }
 
 /** The maximum number of names in a frame. A frame with more is malformed. */

@@ -57,7 +57,8 @@ export const JOB_RESULT: Codec<ResultView> = struct<ResultView>({
   failure: text,
 });
 
-const JOB_COUNTS = struct<JobCounts>({
+/** The job counts of a queue. */
+export const JOB_COUNTS: Codec<JobCounts> = struct<JobCounts>({
   availableHigh: u48,
   availableLow: u48,
   limitedGroups: u48,
@@ -66,12 +67,6 @@ const JOB_COUNTS = struct<JobCounts>({
   slots: u48,
   results: u48,
 });
-
-/** Encodes the job counts of a queue. */
-export const encodeJobCounts: Codec<JobCounts>["write"] = JOB_COUNTS.write;
-
-/** Decodes the job counts of a queue. */
-export const decodeJobCounts: Codec<JobCounts>["read"] = JOB_COUNTS.read;
 
 /** The job record of an inspected message. */
 export const JOB_VIEW: Codec<JobView> = struct<JobView>({

@@ -1,6 +1,6 @@
 /**
  * The wire format of the leader's replies to the requests that other nodes forward to it. The replies on the hot path
- * have hand-written codecs, and so do descriptions, which have an optional tail. All replies share one range of tags.
+ * have hand-written codecs, and so do descriptions for earlier releases. All replies share one range of tags.
  */
 import type { ByteReader } from "@kqueuey/base";
 import {
@@ -24,16 +24,17 @@ import { type ErrorCode, isErrorCode } from "@kqueuey/contract";
 import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
 import { decodePartitions, encodePartitions, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { EngineReply, SentMessage } from "../api/engine-request.ts";
+import { decodeEarlierView, encodeEarlierView } from "./earlier-queue-view.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { INSPECT_RESULT } from "./inspect.ts";
-import { JOB_RESULT, SCHEDULE } from "./jobs.ts";
+import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
 import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
-import { decodeView, encodeView } from "./queue-view.ts";
+import { QUEUE_VIEW } from "./queue-view.ts";
 
 const OUTCOME = 1;
 const GRANTED = 2;
-const DESCRIBED = 3;
+const EARLIER_DESCRIBED = 3;
 /** This tag and the next one answer requests that need the feature `level-4`. */
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
@@ -45,10 +46,9 @@ const ERROR_CODE = mapped<string, ErrorCode>(
   String,
 );
 
-type RegularReply = Exclude<
-  EngineReply,
-  { kind: "outcome" | "granted" | "described" | "sentEach" }
->;
+type RegularReply =
+  | Exclude<EngineReply, { kind: "outcome" | "granted" | "described" | "sentEach" }>
+  | Omit<Extract<EngineReply, { kind: "described" }>, "depths" | "inEarlierFormat">;
 
 const REGULAR_REPLY = union<RegularReply>({
   found: [4, { entry: optional(custom(encodeEntry, decodeEntry)) }],
@@ -64,6 +64,8 @@ const REGULAR_REPLY = union<RegularReply>({
   // The replies from here on answer requests that need the feature `level-5`.
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],
+  // The replies from here on go only to nodes with the feature `level-6`.
+  described: [23, { view: optional(QUEUE_VIEW), jobCounts: optional(JOB_COUNTS) }],
 });
 
 /** Encodes a reply. */
@@ -85,10 +87,10 @@ export function writeReply(writer: ByteWriter, reply: EngineReply): void {
   } else if (reply.kind === "sentEach") {
     writer.u8(SENT_EACH);
     encodeSentEach(writer, reply.messages);
-  } else if (reply.kind === "described") {
-    writer.u8(DESCRIBED);
+  } else if (reply.kind === "described" && reply.inEarlierFormat === true) {
+    writer.u8(EARLIER_DESCRIBED);
     writer.u8(reply.view === undefined ? 0 : 1);
-    if (reply.view !== undefined) encodeView(writer, reply.view, reply.jobCounts);
+    if (reply.view !== undefined) encodeEarlierView(writer, reply.view, reply.jobCounts);
   } else REGULAR_REPLY.write(writer, reply);
 }
 
@@ -117,11 +119,10 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case SENT_EACH:
       reader.skip(1);
       return decodeSentEach(reader);
-    case DESCRIBED: {
+    case EARLIER_DESCRIBED: {
       reader.skip(1);
-      if (reader.u8() === 0) return { kind: "described", view: undefined };
-      const description = decodeView(reader);
-      return description && { kind: "described", ...description };
+      const description = reader.u8() === 0 ? { view: undefined } : decodeEarlierView(reader);
+      return description && { kind: "described", inEarlierFormat: true, ...description };
     }
     default:
       return REGULAR_REPLY.read(reader);

@@ -151,7 +151,7 @@ export interface AuditedEntry {
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 6;
+const ENTRY_VERSION_MAX = 7;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;

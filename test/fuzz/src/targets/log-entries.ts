@@ -103,6 +103,7 @@ function samples(): readonly Uint8Array[] {
         { op: "raise", level: 3 },
         { op: "raise", level: 4 },
         { op: "raise", level: 5 },
+        { op: "raise", level: 6 },
       ],
       1_000,
     ),
