@@ -16,7 +16,8 @@ import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { succeeds } from "../tools/run.ts";
-import { buildProgram, findCommit, RELEASES } from "../versions/earlier-program.ts";
+import { buildProgram, findCommit } from "../versions/earlier-program.ts";
+import { RELEASES } from "../versions/releases.ts";
 import { Applications } from "./applications.ts";
 import { startNginx } from "./nginx.ts";
 

@@ -6,10 +6,11 @@ import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
-import { buildRelease, GROUPS_LEVEL, RELEASES } from "./earlier-program.ts";
+import { buildRelease, GROUPS_LEVEL } from "./earlier-program.ts";
+import { TESTED_RELEASES } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
-test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
+test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
   "a backup of release $version restores with its message ids, and the release refuses to restore a backup of a higher feature level",
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
@@ -47,7 +48,7 @@ test.for(RELEASES.filter(({ hasBackups }) => hasBackups))(
     expect(received.map(({ id, text }) => [id, text])).toEqual([[messageId, "first"]]);
 
     const readsFile = release.level >= GROUPS_LEVEL;
-    const refusal = readsFile ? /format 6.*newer version/ : /has version 2, this program reads 1/;
+    const refusal = readsFile ? /format 7.*newer version/ : /has version 2, this program reads 1/;
     if (readsFile) {
       // The format of the file has not changed, so the release still takes a backup, which is restored below.
       await earlier.run(["backup", file, ...at]);

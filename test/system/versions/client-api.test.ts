@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { compileErrors, extractClientTests, runClientTests } from "./earlier-client.ts";
-import { findCommit, RELEASES } from "./earlier-program.ts";
+import { findCommit } from "./earlier-program.ts";
+import { TESTED_RELEASES } from "./releases.ts";
 
 interface KnownDifferences {
   /** The types whose hand-written doubles no longer compile. */
@@ -46,7 +47,7 @@ const EXACT_QUEUE_TYPE = 'expectTypeOf(client.queue("orders")).toEqualTypeOf<Que
 /** Each release has more tests than this. Fewer would mean that they were not found or not run. */
 const PASSED_MIN = 80;
 
-test.for(RELEASES)(
+test.for(TESTED_RELEASES)(
   "the client's public-API tests of release $version compile and pass with the current packages",
   { timeout: 900_000 },
   async (release, { skip }) => {

@@ -7,11 +7,12 @@ import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
-import { buildRelease, RELEASES } from "./earlier-program.ts";
+import { buildRelease } from "./earlier-program.ts";
+import { TESTED_RELEASES } from "./releases.ts";
 
 const sharedCluster = shareCluster({ nodes: 4 });
 
-test.for(RELEASES)(
+test.for(TESTED_RELEASES)(
   "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions",
   async (release, { skip }) => {
     const library = await (await buildRelease(release, skip)).loadClient();
@@ -30,7 +31,7 @@ test.for(RELEASES)(
   },
 );
 
-test.for(RELEASES)(
+test.for(TESTED_RELEASES)(
   "the command line of release $version manages queues and messages through a node without a replica",
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
@@ -51,7 +52,7 @@ test.for(RELEASES)(
       expect(await kqueuey("top --json")).toContain(name);
       expect(await kqueuey("dlq list")).toContain(`${name}-dead`);
       expect(JSON.parse(await kqueuey("cluster lost --json"))).toMatchObject({ count: 0 });
-      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({ level: 5 });
+      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({ level: 6 });
       await kqueuey(`queue pause ${name}`);
       await kqueuey(`queue resume ${name}`);
     }

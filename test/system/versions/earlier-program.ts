@@ -54,13 +54,8 @@ export const GROUPS_LEVEL = 3;
 /** The feature level from which a queue can have partitions. */
 export const PARTITIONS_LEVEL = 4;
 
-/** Every release so far. */
-export const RELEASES: readonly Release[] = [
-  { version: "0.1.0", commit: "ec621ad", level: 1, hasBackups: false },
-  { version: "0.2.0", commit: "ac25d5c", level: 2, hasBackups: true },
-  { version: "0.3.0", commit: "e9cec4c1", level: 3, hasBackups: true },
-  { version: "0.4.0", commit: "56c2a142", level: 4, hasBackups: true },
-];
+/** The feature level from which job control is available. */
+export const JOBS_LEVEL = 5;
 
 /** Resolves a commit name. Returns undefined if the history does not contain it, as in a shallow clone. */
 export function findCommit(name: string): string | undefined {

@@ -21,14 +21,15 @@ import {
   type BuiltRelease,
   buildRelease,
   GROUPS_LEVEL,
+  JOBS_LEVEL,
   PARTITIONS_LEVEL,
-  RELEASES,
   type Release,
 } from "./earlier-program.ts";
+import { TESTED_RELEASES } from "./releases.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 /** The highest feature level of the current version. */
-const CURRENT_LEVEL = 5;
+const CURRENT_LEVEL = 6;
 const HOUR_MS = 3_600_000;
 
 /** What a client learned from the earlier release about the two messages of the queue `kept`. */
@@ -37,7 +38,7 @@ interface Kept {
   readonly waitingId: string;
 }
 
-test.for(RELEASES)(
+test.for(TESTED_RELEASES)(
   "a cluster of release $version loses no message in an upgrade, a rollback and a second upgrade, and then uses data groups and partitions",
   { timeout: 600_000 },
   async (release, { skip }) => {
@@ -63,9 +64,10 @@ test.for(RELEASES)(
       await expect(client.setQueueAttributes("work", { partitions: 2 })).rejects.toMatchObject({
         code: "UNSAFE",
       });
-    await expect(client.setQueueAttributes("work", { maxMessages: 9 })).rejects.toThrow(
-      /cluster upgrade/,
-    );
+    if (release.level < JOBS_LEVEL)
+      await expect(client.setQueueAttributes("work", { maxMessages: 9 })).rejects.toThrow(
+        /cluster upgrade/,
+      );
     if (release.hasBackups) await writeCheckpoints(cluster, client, earlier);
     await rollTo(cluster, earlier.program, waitForMoreSends);
     await rollTo(cluster, undefined, waitForMoreSends);
@@ -106,7 +108,7 @@ test.for(RELEASES)(
   },
 );
 
-test.for(RELEASES.flatMap((release) => [[1], [2, 3]].map((ids) => ({ ...release, ids }))))(
+test.for(TESTED_RELEASES.flatMap((release) => [[1], [2, 3]].map((ids) => ({ ...release, ids }))))(
   "a new cluster whose nodes $ids run release $version works at that release's feature level, and can be upgraded",
   async ({ ids, ...release }, { skip }) => {
     const earlier = await buildRelease(release, skip);
@@ -239,7 +241,7 @@ async function expectRefusalToStart(cluster: Cluster, program: string): Promise<
   const before = digestsOf(directory);
   const rolledBack = startWith(cluster, follower, program);
   expect((await rolledBack.ended()).code).not.toBe(0);
-  expect(rolledBack.output).toMatch(/format 5.*run (the|a) newer/);
+  expect(rolledBack.output).toMatch(/format 6.*run (the|a) newer/);
   expect(digestsOf(directory)).toEqual(before);
   startWith(cluster, follower, undefined);
   await cluster.leader();
