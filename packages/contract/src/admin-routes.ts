@@ -4,6 +4,7 @@
  * this table, so a method and its route cannot differ in behaviour, authorization or audit records.
  */
 import { fromJsonString, type MessageShape } from "@bufbuild/protobuf";
+import { errorFromText } from "./error-reasons.ts";
 import { type ErrorCode, isErrorCode, KQueueyError } from "./errors.ts";
 import { AdminService } from "./gen/kqueuey/v1/admin_pb.ts";
 import { isRecord } from "./unknown-values.ts";
@@ -107,7 +108,7 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
 export function httpError(status: number, text: string): KQueueyError {
   const { code, message } = parseObject(text) ?? {};
   const why = typeof message === "string" ? message : `HTTP ${status}: ${text.trim()}`;
-  if (typeof code === "string" && isErrorCode(code)) return new KQueueyError(code, why);
+  if (typeof code === "string" && isErrorCode(code)) return errorFromText(code, why);
   // A node rejects a request with 4xx or 503. Any other status may come from a proxy that lost the node's response.
   const isRejection = (status >= 300 && status < 500) || status === 503;
   const fallback = isRejection ? "UNAVAILABLE" : "OUTCOME_UNKNOWN";

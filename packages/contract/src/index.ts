@@ -57,6 +57,7 @@ export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { decodeMessage } from "./decode-message.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
+export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
 export * from "./gen/kqueuey/v1/admin_pb.ts";
@@ -111,7 +112,6 @@ export {
   describeDraining,
   describeUnavailablePartition,
   messagesToDrain,
-  namesUnavailablePartition,
   partitionName,
   withScopeAdvice,
 } from "./partitions.ts";

@@ -1,4 +1,6 @@
 /** Texts about partitioned queues that the APIs, the client, the command line and the console share. */
+
+import { errorWithReason, hasReason } from "./error-reasons.ts";
 import { KQueueyError } from "./errors.ts";
 
 /** The fields of `QueuePartition`, in a form that both the protobuf message and the client's type satisfy. */
@@ -27,11 +29,6 @@ export function describeUnavailablePartition(
   return `partition ${partitionName(partition)}, in group ${partition.group}, is unavailable: ${reason}`;
 }
 
-/** Returns true if the error has a text from `describeUnavailablePartition`. */
-export function namesUnavailablePartition({ code, message }: KQueueyError): boolean {
-  return code === "UNAVAILABLE" && message.startsWith("partition ");
-}
-
 /** Returns the number of messages that remain in the draining partitions. */
 export function messagesToDrain(partitions: readonly PartitionSummary[]): number {
   return partitions
@@ -55,9 +52,7 @@ export function describeDraining(partitions: readonly PartitionSummary[]): strin
  * add to the call, in the terms of the caller's API. Any other error is returned unchanged.
  */
 export function withScopeAdvice(error: unknown, queue: string, advice: string): unknown {
-  if (!KQueueyError.is(error) || error.code !== "INVALID_ATTRIBUTE") return error;
-  const { details, message } = error;
-  if (details["attribute"] !== "partitions" || !message.includes("messageGroup")) return error;
+  if (!KQueueyError.is(error) || !hasReason(error, "deduplication-scope")) return error;
   const text = `the FIFO queue ${queue} can have partitions only if it deduplicates within each message group: ${advice}`;
-  return new KQueueyError("INVALID_ATTRIBUTE", text, { details });
+  return errorWithReason("deduplication-scope", text, error.details);
 }

@@ -10,6 +10,7 @@ import {
   AdminService,
   adminRouteOf,
   errorMessage,
+  hasReason,
   KQueueyError,
   readAdminRoute,
 } from "@kqueuey/contract";
@@ -52,10 +53,10 @@ export async function attemptCall<M extends AdminMethod>(
 
 /**
  * Whether the leader tried to transfer leadership and the other node did not take over. This is not retried, because
- * each attempt pauses writes. Released nodes report it only in the message.
+ * each attempt pauses writes.
  */
-export function isFailedTransfer({ code, message }: KQueueyError): boolean {
-  return code === "UNAVAILABLE" && /^node \d+ did not (become leader|take over)/.test(message);
+export function isFailedTransfer(error: KQueueyError): boolean {
+  return hasReason(error, "transfer-failed");
 }
 
 /** Returns undefined if the node does not have the service. */

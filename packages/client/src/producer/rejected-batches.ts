@@ -2,7 +2,7 @@
  * Decides what happens to automatically batched sends after a node has rejected their whole batch. The callers did not
  * choose to share a batch, so a send must fail only for a reason that would also apply to it alone.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { hasReason, KQueueyError } from "@kqueuey/contract";
 import type { OutgoingMessage } from "./outgoing-message.ts";
 
 /** The sends that fail with the batch's error, and the batches that remain to be sent, in order. */
@@ -17,7 +17,7 @@ export function divideRejected<Entry extends { readonly message: OutgoingMessage
   later: readonly (readonly Entry[])[],
   error: unknown,
 ): Verdict<Entry> {
-  if (isMissingIdError(error)) {
+  if (hasReason(error, "deduplication-id-required")) {
     const hasId = ({ message }: Entry): boolean => message.deduplicationId !== undefined;
     const rejected = batch.filter((entry) => !hasId(entry));
     if (rejected.length > 0) return { rejected, remaining: [batch.filter(hasId), ...later] };
@@ -39,10 +39,4 @@ export function divideRejected<Entry extends { readonly message: OutgoingMessage
     rejected: [...batch, ...others.filter((entry) => !needsNoRoom(entry))],
     remaining: others.filter(needsNoRoom).map((entry) => [entry]),
   };
-}
-
-/** Whether this is the error of a FIFO queue without content-based deduplication for a message without an id. */
-export function isMissingIdError(error: unknown): boolean {
-  if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") return false;
-  return error.message.includes("ContentBasedDeduplication");
 }

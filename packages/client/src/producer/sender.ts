@@ -7,10 +7,10 @@ import {
   encodePackedSendRequest,
   encodeSendRequest,
   type HotSendResponse,
+  hasReason,
   isFifoQueueName,
   KQueueyError,
   METHOD,
-  namesUnavailablePartition,
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
@@ -32,7 +32,7 @@ import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validat
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
-import { divideRejected, isMissingIdError } from "./rejected-batches.ts";
+import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
 
 /**
@@ -287,11 +287,12 @@ export class Sender {
 
   /** Rephrases the server's SQS-style error about a missing deduplication id in terms of this client's API. */
   #translateError(thrown: unknown): unknown {
-    if (!isMissingIdError(thrown)) return thrown;
+    const reason = "deduplication-id-required";
+    if (!hasReason(thrown, reason)) return thrown;
     const text =
       `a message to ${this.#queue} needs a deduplicationId, unless the queue derives one from the ` +
       "body: ensureQueue with fifo.contentBasedDeduplication";
-    return new KQueueyError("INVALID_ARGUMENT", text, { cause: thrown });
+    return new KQueueyError("INVALID_ARGUMENT", text, { details: { reason }, cause: thrown });
   }
 
   #call(
@@ -337,7 +338,7 @@ export class Sender {
    * that number, and a sender whose batches all span the unavailable partition would never get one.
    */
   readonly #checkPartitions = (error: KQueueyError): void => {
-    if (this.#isDescribing || !namesUnavailablePartition(error)) return;
+    if (this.#isDescribing || !hasReason(error, "partition-unavailable")) return;
     this.#isDescribing = true;
     void this.#describe(this.#queue)
       .then(

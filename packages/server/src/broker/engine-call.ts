@@ -3,7 +3,7 @@
  * `KQueueyError`s.
  */
 import type { GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorFromText, KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
@@ -31,7 +31,7 @@ export function callEngine(
     const handle = engine.call(group, request, (reply) => {
       isDone = true;
       signal?.removeEventListener("abort", onAbort);
-      if (reply.kind === "failed") reject(new KQueueyError(reply.code, reply.message));
+      if (reply.kind === "failed") reject(errorFromText(reply.code, reply.message));
       else if (reply.kind === "not-leader")
         reject(
           new KQueueyError(
@@ -167,7 +167,7 @@ export function isNothingStored(error: unknown): error is KQueueyError {
   return code === "THROTTLED" || code === "STORAGE_FULL" || code === "LIMIT_REACHED";
 }
 
-/** Creates the QUEUE_NOT_FOUND error for `queue`. */
+/** Creates the QUEUE_NOT_FOUND error for `queue`. The command line rewrites its text, so the start must not change. */
 export function queueNotFound(queue: string): KQueueyError {
   return new KQueueyError("QUEUE_NOT_FOUND", `queue ${queue} does not exist: create it first`);
 }

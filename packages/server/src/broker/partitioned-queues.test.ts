@@ -210,10 +210,12 @@ describe("a partitioned queue", () => {
     await expect(bench.describe("q")).rejects.toMatchObject({
       code: "UNAVAILABLE",
       message: expect.stringMatching(/^partition 1-\d, in group \d, is unavailable/),
+      details: { reason: "partition-unavailable" },
     });
     await expect(bench.set("q", { delayMs: 0 })).rejects.toMatchObject({
       code: "UNAVAILABLE",
       message: expect.stringMatching(/^partition 1-\d, in group \d, is unavailable/),
+      details: { reason: "partition-unavailable" },
     });
     await expect(bench.sendEach("q", BODIES)).rejects.toMatchObject({ retryable: true });
     await bench.send("q", [message("without a request id")]);

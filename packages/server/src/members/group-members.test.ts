@@ -45,7 +45,14 @@ test.each(["follower", "leader"] as const)(
     const cluster = new MemoryCluster({ nodes: 4 });
     const { id } = cluster[role];
     const members = membersOf(cluster);
-    await expect(members.remove(id)).rejects.toThrow("it still has replicas of 3 groups");
+    await expect(members.remove(id)).rejects.toMatchObject({
+      code: "UNAVAILABLE",
+      // Released clients match the start of this message.
+      message: expect.stringMatching(
+        `^node ${id} is being removed, but it still has replicas of 3 groups`,
+      ),
+      details: { reason: "removal-pending" },
+    });
     expect(await members.continueRemovals()).toBeUndefined();
     expect(members.planRemoval(id)).toMatchObject({ votersAfter: 3, mayFailAfter: 1 });
     await finishRemoval(cluster, id);

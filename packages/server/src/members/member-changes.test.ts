@@ -37,3 +37,14 @@ test("a change lost in a leader change fails with UNAVAILABLE", async () => {
     await expect(changes.apply([change])).rejects.toMatchObject({ code: "UNAVAILABLE" });
   }
 });
+
+test("a failed leadership transfer has a reason and the message that released clients match", async () => {
+  const { leader, follower } = new MemoryCluster({ nodes: 3 });
+  const changes = new MemberChanges(leader.engine);
+  changes.until = () => Promise.resolve(false);
+  await expect(changes.transfer(nodeId(follower.id))).rejects.toMatchObject({
+    code: "UNAVAILABLE",
+    message: expect.stringMatching(/^node \d did not become leader/),
+    details: { reason: "transfer-failed" },
+  });
+});

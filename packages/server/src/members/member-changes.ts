@@ -1,6 +1,6 @@
 /** Proposes membership changes and leadership transfers to the local Raft instance and waits for their outcome. */
 import type { NodeId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorWithReason, KQueueyError } from "@kqueuey/contract";
 import type { MembershipChange, MembershipChangeResult, RaftStatus } from "@kqueuey/raft";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
@@ -70,7 +70,7 @@ export class MemberChanges {
     await this.#withRaft((raft) => raft.transferLeadership(to));
     if (await this.until(() => this.status().leader === to)) return;
     const why = `node ${to} did not become leader: it may be down, lagging or not a voter`;
-    throw new KQueueyError("UNAVAILABLE", `${why}; see kqueuey cluster nodes`);
+    throw errorWithReason("transfer-failed", `${why}; see kqueuey cluster nodes`);
   }
 
   /** Waits until `condition` holds. Returns false after `limitMs`. */

@@ -3,7 +3,7 @@
  * leadership, and raise the feature level.
  */
 import { ByteWriter, type MonotonicMs, type NodeId, nodeId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorWithReason, KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { MembershipChange, RaftStatus } from "@kqueuey/raft";
 import {
@@ -440,7 +440,7 @@ export class Members {
       ? "it is handing over its leadership"
       : `it still has replicas of ${this.#replicasOn(id)} groups, which kqueuey cluster plan shows`;
     const next = `the removal continues in the background, so keep the node running until it stops by itself, or cancel with kqueuey cluster drain ${id} --undo`;
-    throw new KQueueyError("UNAVAILABLE", `node ${id} is being removed, but ${why}: ${next}`);
+    throw errorWithReason("removal-pending", `node ${id} is being removed, but ${why}: ${next}`);
   }
 
   /** Transfers leadership to the given node. */

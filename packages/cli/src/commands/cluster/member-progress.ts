@@ -1,7 +1,7 @@
 /** Waits for a node to join or to be removed, and shows the progress on standard error. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { AdminClient, PlacementPlan, RemovalPlan } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import { hasReason, KQueueyError } from "@kqueuey/contract";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { type ClusterOptions, reportWaiting } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -64,8 +64,10 @@ export async function removeAndWait(
 ): Promise<RemovalPlan> {
   const { signal } = context;
   const line = new StatusLine(context);
+  // After a lost response, the client reports the last error as the cause of OUTCOME_UNKNOWN.
   const isPending = (error: unknown): boolean =>
-    KQueueyError.is(error) && error.message.startsWith(`node ${id} is being removed`);
+    hasReason(error, "removal-pending") ||
+    (error instanceof Error && hasReason(error.cause, "removal-pending"));
   // With --json, redirected standard error must hold at most one JSON document.
   const isQuiet = options.json === true && context.errIsTerminal !== true;
   const admin = adminFor(context, options, (why) => {

@@ -3,7 +3,7 @@
  * uses.
  */
 import { hash } from "node:crypto";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorWithReason, KQueueyError } from "@kqueuey/contract";
 import { type FifoMessage, type GroupedMessage, KEY_BYTES, type SendMessage } from "@kqueuey/queue";
 import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "../broker.ts";
 import { digestOf } from "../digests.ts";
@@ -18,7 +18,7 @@ export function validateFifoMessages(
       return invalid("The request must contain the parameter MessageGroupId.");
     }
     if (deduplicationId === undefined && !fifo.contentBasedDeduplication) {
-      return invalid(NO_DEDUPLICATION_ID);
+      return errorWithReason("deduplication-id-required", NO_DEDUPLICATION_ID);
     }
     if (delayMs !== undefined && delayMs > 0) {
       return invalid(

@@ -1,6 +1,6 @@
 /** Changes the number of a queue's partitions, and describes how far such a change has come. */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import { describeUnavailablePartition, KQueueyError } from "@kqueuey/contract";
+import { describeUnavailablePartition, errorWithReason, KQueueyError } from "@kqueuey/contract";
 import {
   encodePartitionQueue,
   GENERATION_MAX,
@@ -45,7 +45,7 @@ export async function requirePartitionSupport(
 /** Creates the error for a FIFO queue whose deduplication ids apply across its message groups. */
 export function wideDeduplicationError(queue: string): KQueueyError {
   const text = `queue ${queue} deduplicates across all its message groups, which partitions cannot do: set its deduplication scope to messageGroup in the same call`;
-  return new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+  return errorWithReason("deduplication-scope", text, { attribute: "partitions" });
 }
 
 /** A request to change the number of partitions. */
@@ -99,7 +99,7 @@ export function namingUnavailablePartition(
     const down = partitions.find(({ group }) => engine.leaderOf(group) === 0);
     if (down === undefined) throw error;
     const reason = `it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;
-    throw new KQueueyError("UNAVAILABLE", describeUnavailablePartition(down, reason));
+    throw errorWithReason("partition-unavailable", describeUnavailablePartition(down, reason));
   };
 }
 

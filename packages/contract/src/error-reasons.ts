@@ -1,0 +1,46 @@
+/**
+ * The values of `details.reason`, which distinguish errors that share a code. Servers up to 0.5.0 send no reason, and
+ * clients up to 0.5.0 ignore it, so the message of each of these errors must also keep matching its pattern.
+ */
+import { type ErrorCode, type ErrorDetails, KQueueyError } from "./errors.ts";
+
+/** A cause of an error to which clients react. */
+export type ErrorReason =
+  | "deduplication-id-required"
+  | "deduplication-scope"
+  | "partition-unavailable"
+  | "removal-pending"
+  | "transfer-failed";
+
+const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly text: RegExp }>> =
+  {
+    "deduplication-id-required": { code: "INVALID_ARGUMENT", text: /ContentBasedDeduplication/ },
+    "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },
+    "partition-unavailable": { code: "UNAVAILABLE", text: /^partition / },
+    "removal-pending": { code: "UNAVAILABLE", text: /^node \d+ is being removed/ },
+    "transfer-failed": { code: "UNAVAILABLE", text: /^node \d+ did not (become leader|take over)/ },
+  };
+
+/** Creates an error that has `reason` and the code that belongs to it. */
+export function errorWithReason(
+  reason: ErrorReason,
+  message: string,
+  details: ErrorDetails = {},
+): KQueueyError {
+  return new KQueueyError(REASONS[reason].code, message, { details: { reason, ...details } });
+}
+
+/** Returns true if the error has this reason. An error that states no reason is recognised by its message. */
+export function hasReason(error: unknown, reason: ErrorReason): boolean {
+  const { code, text } = REASONS[reason];
+  if (!KQueueyError.is(error) || error.code !== code) return false;
+  const stated = error.details["reason"];
+  return stated === undefined ? text.test(error.message) : stated === reason;
+}
+
+/** Rebuilds an error, including its reason, from an engine reply or an admin route. Neither format carries details. */
+export function errorFromText(code: ErrorCode, message: string): KQueueyError {
+  const [reason] =
+    Object.entries(REASONS).find(([, row]) => row.code === code && row.text.test(message)) ?? [];
+  return new KQueueyError(code, message, reason === undefined ? {} : { details: { reason } });
+}
