@@ -1,6 +1,6 @@
 /** Adds a "did you mean" suggestion to the error for a queue that does not exist. */
 import type { Client } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import { editDistance, KQueueyError } from "@kqueuey/contract";
 
 /** A slow cluster must not delay the error for longer than this. */
 const LIST_TIMEOUT_MS = 500;
@@ -33,23 +33,4 @@ export function mostSimilar(wanted: string, names: readonly string[]): string | 
     least = distance;
   }
   return best;
-}
-
-/** The Damerau-Levenshtein distance, computed one row at a time. */
-function editDistance(a: string, b: string): number {
-  let before: readonly number[] = [];
-  let row: readonly number[] = Array.from({ length: b.length + 1 }, (_, at) => at);
-  for (let i = 1; i <= a.length; i += 1) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j += 1) {
-      const isSame = a[i - 1] === b[j - 1];
-      const changed = (row[j - 1] ?? 0) + (isSame ? 0 : 1);
-      const isSwapped = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
-      const swapped = isSwapped ? (before[j - 2] ?? 0) + 1 : changed;
-      next.push(Math.min(changed, swapped, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    before = row;
-    row = next;
-  }
-  return row[b.length] ?? 0;
 }

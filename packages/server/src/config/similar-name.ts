@@ -1,4 +1,5 @@
 /** Suggests the name that a user probably meant, for errors about unknown keys. */
+import { editDistance } from "@kqueuey/contract";
 
 /** A name is similar if it takes fewer edits than this to reach it. */
 const EDITS_LIMIT = 4;
@@ -16,18 +17,4 @@ export function similarName(name: string, names: Iterable<string>): string | und
     }
   }
   return best;
-}
-
-/** Levenshtein distance. The inputs are short names, so quadratic time is fine. */
-function editDistance(a: string, b: string): number {
-  let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
-  for (let i = 1; i <= a.length; i++) {
-    const current = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      current.push(Math.min(replaced, (previous[j] ?? 0) + 1, (current[j - 1] ?? 0) + 1));
-    }
-    previous = current;
-  }
-  return previous[b.length] ?? 0;
 }
