@@ -61,6 +61,12 @@ export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-d
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
+export {
+  FINAL_RELEASE_LEVEL,
+  GROUPS_LEVEL,
+  JOBS_LEVEL,
+  PARTITIONS_LEVEL,
+} from "./feature-levels.ts";
 export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
@@ -89,7 +95,7 @@ export {
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
-export { JOB_LIMITS, JOBS_LEVEL, JOBS_PROTOCOL_VERSION } from "./job-limits.ts";
+export { JOB_LIMITS, JOBS_PROTOCOL_VERSION } from "./job-limits.ts";
 export type { Limits, Range } from "./limits.ts";
 export {
   describeOutOfRange,

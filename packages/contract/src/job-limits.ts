@@ -1,9 +1,6 @@
 /** The limits of job control, which are the same in every API. */
 import type { Range } from "./limits.ts";
 
-/** The feature level from which a cluster offers job control. */
-export const JOBS_LEVEL = 5;
-
 /** The first protocol version with job control. An older node would silently ignore the job options of a message. */
 export const JOBS_PROTOCOL_VERSION = 16;
 

@@ -2,7 +2,7 @@
  * The features that only some kinds of queue have. The broker enforces this table. YAML files, `kqueuey apply` and the
  * console read it to report a conflict before they make a call.
  */
-import { JOBS_LEVEL } from "./job-limits.ts";
+import { JOBS_LEVEL } from "./feature-levels.ts";
 
 /** What decides which features a queue has. */
 export interface QueueKind {

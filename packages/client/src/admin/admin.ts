@@ -5,6 +5,7 @@
 import {
   KQueueyError,
   type MoveTask as MoveTaskMessage,
+  PARTITIONS_LEVEL,
   type QueuePartition as PartitionMessage,
   type RpcRequestInit,
   type RpcResponse,
@@ -29,8 +30,6 @@ import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
 
-/** The feature level from which every node knows partitions. */
-const PARTITIONS_LEVEL = 4;
 const SCOPE_ADVICE =
   'set the attribute fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication } in the same call';
 

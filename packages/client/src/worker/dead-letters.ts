@@ -6,7 +6,7 @@
  * such a cluster the client sends a copy with the reason to the dead-letter queue and then deletes the original. The
  * copy's deduplication key is derived from the message id, so retries store the copy only once.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { FINAL_RELEASE_LEVEL, KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
 import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
@@ -14,8 +14,6 @@ import type { WorkOptions } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "./failure-text.ts";
 
-/** The feature level from which the cluster supports releases that dead-letter a message. */
-const FINAL_LEVEL = 2;
 /** The maximum length of the reason in a copy. */
 const REASON_MAX = 1_024;
 const NO_REASON = "no reason given";
@@ -92,7 +90,7 @@ export class DeadLetters {
       const text = `${this.#queue} has no dead-letter queue: configure one with setQueueAttributes`;
       throw new KQueueyError("INVALID_ATTRIBUTE", text);
     }
-    if (this.#deps.featureLevel() < FINAL_LEVEL) {
+    if (this.#deps.featureLevel() < FINAL_RELEASE_LEVEL) {
       await this.#deps.send(deadLetter.queue, copyOf(message, reason));
       return "copied";
     }

@@ -1,7 +1,7 @@
 /** Waits for a node to join or to be removed, and shows the progress on standard error. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { AdminClient, PlacementPlan, RemovalPlan } from "@kqueuey/client";
-import { hasReason, KQueueyError } from "@kqueuey/contract";
+import { GROUPS_LEVEL, hasReason, KQueueyError } from "@kqueuey/contract";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { type ClusterOptions, reportWaiting } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -11,8 +11,6 @@ import { formatCount } from "../../render/table.ts";
 const POLL_INTERVAL_MS = 500;
 /** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
 const JOIN_GRACE_MS = 10_000;
-/** The feature level from which a cluster has data groups, and therefore a plan. */
-const GROUPS_LEVEL = 3;
 
 /** Reports a joining node's progress until it has joined. Ctrl-C stops waiting but does not cancel the invitation. */
 export async function followJoin(
