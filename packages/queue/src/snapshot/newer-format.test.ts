@@ -9,7 +9,7 @@ import { UNIT_KIND, unitKey } from "./units.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 6,
+    header: 7,
     queue: 32,
     catalogue: 4,
     page: 4,
