@@ -3,12 +3,19 @@ import { expect, test } from "vitest";
 import { commandPaths } from "./manual.ts";
 import { setUp } from "./testing/command-line.ts";
 
-test("the help of every command equals the recorded text, which `vitest --update` rewrites", async () => {
-  const pages: string[] = [];
-  for (const path of [[], ...(await commandPaths())]) {
-    const { code, out } = await setUp().run(...path, "--help");
-    expect(code).toBe(0);
-    pages.push(out);
-  }
-  await expect(pages.join("\n----\n\n")).toMatchFileSnapshot("testdata/help.txt");
-});
+const PATHS = [[], ...(await commandPaths())];
+const nameOf = (path: readonly string[]): string => path[0] ?? "kqueuey";
+
+test.each([...new Set(PATHS.map(nameOf))])(
+  "the help of %s equals the recorded text, which `vitest --update` rewrites",
+  async (name) => {
+    const cli = setUp();
+    const pages: string[] = [];
+    for (const path of PATHS.filter((each) => nameOf(each) === name)) {
+      const { code, out } = await cli.run(...path, "--help");
+      expect(code).toBe(0);
+      pages.push(out);
+    }
+    await expect(pages.join("\n----\n\n")).toMatchFileSnapshot(`testdata/help/${name}.txt`);
+  },
+);
