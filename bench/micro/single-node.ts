@@ -5,10 +5,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "../../packages/server/src/broker/broker.ts";
 import { createEngineBroker } from "../../packages/server/src/broker/engine-broker.ts";
-import { CATALOGUE } from "../../packages/server/src/broker/queue-directory.ts";
 import { memorySettings } from "../../packages/server/src/broker/settings/cluster-settings.ts";
 import { nodeClock } from "../../packages/server/src/host/clock.ts";
 import { nodeCrc32 } from "../../packages/server/src/host/crc32.ts";
@@ -59,7 +58,7 @@ export class SingleNode {
     const node = new SingleNode();
     node.#driver.start(node.#engine);
     node.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
-    while (node.#engine.replica(CATALOGUE)?.machine.secret === undefined) {
+    while (node.#engine.replica(METADATA_GROUP)?.machine.secret === undefined) {
       if (node.#fatalError !== undefined)
         throw new Error("the engine failed to start", { cause: node.#fatalError });
       await new Promise((resolve) => setTimeout(resolve, 2));

@@ -11,7 +11,7 @@ import type {
   NodeId,
   WallTimeMs,
 } from "@kqueuey/base";
-import { groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
+import { incarnation, monotonic, wallTime } from "@kqueuey/base";
 import { PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -31,6 +31,7 @@ import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
 import type { Layout } from "./placement/layout.ts";
+import { METADATA_GROUP } from "./placement/layout.ts";
 import { PlacementController } from "./placement/placement-controller.ts";
 import type { Plan } from "./placement/plan.ts";
 import type { PlannerSettings } from "./placement/planner-settings.ts";
@@ -86,7 +87,7 @@ export class NodeEngine {
     replicas: () => this.replicas(),
   });
   readonly #firstElection = new FirstElection({
-    raft: () => this.#replicas.get(groupId(0))?.raft,
+    raft: () => this.#replicas.get(METADATA_GROUP)?.raft,
     peerReports: () => this.peerReports(this.#nowMs),
     announce: () => this.#statusReporter.sendTo(this.#addressBook.others),
   });
@@ -129,7 +130,7 @@ export class NodeEngine {
     this.#statusReporter = new StatusReporter(config, {
       net: ports.net,
       features: this.#features,
-      status: () => this.#replicas.get(groupId(0))?.raft.status(),
+      status: () => this.#replicas.get(METADATA_GROUP)?.raft.status(),
       isDead: () => this.#errors.hasFailed,
       isStorageFull: () => this.isStorageFull,
       members: () => this.#addressBook.members,
@@ -339,7 +340,7 @@ export class NodeEngine {
 
   /** This node's incarnation, or 0 before it is admitted. */
   get incarnation(): Incarnation {
-    return this.#replicas.get(groupId(0))?.raft.status().incarnation ?? incarnation(0);
+    return this.#replicas.get(METADATA_GROUP)?.raft.status().incarnation ?? incarnation(0);
   }
 
   /** The current stage of the node's life cycle. */
@@ -350,7 +351,7 @@ export class NodeEngine {
   /** The number of WAL fsyncs since the process started, and the applied index of group 0. */
   get log(): { readonly syncs: number; readonly appliedIndex: number } {
     const syncs = this.#startup.storage?.walStats().syncs ?? 0;
-    return { syncs, appliedIndex: this.#replicas.get(groupId(0))?.raft.status().applied ?? 0 };
+    return { syncs, appliedIndex: this.#replicas.get(METADATA_GROUP)?.raft.status().applied ?? 0 };
   }
 
   /** True if the disk has no space to extend the WAL. */
@@ -367,7 +368,7 @@ export class NodeEngine {
   clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {
     const replica = this.#replicas.get(group);
     // A replica that knows no leader may never have heard one.
-    const isFollowing = group === groupId(0) || replica?.role.leader !== 0;
+    const isFollowing = group === METADATA_GROUP || replica?.role.leader !== 0;
     return (
       (isFollowing ? replica?.clusterNow(nowMs) : undefined) ?? this.groups.clusterNow(group, nowMs)
     );
@@ -414,7 +415,7 @@ export class NodeEngine {
     this.backups.tick(this.#nowMs);
     this.#addressBook.addLogMembers();
     const { storage } = this.#startup;
-    storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
+    storage?.requireFormat(this.#replicas.get(METADATA_GROUP)?.machine.level ?? 1);
     storage?.tick(this.#nowMs);
     this.#startup.followLayout(this.layout);
     this.#replicas.tick(this.#nowMs, this.#wallMs);
@@ -432,7 +433,7 @@ export class NodeEngine {
     const { storage } = this.#startup;
     if (storage !== undefined && this.#readiness.whyNotMember() === undefined) {
       storage.confirmMembers();
-      const isCommitted = this.#replicas.get(groupId(0))?.raft.status().membershipCommitted;
+      const isCommitted = this.#replicas.get(METADATA_GROUP)?.raft.status().membershipCommitted;
       if (isCommitted === true) this.#addressBook.pruneRemoved();
     }
     this.#readinessLog.report(this.unreadyReason(), this.#nowMs, this.#events);
@@ -492,7 +493,7 @@ export class NodeEngine {
         repair: (group) => this.#repair.of(group),
         nowMs: () => this.#nowMs,
         later: (task) => this.#later(task),
-        term: () => this.#replicas.get(groupId(0))?.raft.status().term,
+        term: () => this.#replicas.get(METADATA_GROUP)?.raft.status().term,
         loaded: (store, recovered) => this.#replicas.add(store, recovered),
         loadFailed: (what) => this.#errors.loadFailed(what),
         storeFailed: (what) => this.#errors.storeFailed(what),
@@ -513,7 +514,7 @@ export class NodeEngine {
 
   #createLineageFilter(): LineageFilter {
     return new LineageFilter({
-      replica: () => this.#replicas.get(groupId(0)),
+      replica: () => this.#replicas.get(METADATA_GROUP),
       isGreeting: () => this.phase === "greeting",
       report: (peer) =>
         this.#statusReporter.sendTo(peer === undefined ? this.#addressBook.others : [peer]),
@@ -527,7 +528,7 @@ export class NodeEngine {
       net: this.#ports.net,
       features: this.#features,
       table: this.groups,
-      metadata: () => this.#replicas.get(groupId(0)),
+      metadata: () => this.#replicas.get(METADATA_GROUP),
       replicas: () => this.replicas(),
       superseded: () => this.#replicas.superseded(),
       boot: () => this.#startup.storage?.boot,
@@ -566,7 +567,7 @@ export class NodeEngine {
 
   #createAddressBook(): AddressBook {
     const { id, initialMembers, addresses = withoutAddresses(initialMembers) } = this.#config;
-    const group = groupId(0);
+    const group = METADATA_GROUP;
     return new AddressBook(id, addresses, {
       membership: () => this.#replicas.get(group)?.raft.membership,
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,

@@ -10,14 +10,13 @@ import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
-import { ADMIN_RELAY, NodeEngine } from "@kqueuey/replica";
+import { ADMIN_RELAY, METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { UNREADY } from "./broker/group-health.ts";
-import { CATALOGUE } from "./broker/queue-directory.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
@@ -321,7 +320,7 @@ class ServerNode implements RunningServer {
     return new PeerReadiness({
       transport: this.#peers,
       otherVoters: () =>
-        (engine.replica(CATALOGUE)?.raft.status().membership.members ?? [])
+        (engine.replica(METADATA_GROUP)?.raft.status().membership.members ?? [])
           .filter(({ id, role }) => id !== self && role === "voter")
           .map(({ id }) => id),
       mayBeStray: () => !bootstrap && engine.members.length === 1,

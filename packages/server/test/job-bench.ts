@@ -1,5 +1,6 @@
 /** An in-memory cluster for the tests of job control, with one short method for each call. */
 import { decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type {
   LeaseRelease,
   NewMessage,
@@ -16,7 +17,6 @@ import type {
   ScheduleInput,
   SchedulePutResult,
 } from "../src/broker/job-api.ts";
-import { CATALOGUE } from "../src/broker/queue-directory.ts";
 import { bodiesOf, context, message, PartitionBench } from "./partition-bench.ts";
 
 /** A result whose bytes are decoded. */
@@ -146,7 +146,7 @@ export class JobBench extends PartitionBench {
   }
 
   groupOf(queue: string): GroupId {
-    const entry = this.cluster.leader.engine.replica(CATALOGUE)?.machine.findQueue(queue);
+    const entry = this.cluster.leader.engine.replica(METADATA_GROUP)?.machine.findQueue(queue);
     return must(entry, `queue ${queue} exists`).group;
   }
 

@@ -1,7 +1,13 @@
 /** An in-memory cluster for the tests of partitioned queues, whose calls advance the time until they complete. */
 import { ByteWriter, decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL, type Partition } from "@kqueuey/queue";
-import { candidateGroups, type EngineReply, FEATURES, type NodeEngine } from "@kqueuey/replica";
+import {
+  candidateGroups,
+  type EngineReply,
+  FEATURES,
+  METADATA_GROUP,
+  type NodeEngine,
+} from "@kqueuey/replica";
 import { vi } from "vitest";
 import type {
   Broker,
@@ -15,7 +21,6 @@ import type {
 } from "../src/broker/broker.ts";
 import { CallAborter } from "../src/broker/call-signal.ts";
 import { callEngine } from "../src/broker/engine-call.ts";
-import { CATALOGUE } from "../src/broker/queue-directory.ts";
 import { MemoryCluster, type MemoryClusterOptions } from "../src/testing/memory-cluster.ts";
 import type { MemoryNode } from "../src/testing/memory-node.ts";
 
@@ -174,7 +179,7 @@ export class PartitionBench {
     const writer = new ByteWriter();
     encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: PARTITIONS_LEVEL });
     const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-    await this.finish(callEngine(cluster.node.engine, CATALOGUE, request));
+    await this.finish(callEngine(cluster.node.engine, METADATA_GROUP, request));
     cluster.advanceUntil("every node has an active group", () =>
       cluster.nodes.every(({ engine }) => candidateGroups(engine).length === cluster.nodes.length),
     );
@@ -182,7 +187,7 @@ export class PartitionBench {
 
   /** Returns a queue's partitions at the leader of group 0. */
   partitionsOf(queue: string): readonly Partition[] {
-    const metadata = this.cluster.leader.engine.replica(CATALOGUE);
+    const metadata = this.cluster.leader.engine.replica(METADATA_GROUP);
     return metadata?.machine.findQueue(queue)?.partitions ?? [];
   }
 

@@ -3,7 +3,7 @@
  * every message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
  * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
  */
-import { groupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
+import { logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
   ENTRY_BYTES_MAX,
   newerEntry,
@@ -24,12 +24,11 @@ import {
   type StoragePorts,
   type StoreFailure,
 } from "@kqueuey/storage";
+import { METADATA_GROUP } from "../placement/layout.ts";
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { type BodyBatch, bodyBatches } from "./body-batches.ts";
 import { Salvage, type SalvagedReplica, type VerifiedQueue } from "./salvage.ts";
-
-const GROUP = groupId(0);
 
 /** The result of verifying a data directory. */
 export type VerifyResult =
@@ -92,7 +91,7 @@ export class DirectoryVerifier {
     const config = {
       clusterId,
       nodeId,
-      groups: [GROUP],
+      groups: [METADATA_GROUP],
       framing: BODY_FRAMING,
       onFailure: (failure: StoreFailure) => this.#fail(failure),
     };

@@ -6,7 +6,7 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 
 const POLL_INTERVAL_MS = 10;
 
@@ -71,7 +71,7 @@ export function createCatchUpCheck(
   let hasReachedTarget = false;
   return () => {
     if (engine.layout !== undefined && engine.isMetadataCurrent === true) return true;
-    const replica = engine.replica(CATALOGUE);
+    const replica = engine.replica(METADATA_GROUP);
     if (replica?.machine.secret === undefined || replica.role.leader === 0) return false;
     if (hasReachedTarget) return true;
     const { id, leader, lastIndex, applied } = replica.raft.status();

@@ -1,7 +1,7 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeEngine, NodeReport } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { runningMoveSources } from "../broker/queues/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
@@ -83,7 +83,8 @@ export class NodeAccess {
         region: config.sqsRegion,
       }).of,
       runningMoveSources: ({ signal }, queue) => runningMoveSources(deps.engine, queue, signal),
-      partitionsOf: (queue) => deps.engine.replica(CATALOGUE)?.machine.findQueue(queue)?.partitions,
+      partitionsOf: (queue) =>
+        deps.engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions,
       catchUp: new CatchUpGate(isCaughtUp, config.requestTimeoutMs),
       wallMs,
     });

@@ -3,14 +3,14 @@
  * call.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 
 /** Returns a function whose result changes whenever a setting may have changed on this node. */
 export function createChangeCounter(engine: Pick<NodeEngine, "replica">): () => number {
   let seen: { readonly machine: unknown; readonly changes: number } | undefined;
   let count = 0;
   return () => {
-    const machine = engine.replica(CATALOGUE)?.machine;
+    const machine = engine.replica(METADATA_GROUP)?.machine;
     const changes = machine?.queueChanges ?? 0;
     // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
     if (seen?.machine !== machine || seen?.changes !== changes) {

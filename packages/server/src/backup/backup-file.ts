@@ -23,6 +23,7 @@ import {
 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Instant } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import {
   DIGEST_BYTES,
   decodeRoot,
@@ -133,7 +134,7 @@ export class BackupReader {
       throw invalidBackup("its header is corrupt");
     this.#mayLackKeys = version <= SINGLE_GROUP_VERSION;
     const { snapshots, replicas } = this.#mayLackKeys
-      ? { snapshots: [snapshotHeadOf(groupId(0), manifest)] as const, replicas: undefined }
+      ? { snapshots: [snapshotHeadOf(METADATA_GROUP, manifest)] as const, replicas: undefined }
       : decodeGroupsManifest(manifest);
     const bytes = snapshots.reduce((sum, { list }) => sum + list.bytes, 0);
     const encoded = Buffer.concat([start, manifest, crc]);

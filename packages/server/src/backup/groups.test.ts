@@ -4,9 +4,9 @@ import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decodeUtf8, type GroupId, must, wallTime } from "@kqueuey/base";
 import { COMMAND, holdCommand, readHold } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import type { ReceivedMessage } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
 import { openLiveBackup } from "./live-backup.ts";
@@ -88,7 +88,7 @@ describe("the instant of a backup", () => {
     const patience: number[] = [];
     const sends: Promise<string>[] = [];
     delayCommands(user.node, (group, command) => {
-      if (group !== CATALOGUE || command[0] !== COMMAND.hold) return undefined;
+      if (group !== METADATA_GROUP || command[0] !== COMMAND.hold) return undefined;
       patience.push(readHold(command).patienceMs);
       sends.push(nextTurn().then(() => user.send("busy", "during")));
       return new Promise((resolve) => user.cluster.time.after(700, () => resolve(busy)));
@@ -278,7 +278,7 @@ describe("the recovery of a cluster from one node", () => {
       const user = started();
       const group = await user.create("work");
       await user.create("dead");
-      const node = cutOff(user, which === "group 0" ? CATALOGUE : group, group);
+      const node = cutOff(user, which === "group 0" ? METADATA_GROUP : group, group);
       user.node = user.cluster.leader;
       await user.setDeadLetterQueue("work", "dead");
       const salvage = await salvageOf(user.cluster, node);

@@ -6,9 +6,13 @@
 import type { WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { GROUPS_LEVEL } from "@kqueuey/queue";
-import { type GroupSnapshot, groupSnapshotOf, type NodeEngine } from "@kqueuey/replica";
+import {
+  type GroupSnapshot,
+  groupSnapshotOf,
+  METADATA_GROUP,
+  type NodeEngine,
+} from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { encodeBackupHead, encodeChunkLength, encodeGroupsHead } from "./backup-file.ts";
 import { encodeKeyFrame, KEYS_END, KEYS_HEAD_BYTES } from "./dedup-frames.ts";
 
@@ -85,7 +89,7 @@ async function takeSingleGroup(
   engine: NodeEngine,
   { withKeys, nowMs }: LiveBackupOptions,
 ): Promise<Taken | undefined> {
-  const replica = engine.replica(CATALOGUE);
+  const replica = engine.replica(METADATA_GROUP);
   if (replica === undefined)
     throw new Error("this node is still starting: retry later or use another node");
   const mayHaveGroups = (): boolean => replica.machine.level >= GROUPS_LEVEL;
@@ -108,7 +112,7 @@ async function takeSingleGroup(
   const generations = replica.machine.archivedGenerations();
   return {
     head: encodeBackupHead(sender.manifest, madeAtMs),
-    snapshots: [groupSnapshotOf(CATALOGUE, { sender, time }, generations)],
+    snapshots: [groupSnapshotOf(METADATA_GROUP, { sender, time }, generations)],
     withKeys,
     release: () => {
       clearInterval(keepAlive);

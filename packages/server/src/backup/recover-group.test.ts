@@ -1,8 +1,8 @@
 /** Tests the recovery of one data group from end to end, on real engines in memory. */
 import { encodeUtf8, type GroupId, must, nodeId } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import { type RecoverCommand, recoverGroup } from "../api/admin/recover-group.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
 import {
@@ -41,7 +41,7 @@ class Scene {
     cluster.advance(1_000);
     const user = new User(cluster);
     // The last queue is in the last group, which is the one on the nodes with the highest ids.
-    let group = CATALOGUE;
+    let group = METADATA_GROUP;
     for (let count = 1; count <= nodes; count++)
       group = await user.create(count === nodes ? "jobs" : `other-${count}`);
     return new Scene(user, group);
@@ -112,7 +112,7 @@ class Scene {
     const safe = engine.layout?.groups.find(
       ({ nodes }) => this.doomed.filter(({ id }) => nodes.includes(nodeId(id))).length < 2,
     );
-    const queues = engine.replica(CATALOGUE)?.machine.remoteQueues;
+    const queues = engine.replica(METADATA_GROUP)?.machine.remoteQueues;
     return must(queues?.entriesOf(must(safe, "a safe group").id)[0], "its queue").name;
   }
 }

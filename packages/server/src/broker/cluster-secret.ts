@@ -3,8 +3,8 @@
  * the Raft log.
  */
 import { KQueueyError } from "@kqueuey/contract";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "./call-engine.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 import { Receipts } from "./receipts.ts";
 
 /** The secret's bytes and the receipt codec keyed with them. */
@@ -25,7 +25,7 @@ export class ClusterSecret {
   /** Throws UNAVAILABLE until this node has applied the entry that contains the secret. */
   get(): Secret {
     if (this.#secret !== undefined) return this.#secret;
-    const bytes = this.#engine.replica(CATALOGUE)?.machine.secret;
+    const bytes = this.#engine.replica(METADATA_GROUP)?.machine.secret;
     if (bytes === undefined) {
       throw new KQueueyError("UNAVAILABLE", "this node is still starting: try again shortly");
     }

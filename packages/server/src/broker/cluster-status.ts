@@ -1,10 +1,10 @@
 /** Implements `clusterStatus` from what this node knows, so that it also works while the cluster has no leader. */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { parseNodeInfo } from "../host/node-info.ts";
 import type { ClusterStatus } from "./broker.ts";
 import { clusterHealth, knowledgeOf } from "./group-health.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 import { clusterIdentity } from "./settings/cluster-identity.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import { lastBackup } from "./settings/last-backup.ts";
@@ -23,7 +23,7 @@ export function readClusterStatus(
   deps: ClusterStatusDeps,
   pausedQueues: readonly string[],
 ): ClusterStatus {
-  const role = engine.replica(CATALOGUE)?.role;
+  const role = engine.replica(METADATA_GROUP)?.role;
   const reports = engine.reports(deps.monotonicMs());
   const addresses = new Map(engine.members.map(({ id, address }) => [id, address]));
   return {
@@ -31,7 +31,7 @@ export function readClusterStatus(
     leader: role === undefined || role.leader === 0 ? undefined : role.leader,
     term: role?.term ?? 0,
     pausedQueues,
-    level: engine.replica(CATALOGUE)?.machine.level ?? 1,
+    level: engine.replica(METADATA_GROUP)?.machine.level ?? 1,
     identity: clusterIdentity(deps.settings),
     lastBackup: lastBackup(deps.settings),
     ...clusterHealth(knowledgeOf(engine, reports)),

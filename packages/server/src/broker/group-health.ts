@@ -6,8 +6,8 @@
 import type { NodeId } from "@kqueuey/base";
 import { type Membership, majoritySize } from "@kqueuey/raft";
 import type { GroupPlacement, NodeEngine, NodeReport } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { GroupStatus } from "./broker.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 
 /** The condition of a node that is not ready. The engine logs the reason. */
 export const UNREADY = "node.unready";
@@ -33,7 +33,7 @@ export interface ClusterHealth {
 
 /** Collects what the engine knows. `nodes` is the result of `engine.reports`. */
 export function knowledgeOf(engine: NodeEngine, nodes: readonly NodeReport[]): GroupKnowledge {
-  const replica = engine.replica(CATALOGUE);
+  const replica = engine.replica(METADATA_GROUP);
   const leader = replica?.role.leader ?? 0;
   return {
     nodes,
@@ -75,7 +75,7 @@ function metadataGroup({ nodes, metadata }: GroupKnowledge): GroupStatus {
   const spareOf = (ids: readonly NodeId[]): number =>
     Math.min(...quorums.map((quorum) => spare(quorum, ids)));
   return {
-    id: CATALOGUE,
+    id: METADATA_GROUP,
     leader,
     replicas,
     ready,

@@ -2,6 +2,7 @@
 import { must } from "@kqueuey/base";
 import { PARTITIONED, queueIdOf } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import {
   context,
@@ -13,7 +14,6 @@ import {
 } from "../../test/partition-bench.ts";
 import { QUEUES_URL, SqsCaller } from "../../test/sqs/sqs-caller.ts";
 import type { NewMessage } from "./broker.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 
 const THROTTLED = { kind: "failed", code: "THROTTLED", message: "too many commands" } as const;
 const UNAVAILABLE = { kind: "failed", code: "UNAVAILABLE", message: "no leader" } as const;
@@ -58,7 +58,7 @@ describe("a send that some partitions reject", () => {
   test("a FIFO batch is not rejected as invalid after a partition with older attributes has stored its part", async () => {
     const bench = new PartitionBench({ nodes: 1 });
     await bench.create("q.fifo", { partitions: 2, ...FIFO });
-    const { machine } = must(bench.cluster.node.engine.replica(CATALOGUE), "group 0");
+    const { machine } = must(bench.cluster.node.engine.replica(METADATA_GROUP), "group 0");
     const view = must(machine.describe(must(machine.findQueue("q.fifo"), "it").queueId), "a view");
     const fifo = { ...FIFO.fifo, contentBasedDeduplication: false };
     const changed = { ...view, attributes: { ...view.attributes, fifo } };
@@ -71,7 +71,7 @@ describe("a send that some partitions reject", () => {
     const { node } = bench.cluster;
     await bench.create("q.fifo", FIFO);
     await bench.send("q.fifo", [message("stays", { groupId: "g0" })]);
-    const { machine } = must(node.engine.replica(CATALOGUE), "group 0");
+    const { machine } = must(node.engine.replica(METADATA_GROUP), "group 0");
     const before = { ...must(machine.findQueue("q.fifo"), "the queue") };
     await bench.set("q.fifo", { partitions: 2 });
     vi.spyOn(machine, "findQueue").mockReturnValue(before);

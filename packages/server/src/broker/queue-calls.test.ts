@@ -2,6 +2,7 @@
 import { encodeUtf8, groupId, must, wallTime } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { queueId } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../test/engine-spy.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -11,7 +12,6 @@ import { CallAborter } from "./call-signal.ts";
 import { ReceiptActions } from "./messages/receipt-actions.ts";
 import { Sender } from "./messages/sender.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import { memorySettings } from "./settings/cluster-settings.ts";
@@ -20,7 +20,7 @@ const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 const BODIES = { bytes: MESSAGE.body, lengths: Uint32Array.of(1) };
-const OLD = { queueId: queueId(1), group: CATALOGUE };
+const OLD = { queueId: queueId(1), group: METADATA_GROUP };
 
 /** Creates a cluster in which the queue `q` was deleted and recreated. */
 async function setUp(): Promise<{ cluster: MemoryCluster; calls: QueueCalls }> {

@@ -20,6 +20,7 @@ import {
   routeOfKey,
 } from "@kqueuey/queue";
 import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import type { CallEngine } from "./call-engine.ts";
 import type { CallSignal } from "./call-signal.ts";
@@ -36,7 +37,7 @@ import {
   unexpectedReply,
 } from "./engine-call.ts";
 import { type Holder, holdersOf, holdersOnRoute, routeOf } from "./partitions.ts";
-import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
+import { QueueDirectory, type QueueLocation } from "./queue-directory.ts";
 import { isFirstTryAt, RequestIds } from "./request-ids.ts";
 
 /** The outcome of a command other than a receive. */
@@ -86,7 +87,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     this.directory = new QueueDirectory(engine);
     this.secret = new ClusterSecret(engine);
     this.ids = new RequestIds(
-      (id) => engine.replica(CATALOGUE)?.machine.isKnownRequestHash(id) === true,
+      (id) => engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(id) === true,
     );
   }
 
@@ -180,7 +181,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
 
   /** Returns whether the group has applied an earlier attempt of a call. A retry then gets the original result. */
   async isRetry(context: CallContext, location: QueueLocation, id: RequestId): Promise<boolean> {
-    if (location.group === CATALOGUE) return this.ids.isRetry(id);
+    if (location.group === METADATA_GROUP) return this.ids.isRetry(id);
     const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
     if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
     const answers = this.#mayKnow(context, location, id.hash).map(async ({ group, queueId }) => {

@@ -1,6 +1,5 @@
 /** Resolves queue names, ids and attributes, either from the local replica (which may be stale) or from the leader. */
 import type { GroupId } from "@kqueuey/base";
-import { groupId } from "@kqueuey/base";
 import type {
   CatalogueEntry,
   Partition,
@@ -10,6 +9,7 @@ import type {
 } from "@kqueuey/queue";
 import { PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
 import type { EngineReply, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "./call-engine.ts";
 import type { CallSignal } from "./call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
@@ -23,9 +23,6 @@ export interface QueueLocation {
   readonly placement?: number;
   readonly partitions?: readonly Partition[] | undefined;
 }
-
-/** The Raft group that holds the catalogue, which maps queue names to ids. */
-export const CATALOGUE: GroupId = groupId(0);
 
 type Described = Extract<EngineReply, { kind: "described" }>;
 
@@ -42,14 +39,14 @@ export class QueueDirectory {
 
   /** Looks up a queue in the local replica. */
   findLocal(name: string): QueueLocation | undefined {
-    const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(name);
+    const entry = this.#engine.replica(METADATA_GROUP)?.machine.findQueue(name);
     return entry?.state === "active" ? entry : undefined;
   }
 
   /** Looks up a queue at the leader. Rejects with QUEUE_NOT_FOUND. */
   async findAtLeader(name: string, signal: CallSignal | undefined): Promise<QueueLocation> {
     const request = { kind: "find", name, caller: signal } as const;
-    const reply = await callEngine(this.#engine, CATALOGUE, request);
+    const reply = await callEngine(this.#engine, METADATA_GROUP, request);
     if (reply.kind !== "found") throw unexpectedReply(reply);
     if (reply.entry === undefined || reply.entry.state !== "active") throw queueNotFound(name);
     return reply.entry;
@@ -60,10 +57,10 @@ export class QueueDirectory {
     queueId: QueueId,
     signal: CallSignal | undefined,
   ): Promise<CatalogueEntry | undefined> {
-    const machine = this.#engine.replica(CATALOGUE)?.machine;
+    const machine = this.#engine.replica(METADATA_GROUP)?.machine;
     let entry = machine?.catalogueEntry(queueId);
     if ((machine?.level ?? 1) >= PARTITIONS_LEVEL) {
-      const reply = await callEngine(this.#engine, CATALOGUE, {
+      const reply = await callEngine(this.#engine, METADATA_GROUP, {
         kind: "locate",
         queueId,
         caller: signal,
@@ -76,7 +73,7 @@ export class QueueDirectory {
 
   /** Returns the queue's attributes from the local replica of group 0, which has those of every queue. */
   localAttributes({ queueId }: QueueLocation): QueueAttributes | undefined {
-    return this.#engine.replica(CATALOGUE)?.machine.attributes(queueId);
+    return this.#engine.replica(METADATA_GROUP)?.machine.attributes(queueId);
   }
 
   /** Returns the queue's attributes from the leader. */
@@ -126,7 +123,7 @@ export class QueueDirectory {
     { queueId }: Pick<QueueLocation, "queueId">,
     signal: CallSignal | undefined,
   ): Promise<QueueView | undefined> {
-    return this.viewAtLeader({ group: CATALOGUE, queueId }, signal);
+    return this.viewAtLeader({ group: METADATA_GROUP, queueId }, signal);
   }
 
   /** Returns the name of a queue from the leader, or undefined if it was deleted. */
@@ -135,13 +132,14 @@ export class QueueDirectory {
     signal: CallSignal | undefined,
   ): Promise<string | undefined> {
     // On the leader, the local replica is at least as recent as the response that contained the id.
-    if (this.#engine.replica(CATALOGUE)?.isLeader === true) return this.nameOf(location.queueId);
+    if (this.#engine.replica(METADATA_GROUP)?.isLeader === true)
+      return this.nameOf(location.queueId);
     return (await this.definitionAtLeader(location, signal))?.name;
   }
 
   /** Returns the name of a queue, or of the queue that a partition belongs to, from the local replica. */
   nameOf(queueId: QueueId): string | undefined {
-    const machine = this.#engine.replica(CATALOGUE)?.machine;
+    const machine = this.#engine.replica(METADATA_GROUP)?.machine;
     return machine?.catalogueEntry(machine.remoteQueues.parentOf(queueId) ?? queueId)?.name;
   }
 }

@@ -2,6 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import { must } from "@kqueuey/base";
 import { COMMAND, queueIdOf } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import {
   bodiesOf,
@@ -15,7 +16,6 @@ import {
 } from "../../test/partition-bench.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
 import type { ReceivedMessage } from "./broker.ts";
-import { CATALOGUE } from "./queue-directory.ts";
 
 const BODIES = numbered("m", 12);
 
@@ -174,7 +174,7 @@ describe("changing the partitions", () => {
     const { cluster } = bench;
     await bench.create("q", { partitions: 2, delayMs: 0 });
     const stale = cluster.follower;
-    const { machine } = must(stale.engine.replica(CATALOGUE), "group 0");
+    const { machine } = must(stale.engine.replica(METADATA_GROUP), "group 0");
     cluster.advance(200);
     const entry = must(machine.findQueue("q"), "the queue");
     const old = bench.partitionsOf("q").map(({ queueId }) => queueId);

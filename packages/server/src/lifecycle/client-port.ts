@@ -6,6 +6,7 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import {
   type AdminRouteHandler,
@@ -40,7 +41,6 @@ import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { createEngineBroker } from "../broker/engine-broker.ts";
 import { clusterHealth, knowledgeOf } from "../broker/group-health.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -216,7 +216,7 @@ export class ClientPort {
 
   #makeStream(): StreamEndpoint {
     const { clientUrl, engine, leaderUrl } = this.#deps;
-    const featureLevel = (): number => engine.replica(CATALOGUE)?.machine.level ?? 1;
+    const featureLevel = (): number => engine.replica(METADATA_GROUP)?.machine.level ?? 1;
     const directory = (): ClusterDirectory => this.#directory.current;
     const partitionsOf = (queue: string): number => openPartitionsOf(engine, queue);
     return this.#apis.stream({ clientUrl, leaderUrl, partitionsOf, featureLevel, directory });
@@ -310,7 +310,7 @@ export class ClientPort {
     ];
   }
 
-  readonly #leader = (): number => this.#deps.engine.replica(CATALOGUE)?.role.leader ?? 0;
+  readonly #leader = (): number => this.#deps.engine.replica(METADATA_GROUP)?.role.leader ?? 0;
 
   /** The handlers that `AdminService` calls, guarded and audited exactly as their HTTP routes are. */
   #serviceHandlers(

@@ -1,8 +1,7 @@
 /** Tests the admission of connecting peers. */
 import { incarnation, must, nodeId } from "@kqueuey/base";
-import { REMOVED } from "@kqueuey/replica";
+import { METADATA_GROUP, REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { admitPeer } from "./peer-port.ts";
 
@@ -21,7 +20,7 @@ test("a node is told that it was removed only after the removal is committed", a
   follower.crash();
   other.crash();
   leader.engine.schedule(() => {
-    leader.engine.replica(CATALOGUE)?.raft.changeMembership([{ kind: "remove", id }]);
+    leader.engine.replica(METADATA_GROUP)?.raft.changeMembership([{ kind: "remove", id }]);
   });
   cluster.advance(20);
   expect(leader.engine.addressBook.checkPeer(id, incarnation(1))).toBe("removed-node");

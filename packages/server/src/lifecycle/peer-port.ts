@@ -1,9 +1,9 @@
 /** Creates the node's peer transport from the configuration and connects it to the engine and the logger. */
 import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { PeerRelay } from "../api/admin/peer-relay.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -55,7 +55,7 @@ export function peersOf(members: readonly MemberAddress[], self: number): readon
  */
 export function admitPeer(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
   const verdict = engine.addressBook.checkPeer(from, admission);
-  const raft = engine.replica(CATALOGUE)?.raft;
+  const raft = engine.replica(METADATA_GROUP)?.raft;
   if (verdict !== "removed-node" || raft === undefined) return verdict;
   const { members, outgoing } = raft.membershipAt(raft.status().commit).membership;
   return [...members, ...outgoing].some(({ id }) => id === from) ? "welcome" : verdict;

@@ -4,7 +4,7 @@
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 
@@ -68,7 +68,7 @@ export class DirectoryTracker {
   }
 
   #createIdentity(): void {
-    const replica = this.#deps.engine.replica(CATALOGUE);
+    const replica = this.#deps.engine.replica(METADATA_GROUP);
     if (this.#isCreatingIdentity || replica?.isLeader !== true) return;
     if (replica.machine.level < IDENTITY_LEVEL) return;
     this.#isCreatingIdentity = true;

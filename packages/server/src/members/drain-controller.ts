@@ -2,9 +2,8 @@
  * Enforces an operator's drain on this node: a drained node gives up leadership and fails its readiness check, so that
  * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
  */
-import { DRAINED, type NodeEngine, type NodeReport } from "@kqueuey/replica";
+import { DRAINED, METADATA_GROUP, type NodeEngine, type NodeReport } from "@kqueuey/replica";
 import { UNREADY } from "../broker/group-health.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 
 /** Returns true if the node is reachable and reports that it is ready. */
@@ -46,9 +45,9 @@ export class DrainController {
    */
   check(): void {
     if (!this.#isNodeDrained(this.#nodeId)) return;
-    if (this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
+    if (this.#engine.replica(METADATA_GROUP)?.isLeader !== true) return;
     this.#engine.schedule(() => {
-      const raft = this.#engine.replica(CATALOGUE)?.raft;
+      const raft = this.#engine.replica(METADATA_GROUP)?.raft;
       const candidates = (raft?.status().peers ?? []).filter(
         ({ id, active, role }) => active && role === "voter" && !this.#isNodeDrained(id),
       );

@@ -1,7 +1,7 @@
 /** Tests membership changes, including retries and a change lost in a failover. */
 import { must, nodeId } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { MemberChanges } from "./member-changes.ts";
 
@@ -25,7 +25,7 @@ test("a change requested twice concurrently is applied once", async () => {
 
 test("a change lost in a leader change fails with UNAVAILABLE", async () => {
   const { engine } = new MemoryCluster({ nodes: 3 }).leader;
-  const { raft } = must(engine.replica(CATALOGUE), "a replica");
+  const { raft } = must(engine.replica(METADATA_GROUP), "a replica");
   const { lastIndex: index, term } = raft.status();
   // The leader accepts the change, but its successor's log overwrites the entry.
   raft.changeMembership = () => ({ ok: true, index, term, joint: false });

@@ -3,7 +3,7 @@ import type { NodeId } from "@kqueuey/base";
 import { errorWithReason, KQueueyError } from "@kqueuey/contract";
 import type { MembershipChange, MembershipChangeResult, RaftStatus } from "@kqueuey/raft";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 
 const POLL_INTERVAL_MS = 10;
 /** How long to wait for a change, which may be delayed by another membership change or by an election. */
@@ -24,7 +24,7 @@ export class MemberChanges {
 
   /** Returns the Raft status of the group. Throws UNAVAILABLE while the node is starting. */
   status(): RaftStatus {
-    const status = this.#engine.replica(CATALOGUE)?.raft.status();
+    const status = this.#engine.replica(METADATA_GROUP)?.raft.status();
     if (status !== undefined) return status;
     throw new KQueueyError("UNAVAILABLE", "this node is starting: try again");
   }
@@ -92,7 +92,7 @@ export class MemberChanges {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#engine.schedule(() => {
-        const raft = this.#engine.replica(CATALOGUE)?.raft;
+        const raft = this.#engine.replica(METADATA_GROUP)?.raft;
         if (raft === undefined)
           reject(new KQueueyError("UNAVAILABLE", "this node is starting: try again"));
         else resolve(action(raft));

@@ -11,11 +11,11 @@ import {
   highestLevel,
   type Layout,
   LEAVING,
+  METADATA_GROUP,
   type NodeEngine,
   REMOVED,
 } from "@kqueuey/replica";
 import { callEngine } from "../broker/engine-call.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { deleteZone, zoneOf } from "../broker/settings/zone-settings.ts";
@@ -205,7 +205,7 @@ export class Members {
       const writer = new ByteWriter(32);
       encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: next });
       const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-      await callEngine(this.#deps.engine, CATALOGUE, request);
+      await callEngine(this.#deps.engine, METADATA_GROUP, request);
     }
     return this.level();
   }
@@ -314,7 +314,7 @@ export class Members {
   /** On the leader, returns a replacement whose successor votes and is ready while the old node is still a member. */
   dueReplacement(): { readonly replaced: number; readonly successor: number } | undefined {
     const { engine, monotonicMs } = this.#deps;
-    if (engine.replica(CATALOGUE)?.isLeader !== true || engine.layout !== undefined)
+    if (engine.replica(METADATA_GROUP)?.isLeader !== true || engine.layout !== undefined)
       return undefined;
     for (const { node: successor, replaces: replaced } of this.#invitations.redeemed) {
       if (replaced === undefined || !this.#isMember(replaced)) continue;
@@ -331,7 +331,7 @@ export class Members {
    */
   async continueRemovals(): Promise<number | undefined> {
     const { engine, settings } = this.#deps;
-    if (engine.replica(CATALOGUE)?.isLeader !== true || engine.layout === undefined)
+    if (engine.replica(METADATA_GROUP)?.isLeader !== true || engine.layout === undefined)
       return undefined;
     // The previous leader may have failed after it admitted a successor.
     for (const { node, replaces } of this.#invitations.redeemed) {
@@ -532,7 +532,7 @@ export class Members {
   }
 
   get #level(): number {
-    return this.#deps.engine.replica(CATALOGUE)?.machine.level ?? 1;
+    return this.#deps.engine.replica(METADATA_GROUP)?.machine.level ?? 1;
   }
 
   #isLeaving(id: number): boolean {

@@ -4,7 +4,7 @@
  * upgraded to feature level 2, because nodes of older versions would list the setting as a queue.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { deleteZone, putZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import type { Logger } from "../observe/log.ts";
@@ -55,7 +55,7 @@ export class ZoneRegistrar {
   /** Registers the zone if it differs and the cluster can accept it. Call it periodically. */
   check(): void {
     const { engine, settings } = this.#deps;
-    const replica = engine.replica(CATALOGUE);
+    const replica = engine.replica(METADATA_GROUP);
     if (this.#isRegistering || engine.phase !== "running" || replica === undefined) return;
     const { leader, membership } = replica.raft.status();
     if (leader === undefined || replica.machine.level < LEVEL) return;
@@ -77,7 +77,7 @@ export class ZoneRegistrar {
       // There is no leader. The next check retries.
       return;
     }
-    const members = engine.replica(CATALOGUE)?.raft.status().membership.members ?? [];
+    const members = engine.replica(METADATA_GROUP)?.raft.status().membership.members ?? [];
     const risk = zoneRisk(
       members
         .filter(({ role }) => role !== "learner")

@@ -18,9 +18,8 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { NodeConfig, NodeEngine, ServedCall } from "@kqueuey/replica";
-import { FEATURES_WITHOUT_GROUPS } from "@kqueuey/replica";
+import { FEATURES_WITHOUT_GROUPS, METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";
 import { MemoryTime } from "./memory-time.ts";
@@ -140,7 +139,7 @@ export class MemoryCluster {
     const up = this.nodes.filter((node) => node.isUp);
     const leader = up.find((node) => node.leads);
     return up.every(({ engine }) => {
-      const replica = engine.replica(CATALOGUE);
+      const replica = engine.replica(METADATA_GROUP);
       return replica?.role.leader === leader?.id && replica?.machine.secret !== undefined;
     });
   }
@@ -260,8 +259,8 @@ export class MemoryCluster {
     this.advanceUntil(`node ${id} has joined`, () => {
       // The leader rejects the change while another one is in progress, and once the node is a member.
       const engine = this.nodes.find((each) => each.leads)?.engine;
-      engine?.schedule(() => engine.replica(CATALOGUE)?.raft.changeMembership([{ kind, id }]));
-      return node.engine.replica(CATALOGUE)?.machine.secret !== undefined;
+      engine?.schedule(() => engine.replica(METADATA_GROUP)?.raft.changeMembership([{ kind, id }]));
+      return node.engine.replica(METADATA_GROUP)?.machine.secret !== undefined;
     });
     return node;
   }

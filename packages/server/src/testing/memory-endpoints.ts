@@ -3,10 +3,10 @@
  * with optional fault injection.
  */
 import { randomUUID } from "node:crypto";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
@@ -132,7 +132,7 @@ export class MemoryEndpoints {
           return leader === 0 ? undefined : clientUrl(leader);
         },
         partitionsOf: (queue) => openPartitionsOf(node.engine, queue),
-        featureLevel: () => node.engine.replica(CATALOGUE)?.machine.level ?? 1,
+        featureLevel: () => node.engine.replica(METADATA_GROUP)?.machine.level ?? 1,
       },
       monotonicMs: () => this.#cluster.time.nowMs,
       onFault,

@@ -3,11 +3,16 @@
 import { createHash } from "node:crypto";
 import { must, nodeId, type Prng } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "@kqueuey/replica";
+import {
+  type EnginePorts,
+  METADATA_GROUP,
+  type NodeConfig,
+  NodeEngine,
+  type NodeEvents,
+} from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
 import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
-import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
 import { nodeCalendar } from "../host/calendar.ts";
@@ -104,7 +109,7 @@ export class MemoryNode {
   }
 
   get leads(): boolean {
-    return this.#process?.engine.replica(CATALOGUE)?.isLeader === true;
+    return this.#process?.engine.replica(METADATA_GROUP)?.isLeader === true;
   }
 
   /** The number of long polls at this node that wait only for a message, and not for an election or a timer. */

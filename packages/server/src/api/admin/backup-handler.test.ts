@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
@@ -42,7 +42,7 @@ test("a client that disconnects while waiting for a lagging node does not block 
 
 test("a node that has not seen the feature level rise records a backup only while the cluster is new", async () => {
   const cluster = new MemoryCluster();
-  const replica = must(cluster.node.engine.replica(CATALOGUE), "the replica is open");
+  const replica = must(cluster.node.engine.replica(METADATA_GROUP), "the replica is open");
   vi.spyOn(replica.machine, "level", "get").mockReturnValue(1);
   const isNew = vi.spyOn(replica, "isNewCluster", "get").mockReturnValue(true);
   const { url } = await serve(cluster);

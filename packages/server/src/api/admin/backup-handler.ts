@@ -11,8 +11,8 @@
  */
 import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { openLiveBackup } from "../../backup/live-backup.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../../broker/settings/feature-level.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
@@ -166,7 +166,7 @@ async function waitUntilApplied(
 ): Promise<void> {
   const untilMs = clock.monotonicMs() + CATCH_UP_MS_MAX;
   for (;;) {
-    const applied = engine.replica(CATALOGUE)?.machine.appliedIndex ?? 0;
+    const applied = engine.replica(METADATA_GROUP)?.machine.appliedIndex ?? 0;
     if (applied >= from) return;
     if (response.destroyed) throw new Error("the client disconnected");
     if (clock.monotonicMs() >= untilMs) {

@@ -11,8 +11,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type GroupId, groupId, logIndex, type NodeId, nodeId } from "@kqueuey/base";
 import type { GroupSummary } from "@kqueuey/contract";
 import type { Replica } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import * as z from "zod";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 
@@ -75,7 +75,7 @@ async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<Pla
   const group = groupId(parsed.data);
   const replica = deps.replica(group);
   if (replica === undefined) {
-    const why = group === CATALOGUE ? "is starting" : `has no replica of group ${group}`;
+    const why = group === METADATA_GROUP ? "is starting" : `has no replica of group ${group}`;
     return json(503, { message: `this node ${why}: retry later` });
   }
   const list = async (): Promise<LostList> => {
@@ -112,7 +112,7 @@ async function withDataGroups(
   request: PlainRequest,
   own: LostList,
 ): Promise<LostList> {
-  const groups = deps.groups().filter(({ id, isFounding }) => id !== CATALOGUE && !isFounding);
+  const groups = deps.groups().filter(({ id, isFounding }) => id !== METADATA_GROUP && !isFounding);
   const messages = [...own.messages];
   const get = { ...request, method: "GET", body: new Uint8Array() };
   const uncheckedGroups: number[] = [];
@@ -176,7 +176,7 @@ function locate(refs: readonly Ref[], lost: LostList): LocatedRef[] | PlainRespo
       const why = `the message at ${position} may be in group ${unchecked}, which has no reachable leader`;
       return json(503, { message: `${why}: retry later` });
     }
-    located.push({ entry, offset, group: matches[0]?.group ?? CATALOGUE });
+    located.push({ entry, offset, group: matches[0]?.group ?? METADATA_GROUP });
   }
   return located;
 }
@@ -188,7 +188,7 @@ async function discardInDataGroups(
   refs: readonly LocatedRef[],
 ): Promise<PlainResponse | undefined> {
   const discard = { ...request, body: Buffer.from(JSON.stringify({ messages: refs })) };
-  const named = new Set(refs.map(({ group }) => group).filter((group) => group !== CATALOGUE));
+  const named = new Set(refs.map(({ group }) => group).filter((group) => group !== METADATA_GROUP));
   if (named.size === 0) return undefined;
   const groups = deps.groups().filter(({ id }) => named.has(id));
   const unknown = [...named].find((group) => !groups.some(({ id }) => id === group));

@@ -1,11 +1,11 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { FIFO, message, numbered, PartitionBench } from "../../../test/partition-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { callEngine } from "../../broker/engine-call.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
@@ -55,7 +55,7 @@ async function useJobControl(bench: PartitionBench): Promise<void> {
   const writer = new ByteWriter();
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: JOBS_LEVEL });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.leader.engine, CATALOGUE, request));
+  await bench.finish(callEngine(bench.cluster.leader.engine, METADATA_GROUP, request));
   await bench.create("jobs");
   await bench.create("jobs.fifo", FIFO);
   const job = { slot: "s", priority: "high" };

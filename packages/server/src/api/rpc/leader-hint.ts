@@ -3,8 +3,8 @@ import { type GroupId, groupId, type NodeId } from "@kqueuey/base";
 import { type PartitionKey, routeOfRequestId } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "../../broker/call-engine.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 
 type Placement = Pick<CatalogueEntry, "group" | "partitions">;
 
@@ -14,8 +14,8 @@ export function leaderOfQueue(
   queue: string | undefined,
   key?: PartitionKey,
 ): NodeId | 0 {
-  if (queue === undefined || engine.layout === undefined) return engine.leaderOf(CATALOGUE);
-  const group = groupOfCall(engine.replica(CATALOGUE)?.machine.findQueue(queue), key);
+  if (queue === undefined || engine.layout === undefined) return engine.leaderOf(METADATA_GROUP);
+  const group = groupOfCall(engine.replica(METADATA_GROUP)?.machine.findQueue(queue), key);
   return group === undefined ? 0 : engine.leaderOf(group);
 }
 
@@ -27,7 +27,7 @@ export function groupOfCall(
   entry: Placement | undefined,
   key: PartitionKey | undefined,
 ): GroupId | undefined {
-  if (entry?.partitions === undefined) return entry?.group ?? CATALOGUE;
+  if (entry?.partitions === undefined) return entry?.group ?? METADATA_GROUP;
   if (key === undefined || key === "") return undefined;
   if (typeof key === "number") return groupId(key);
   const route = routeOfRequestId(key);
@@ -36,7 +36,9 @@ export function groupOfCall(
 
 /** Returns the number of partitions that take a queue's new messages, or 0 if the queue is not partitioned. */
 export function openPartitionsOf(engine: Pick<CallEngine, "replica">, queue: string): number {
-  return engine.replica(CATALOGUE)?.machine.findQueue(queue)?.partitions?.find(isOpen)?.count ?? 0;
+  return (
+    engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions?.find(isOpen)?.count ?? 0
+  );
 }
 
 function isOpen({ stage }: Partition): boolean {

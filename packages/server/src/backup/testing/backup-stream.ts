@@ -1,7 +1,7 @@
 /** Streams backups of an in-memory test cluster, in the format that real nodes serve over HTTP. */
 import { must, wallTime } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone } from "@kqueuey/storage";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { encodeBackupHead, encodeChunkLength } from "../backup-file.ts";
 
@@ -13,7 +13,7 @@ export async function* backupStreamOf(
   cluster: MemoryCluster,
   madeAtMs: number,
 ): AsyncGenerator<Uint8Array, void> {
-  const replica = must(cluster.node.engine.replica(CATALOGUE), "the node is running");
+  const replica = must(cluster.node.engine.replica(METADATA_GROUP), "the node is running");
   const snapshot = taken<SnapshotSender>(cluster, (done) => replica.snapshot(done));
   yield encodeBackupHead(snapshot.manifest, wallTime(madeAtMs));
   for (let number = 0; number < snapshot.chunkCount; number++) {

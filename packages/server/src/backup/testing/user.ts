@@ -1,9 +1,9 @@
 /** A user of an in-memory cluster, for tests that advance the cluster's time while calls are in flight. */
 import { decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
 import type { QueueView } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker, ReceivedMessage } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
 import { settle } from "./group-backups.ts";
@@ -88,6 +88,6 @@ export class User {
   }
 
   #entry(name: string) {
-    return this.cluster.leader.engine.replica(CATALOGUE)?.machine.findQueue(name);
+    return this.cluster.leader.engine.replica(METADATA_GROUP)?.machine.findQueue(name);
   }
 }

@@ -1,12 +1,12 @@
 /** Tests job control in a cluster that has not been upgraded to its feature level, and after the upgrade. */
 import { ByteWriter } from "@kqueuey/base";
 import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, message } from "../../../test/partition-bench.ts";
 import type { Broker } from "../broker.ts";
 import { callEngine } from "../engine-call.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 
 const REFUSAL = {
   code: "UNSUPPORTED",
@@ -19,7 +19,7 @@ async function atLevelFour(): Promise<JobBench> {
   await bench.create("old");
   await bench.upgrade();
   await bench.create("q");
-  expect([bench.groupOf("old") === CATALOGUE, bench.groupOf("q") === CATALOGUE]).toEqual([
+  expect([bench.groupOf("old") === METADATA_GROUP, bench.groupOf("q") === METADATA_GROUP]).toEqual([
     true,
     false,
   ]);
@@ -97,7 +97,7 @@ test("after the upgrade, job control works on older messages and on a queue in g
   const writer = new ByteWriter();
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: JOBS_LEVEL });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.node.engine, CATALOGUE, request));
+  await bench.finish(callEngine(bench.cluster.node.engine, METADATA_GROUP, request));
   bench.settle();
   expect([await bench.cancel("old", older, "1"), await bench.cancel("old", older, "1")]).toEqual([
     "cancelled",

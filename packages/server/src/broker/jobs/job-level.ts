@@ -1,11 +1,11 @@
 /** Guards the calls that use job control, which earlier releases cannot read. */
 import { JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
-import { CATALOGUE } from "../queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { type LevelEngine, requireLevel } from "../settings/feature-level.ts";
 
 /** Returns whether this node knows that the cluster offers job control. */
 export function hasJobsLevel(engine: LevelEngine): boolean {
-  return (engine.replica(CATALOGUE)?.machine.level ?? 1) >= JOBS_LEVEL;
+  return (engine.replica(METADATA_GROUP)?.machine.level ?? 1) >= JOBS_LEVEL;
 }
 
 /**
@@ -13,7 +13,7 @@ export function hasJobsLevel(engine: LevelEngine): boolean {
  * `requireJobsLevel` reports a lower level itself, and can succeed before this node has applied the new level.
  */
 export function featureLevelOf(engine: LevelEngine): number {
-  return Math.max(JOBS_LEVEL, engine.replica(CATALOGUE)?.machine.level ?? 1);
+  return Math.max(JOBS_LEVEL, engine.replica(METADATA_GROUP)?.machine.level ?? 1);
 }
 
 /** Rejects with UNSUPPORTED unless the cluster offers job control. `action` is the subject of the error message. */

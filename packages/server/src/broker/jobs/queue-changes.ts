@@ -12,11 +12,11 @@ import {
   whyUnsupported,
 } from "@kqueuey/contract";
 import { changeJobAttributes, type QueueAttributeChanges as StoredChanges } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { queueNotFound } from "../engine-call.ts";
 import type { QueueCall } from "../message-finder.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
 import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
 import { readSchedules } from "./schedule-views.ts";
@@ -61,7 +61,7 @@ export async function jobChangesOf(
   const after = changeJobAttributes(before, jobs);
   if (before === undefined && after !== undefined) await requireJobsLevel(engine, ACTION);
   // A queue in group 0 gets a partition in a data group even if the number stays 1.
-  const getsPartitions = count !== undefined && (count > 1 || location.group === CATALOGUE);
+  const getsPartitions = count !== undefined && (count > 1 || location.group === METADATA_GROUP);
   const isPartitioned = getsPartitions || location.partitions !== undefined;
   const kind = { isFifo: fifo !== undefined, isPartitioned };
   const level = featureLevelOf(engine);

@@ -1,16 +1,16 @@
 /** Tests job calls through a node whose replica of group 0 does not have the latest change of a queue. */
 import { must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, message } from "../../../test/partition-bench.ts";
 import type { Broker } from "../broker.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 
 /** Makes a follower keep its current entry of a queue, and returns its broker. */
 function freeze(bench: JobBench, queue: string): Broker {
   bench.settle();
   const { engine, broker } = bench.cluster.follower;
-  const { machine } = must(engine.replica(CATALOGUE), "group 0");
+  const { machine } = must(engine.replica(METADATA_GROUP), "group 0");
   const findQueue = machine.findQueue.bind(machine);
   const entry = findQueue(queue);
   vi.spyOn(machine, "findQueue").mockImplementation((name) =>

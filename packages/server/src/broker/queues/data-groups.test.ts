@@ -4,14 +4,13 @@
  */
 import { ByteWriter, encodeUtf8, groupId, must } from "@kqueuey/base";
 import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
-import { FEATURES } from "@kqueuey/replica";
+import { FEATURES, METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { QueuePolicies } from "../../auth/policy/queue-policies.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
 import type { Broker, NewMessage } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { runningMoveSources } from "./queue-stats.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -48,7 +47,7 @@ class Bench {
   }
 
   groupOf(queue: string): number {
-    const entry = this.cluster.leader.engine.replica(CATALOGUE)?.machine.findQueue(queue);
+    const entry = this.cluster.leader.engine.replica(METADATA_GROUP)?.machine.findQueue(queue);
     return must(entry, `queue ${queue}`).group;
   }
 
@@ -198,8 +197,11 @@ test("an upgraded cluster keeps the ids and receipts of its old queues, and puts
   const writer = new ByteWriter();
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: GROUPS_LEVEL });
   const { engine, broker } = cluster.leader;
-  engine.call(CATALOGUE, { kind: "command", command: writer.take() }, () => undefined);
-  cluster.advanceUntil("level 3", () => engine.replica(CATALOGUE)?.machine.level === GROUPS_LEVEL);
+  engine.call(METADATA_GROUP, { kind: "command", command: writer.take() }, () => undefined);
+  cluster.advanceUntil(
+    "level 3",
+    () => engine.replica(METADATA_GROUP)?.machine.level === GROUPS_LEVEL,
+  );
   // The data groups do not exist yet, so the creation waits for them.
   await bench.create("new");
   expect(bench.groupOf("new")).toBeGreaterThan(0);

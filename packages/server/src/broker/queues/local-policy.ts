@@ -4,7 +4,7 @@
  * replica of group 0 may still lack the change when the response arrives.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
 
@@ -16,7 +16,7 @@ export function localPolicy(
   engine: Pick<NodeEngine, "replica">,
   queue: string,
 ): string | undefined {
-  const machine = engine.replica(CATALOGUE)?.machine;
+  const machine = engine.replica(METADATA_GROUP)?.machine;
   const entry = machine?.findQueue(queue);
   return entry && machine?.extraAttribute(entry.queueId, POLICY_ATTRIBUTE);
 }

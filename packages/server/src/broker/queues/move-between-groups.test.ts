@@ -1,10 +1,10 @@
 /** Tests dead letters and move tasks between queues in different Raft groups, on a cluster whose leaders crash. */
 import { decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { Broker, MoveTask, ReceivedMessage } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const BODIES = Array.from({ length: 20 }, (_, i) => `message ${i}`);
@@ -43,7 +43,8 @@ class Bench {
   }
 
   groupOf(name: string): GroupId {
-    return must(this.#node.engine.replica(CATALOGUE)?.machine.findQueue(name), "a queue").group;
+    return must(this.#node.engine.replica(METADATA_GROUP)?.machine.findQueue(name), "a queue")
+      .group;
   }
 
   async send(queue: string): Promise<void> {

@@ -20,6 +20,7 @@ import {
   NO_REQUEST_ID,
   requestIdAtPartition,
 } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker, CallContext, MoveTask } from "../broker.ts";
 import {
   callEngine,
@@ -31,7 +32,7 @@ import {
 } from "../engine-call.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE, type QueueLocation } from "../queue-directory.ts";
+import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import {
   addDestinationName,
@@ -230,7 +231,7 @@ export class MoveTasks {
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
     const writer = new ByteWriter();
     encodeSetQueue(writer, { requestId, queueId, attributes: {}, extra, tags: new Map() });
-    await this.#calls.command(context, { group: CATALOGUE, queue }, writer.take());
+    await this.#calls.command(context, { group: METADATA_GROUP, queue }, writer.take());
   }
 
   async #target(

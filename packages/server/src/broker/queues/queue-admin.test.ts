@@ -1,12 +1,12 @@
 /** Tests creating, updating, purging and deleting queues, including races, retries and interrupted operations. */
 import { validateCommand } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -202,7 +202,7 @@ test.each([true, false])(
     expect((await broker.clusterStatus(call)).pausedQueues).toEqual(["q"]);
     expect(node.settings.list("paused/")).toMatchObject(groups ? [] : [{ name: "paused/1" }]);
     await broker.deleteQueue(call, "q");
-    expect(node.engine.replica(CATALOGUE)?.machine.remoteQueues.paused.size).toBe(0);
+    expect(node.engine.replica(METADATA_GROUP)?.machine.remoteQueues.paused.size).toBe(0);
     expect(node.settings.list("paused/")).toEqual([]);
     await broker.createQueue(call, "q", options);
     expect((await broker.describeQueue(call, "q")).pausedAtMs).toBeUndefined();

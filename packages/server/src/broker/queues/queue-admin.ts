@@ -27,6 +27,7 @@ import {
   queueId as queueIdOf,
   usablePartitions,
 } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type {
   Broker,
   CallContext,
@@ -45,7 +46,6 @@ import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import { contentOfOptions } from "./change-checksum.ts";
 import { differingAttribute } from "./existing-queue.ts";
@@ -115,11 +115,19 @@ export class QueueAdmin {
     const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
-    const catalogue = { group: CATALOGUE, queue: name };
+    const catalogue = { group: METADATA_GROUP, queue: name };
     const reserving = new ByteWriter();
     const candidates = await this.#deps?.groupsForNewQueue();
     const partitions = await this.#partitionsOfNew(name, options.attributes, candidates);
-    const reserve = { name, group: CATALOGUE, candidates, partitions, attributes, extra, tags };
+    const reserve = {
+      name,
+      group: METADATA_GROUP,
+      candidates,
+      partitions,
+      attributes,
+      extra,
+      tags,
+    };
     encodeReserveQueue(reserving, {
       requestId: ids.make(context, "reserve", name, (crc) => contentOfOptions(options, crc)),
       ...reserve,
@@ -155,7 +163,7 @@ export class QueueAdmin {
     encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
     const made = await this.#calls.command(context, catalogue, creating.take());
     // The confirmation of a data group has already activated the name.
-    if (group === CATALOGUE) await this.#step(context, { name, queueId }, "confirm");
+    if (group === METADATA_GROUP) await this.#step(context, { name, queueId }, "confirm");
     // With two concurrent creates, the caller that reserved the name first may still find that the other one created
     // the queue.
     const isOurs = made.kind === "done" && made.changed;
@@ -203,7 +211,7 @@ export class QueueAdmin {
         };
         return { ...description, attributes, partitions: describePartitions(depths) };
       }
-      return location.group === CATALOGUE
+      return location.group === METADATA_GROUP
         ? description
         : { raftGroup: location.group, ...description };
     });
@@ -244,7 +252,7 @@ export class QueueAdmin {
         queueId,
       };
       encodeSetQueue(writer, { ...header, attributes, extra, tags });
-      await this.#calls.command(context, { group: CATALOGUE, queue: name }, writer.take());
+      await this.#calls.command(context, { group: METADATA_GROUP, queue: name }, writer.take());
     });
     await set.catch(ifAppliedToDeletedQueue(undefined));
   }
@@ -257,7 +265,7 @@ export class QueueAdmin {
     if (count === undefined) return;
     checkPartitionCount(count);
     // Below the level of partitions, every queue has one.
-    const level = this.#calls.engine.replica(CATALOGUE)?.machine.level ?? 1;
+    const level = this.#calls.engine.replica(METADATA_GROUP)?.machine.level ?? 1;
     if (count === 1 && level < PARTITIONS_LEVEL) return;
     const candidates = (await this.#deps?.groupsForNewQueue()) ?? [];
     await requirePartitionSupport(this.#calls, candidates);
@@ -302,7 +310,7 @@ export class QueueAdmin {
       );
       const header = { requestId, queueId, attributes: {}, tags: new Map() };
       encodeSetQueue(writer, { ...header, extra: text(change.to), expected: text(change.from) });
-      const request = { group: CATALOGUE, queue: name, command: writer.take() };
+      const request = { group: METADATA_GROUP, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("not-as-expected", context, request)) !== undefined;
     });
     return replaced.catch(ifAppliedToDeletedQueue(true));
@@ -313,7 +321,7 @@ export class QueueAdmin {
       const writer = new ByteWriter();
       const requestId = this.#calls.ids.make(context, "purge", name);
       encodePurgeQueue(writer, { requestId, queueId, intervalMs });
-      const request = { group: CATALOGUE, queue: name, command: writer.take() };
+      const request = { group: METADATA_GROUP, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("purged-recently", context, request)) !== undefined;
     });
     return purged.catch(ifAppliedToDeletedQueue(true));
@@ -336,7 +344,7 @@ export class QueueAdmin {
     if (location === undefined) return this.#awaitDeletion(context, name);
     const { group, queueId } = location;
     // The confirmation of a data group has already freed the name.
-    if (group === CATALOGUE) {
+    if (group === METADATA_GROUP) {
       await this.#step(context, { name, queueId }, "delete");
       await this.#step(context, { name, queueId }, "forget");
     }
@@ -345,8 +353,8 @@ export class QueueAdmin {
 
   /** Repeats the first step of a deletion that a data group has not confirmed yet, because its reply waits for that. */
   async #awaitDeletion(context: CallContext, name: string): Promise<void> {
-    const entry = this.#calls.engine.replica(CATALOGUE)?.machine.findQueue(name);
-    if (entry?.state !== "deleting" || entry.group === CATALOGUE) return;
+    const entry = this.#calls.engine.replica(METADATA_GROUP)?.machine.findQueue(name);
+    if (entry?.state !== "deleting" || entry.group === METADATA_GROUP) return;
     await this.#step(context, entry, "mark").catch(ifAppliedToDeletedQueue(undefined));
   }
 
@@ -357,7 +365,7 @@ export class QueueAdmin {
   ): Promise<void> {
     const writer = new ByteWriter();
     STEPS[action](writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
-    await this.#calls.command(context, { group: CATALOGUE, queue: name }, writer.take());
+    await this.#calls.command(context, { group: METADATA_GROUP, queue: name }, writer.take());
   }
 
   /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
@@ -378,7 +386,7 @@ export class QueueAdmin {
     if (target.queue === created) {
       return {
         ...result,
-        deadLetter: { queueId: SELF_QUEUE_ID, group: CATALOGUE, maximumReceives },
+        deadLetter: { queueId: SELF_QUEUE_ID, group: METADATA_GROUP, maximumReceives },
       };
     }
     // The id is stored permanently, so it must come from the leader and not from a stale replica.

@@ -4,13 +4,18 @@
  */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
-import { type GroupHistory, HISTORY_INTERVAL_MS, type HistorySample } from "@kqueuey/replica";
+import {
+  type GroupHistory,
+  HISTORY_INTERVAL_MS,
+  type HistorySample,
+  METADATA_GROUP,
+} from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { QueueSample } from "../inspect-api.ts";
 import { requireJobsLevel } from "../jobs/job-level.ts";
 import { holdersOf } from "../partitions.ts";
-import { CATALOGUE, type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
+import { type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
 /** The clocks that `getQueueHistory` reads. */
 export interface HistoryClocks {
@@ -35,10 +40,10 @@ export async function getQueueHistory(
   queue: string,
 ): Promise<readonly QueueSample[]> {
   await requireJobsLevel(engine, "the history of queue statistics");
-  const dataGroups = engine.replica(CATALOGUE)?.machine.remoteQueues.counts.keys() ?? [];
+  const dataGroups = engine.replica(METADATA_GROUP)?.machine.remoteQueues.counts.keys() ?? [];
   const sources: readonly Source[] =
     queue === ""
-      ? [CATALOGUE, ...dataGroups].map((group) => ({ group, queueId: 0 }))
+      ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: 0 }))
       : holdersOf(await new QueueDirectory(engine).findAtLeader(queue, signal));
   const histories = await Promise.all(
     sources.map((each) => readHistory(engine, clocks, each, signal)),

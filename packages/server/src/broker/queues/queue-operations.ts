@@ -1,9 +1,9 @@
 /** The part of `Broker` that creates, lists, changes and deletes queues. */
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker, CallContext, QueueDescription } from "../broker.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { POLICY_ATTRIBUTE, withLocalPolicy } from "./local-policy.ts";
 import type { QueueAdmin } from "./queue-admin.ts";
@@ -50,7 +50,7 @@ export class QueueOperations {
     // Settings are stored as hidden queues, which must not be listed.
     if (options.prefix.startsWith(SETTING_PREFIX)) return [];
     const request = { kind: "list", ...options, caller: context.signal } as const;
-    const reply = await callEngine(this.#deps.engine, CATALOGUE, request);
+    const reply = await callEngine(this.#deps.engine, METADATA_GROUP, request);
     if (reply.kind !== "listed") throw unexpectedReply(reply);
     return reply.names;
   }

@@ -9,6 +9,7 @@ import {
   PARTITIONS_MAX,
 } from "@kqueuey/queue";
 import type { NodeEngine, PartitionDepth } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext, PartitionDescription, QueueAttributeChanges } from "../broker.ts";
 import {
   callEngine,
@@ -17,7 +18,6 @@ import {
   unexpectedReply,
 } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { requireLevel } from "../settings/feature-level.ts";
 
 /** Throws INVALID_ATTRIBUTE if the number of partitions is out of range. */
@@ -72,7 +72,7 @@ export async function changePartitions(
     const narrowsDeduplication = fifo?.deduplicationScope === "messageGroup";
     encodePartitionQueue(writer, { requestId, queueId, count, narrowsDeduplication, candidates });
     const request = { kind: "command", command: writer.take(), caller: context.signal } as const;
-    const reply = await callEngine(calls.engine, CATALOGUE, request);
+    const reply = await callEngine(calls.engine, METADATA_GROUP, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     if (reply.outcome.kind !== "rejected") return;
     const { reason } = reply.outcome;
@@ -94,8 +94,8 @@ export function namingUnavailablePartition(
 ): (error: unknown) => never {
   return (error) => {
     const isUnavailable = KQueueyError.is(error) && error.code === "UNAVAILABLE";
-    if (!isUnavailable || engine.leaderOf(CATALOGUE) === 0) throw error;
-    const { partitions = [] } = engine.replica(CATALOGUE)?.machine.findQueue(queue) ?? {};
+    if (!isUnavailable || engine.leaderOf(METADATA_GROUP) === 0) throw error;
+    const { partitions = [] } = engine.replica(METADATA_GROUP)?.machine.findQueue(queue) ?? {};
     const down = partitions.find(({ group }) => engine.leaderOf(group) === 0);
     if (down === undefined) throw error;
     const reason = `it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;

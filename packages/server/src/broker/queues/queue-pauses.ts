@@ -9,10 +9,10 @@ import { ByteWriter } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 import { encodeSetQueue, PAUSE_SETTING_PREFIX, queueId } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { ifAppliedToDeletedQueue } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { requireSettingsLevel } from "../settings/feature-level.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
@@ -52,7 +52,7 @@ export class QueuePauses {
   /** Pauses or resumes the queue. Returns false if it was already in that state. */
   set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
     return this.#calls.onQueue(context, queue, async (location) => {
-      if (location.group !== CATALOGUE)
+      if (location.group !== METADATA_GROUP)
         return this.#setInDataGroup(context, { name: queue, id: location.queueId }, isPaused);
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
@@ -82,7 +82,7 @@ export class QueuePauses {
     const requestId = this.#calls.ids.make(context, isPaused ? "pause" : "resume", name);
     const unchanged = { attributes: {}, extra: new Map(), tags: new Map() };
     encodeSetQueue(writer, { requestId, queueId: id, isPaused, ...unchanged });
-    const request = { group: CATALOGUE, queue: name, command: writer.take() };
+    const request = { group: METADATA_GROUP, queue: name, command: writer.take() };
     const outcome = await this.#calls
       .commandUnless("not-as-expected", context, request)
       .catch(ifAppliedToDeletedQueue("deleted" as const));
@@ -99,7 +99,7 @@ export class QueuePauses {
   }
 
   get #pausedInDataGroups(): ReadonlyMap<QueueId, number> | undefined {
-    return this.#engine.replica(CATALOGUE)?.machine.remoteQueues.paused;
+    return this.#engine.replica(METADATA_GROUP)?.machine.remoteQueues.paused;
   }
 
   #read(): void {

@@ -15,12 +15,13 @@ import type {
   QueueStatsRow,
   QueueStatsSortKey,
 } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallSignal } from "../call-signal.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { QueueStats, QueueStatsPage } from "../inspect-api.ts";
 import { holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE, type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
+import { type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
 type StatsQuery = Extract<InspectQuery, { kind: "stats" }>;
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
@@ -90,12 +91,14 @@ async function readPage(
   query: StatsQuery,
   signal: CallSignal,
 ): Promise<QueueStatsPage> {
-  const first = await askLeader(deps.calls.engine, CATALOGUE, query, signal);
+  const first = await askLeader(deps.calls.engine, METADATA_GROUP, query, signal);
   // The list comes from the leader, because the local replica may not know yet that a group has its first queue.
   const dataGroups = first.details?.dataGroups ?? [];
-  if (dataGroups.length === 0) return withoutPartitions(toPage(deps, CATALOGUE, first));
+  if (dataGroups.length === 0) return withoutPartitions(toPage(deps, METADATA_GROUP, first));
   const pages = await Promise.all([
-    query.offset === 0 ? toPage(deps, CATALOGUE, first) : readHead(deps, CATALOGUE, query, signal),
+    query.offset === 0
+      ? toPage(deps, METADATA_GROUP, first)
+      : readHead(deps, METADATA_GROUP, query, signal),
     ...dataGroups.map((group) => readHead(deps, group, query, signal)),
   ]);
   const partitioned = sumByQueue(pages.flatMap(({ partitions }) => partitions));
@@ -156,11 +159,11 @@ export async function runningMoveSources(
   queue: string,
   signal: CallSignal,
 ): Promise<readonly (readonly string[])[]> {
-  const machine = engine.replica(CATALOGUE)?.machine;
+  const machine = engine.replica(METADATA_GROUP)?.machine;
   const local = machine?.runningMoveSources() ?? [];
   if (machine?.layout === undefined) return [local];
   const location = await new QueueDirectory(engine).findAtLeader(queue, signal);
-  if (location.group === CATALOGUE) return [local];
+  if (location.group === METADATA_GROUP) return [local];
   const order = { sort: "name", descending: false, offset: 0, limit: 0 } as const;
   const query = { kind: "stats", search: "", names: [queue], ...order } as const;
   const groups = new Set(holdersOf(location).map(({ group }) => group));
@@ -225,7 +228,8 @@ async function askLeader(
 ): Promise<StatsResult> {
   const request = { kind: "inspect", query, caller: signal } as const;
   const reply = await callEngine(engine, group, request).catch((error: unknown) => {
-    if (group === CATALOGUE || !KQueueyError.is(error) || error.code !== "UNAVAILABLE") throw error;
+    if (group === METADATA_GROUP || !KQueueyError.is(error) || error.code !== "UNAVAILABLE")
+      throw error;
     const text = `the statistics of the queues in group ${group} are unavailable: ${error.message}`;
     throw new KQueueyError("UNAVAILABLE", text);
   });

@@ -1,5 +1,6 @@
 /** Tests that settings which an older version ignores require the feature level that excludes that version. */
 import { monotonic, must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
 import { NodeAccess } from "../../auth/node-access.ts";
@@ -9,7 +10,6 @@ import { Conditions } from "../../observe/conditions.ts";
 import { createLogger } from "../../observe/log.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { CallAborter } from "../call-signal.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 
 const context = { principal: "test", signal: new CallAborter() };
 
@@ -22,7 +22,7 @@ async function atLevelOne({ broker, engine, settings }: MemoryCluster["node"]) {
   const security = new NodeAccess(config, { engine, settings, conditions, logger });
   const clock = { monotonicMs: () => monotonic(0), wallMs: () => 0 };
   const members = new Members({ clusterId: "prod", engine, settings, security, ...clock });
-  const { machine } = must(engine.replica(CATALOGUE), "the replica is open");
+  const { machine } = must(engine.replica(METADATA_GROUP), "the replica is open");
   vi.spyOn(machine, "level", "get").mockReturnValue(1);
   return { broker, security, members };
 }
@@ -49,7 +49,7 @@ test("a new cluster that is still waiting for a node asks the caller to retry", 
 test("every founding member regards the cluster as new, but not after a restart", () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { follower, nodes } = cluster;
-  const isNew = ({ engine }: MemoryCluster["node"]) => engine.replica(CATALOGUE)?.isNewCluster;
+  const isNew = ({ engine }: MemoryCluster["node"]) => engine.replica(METADATA_GROUP)?.isNewCluster;
   expect(nodes.map(isNew)).toEqual([true, true, true]);
   cluster.crash(follower);
   cluster.restart(follower);

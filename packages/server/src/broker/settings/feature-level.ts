@@ -5,9 +5,9 @@
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "../call-engine.ts";
 import { callEngine } from "../engine-call.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 
 /** The lowest level at which every version that can start obeys the replicated settings. */
 const SETTINGS_LEVEL = 2;
@@ -35,7 +35,7 @@ export async function requireLevel(
   level: number,
   { action, because, code = "UNSAFE" }: LevelRefusal,
 ): Promise<void> {
-  const replica = engine.replica(CATALOGUE);
+  const replica = engine.replica(METADATA_GROUP);
   // Without the cluster's secret, the replica has not applied the first entries and does not know the level yet.
   if (replica?.machine.secret === undefined) {
     throw new KQueueyError("UNAVAILABLE", "this node is starting: try again");
@@ -56,7 +56,7 @@ async function raiseNewCluster(engine: LevelEngine, level: number, action: strin
   const writer = new ByteWriter(32);
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  const reply = await callEngine(engine, CATALOGUE, request);
+  const reply = await callEngine(engine, METADATA_GROUP, request);
   if (reply.kind === "outcome" && reply.outcome.kind !== "rejected") return;
   throw new KQueueyError(
     "UNAVAILABLE",

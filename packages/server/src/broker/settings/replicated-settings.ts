@@ -6,10 +6,10 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { type QueueMachine, SETTING_PREFIX, SETTING_TEXT, type SettingPage } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import { QueueCalls } from "../queue-calls.ts";
-import { CATALOGUE } from "../queue-directory.ts";
 import { QueueAdmin } from "../queues/queue-admin.ts";
 import {
   type ClusterSettings,
@@ -86,7 +86,7 @@ export class ReplicatedSettings implements ClusterSettings {
   }
 
   get #machine(): QueueMachine | undefined {
-    return this.#engine.replica(CATALOGUE)?.machine;
+    return this.#engine.replica(METADATA_GROUP)?.machine;
   }
 
   async #set(name: string, value: string): Promise<boolean> {

@@ -12,12 +12,12 @@ import {
   encodeReply,
   type Granted,
   LARGE_RESPONSE_BYTES,
+  METADATA_GROUP,
   type RequestHandle,
   type TracedRequest,
 } from "@kqueuey/replica";
 import type { CallContext } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { withRandomRequestId } from "../../broker/request-ids.ts";
 import {
   type CallFrame,
@@ -130,7 +130,7 @@ export class CallServer {
     if (!("command" in request)) return { caller: ticket, ...request };
     // A long poll keeps its command, which must not keep the whole batch in memory.
     let command = request.kind === "receive" ? request.command.slice() : request.command;
-    if (group === CATALOGUE && ticket.isFirstTry && this.#isKnown(command)) {
+    if (group === METADATA_GROUP && ticket.isFirstTry && this.#isKnown(command)) {
       command = withRandomRequestId(command);
     }
     return { caller: ticket, ...request, command };
@@ -140,7 +140,7 @@ export class CallServer {
   #isKnown(command: Uint8Array): boolean {
     const hash = requestIdBytes(command)?.subarray(1);
     if (hash === undefined || isKeyHash(hash)) return false;
-    return this.#deps.engine.replica(CATALOGUE)?.machine.isKnownRequestHash(hash) === true;
+    return this.#deps.engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(hash) === true;
   }
 
   /** Authorizes a receive again, because its key or the queue's policy may have changed while it waited. */
@@ -163,7 +163,7 @@ export class CallServer {
   }
 
   #sendSourceQueues(ids: Iterable<number>): void {
-    const machine = this.#deps.engine.replica(CATALOGUE)?.machine;
+    const machine = this.#deps.engine.replica(METADATA_GROUP)?.machine;
     const entries = new Map<QueueId, Uint8Array>();
     for (const id of new Set(ids)) {
       if (id === 0) continue;
@@ -180,7 +180,7 @@ export class CallServer {
     const { channel, engine, monotonicMs } = this.#deps;
     if (this.#clocksBatch === channel.batches) return;
     this.#clocksBatch = channel.batches;
-    const groups: GroupId[] = [CATALOGUE];
+    const groups: GroupId[] = [METADATA_GROUP];
     for (const { id } of engine.layout?.groups ?? []) groups.push(id);
     let nowMs: MonotonicMs | undefined;
     writeClocks(channel.begin(MESSAGE.clocks), groups, (group) => {

@@ -5,13 +5,12 @@
 import { EventEmitter } from "node:events";
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { encodeReply } from "@kqueuey/replica";
+import { encodeReply, METADATA_GROUP } from "@kqueuey/replica";
 import { ANONYMOUS, parseAuthorization } from "../../auth/access-control.ts";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext, SendResult } from "../../broker/broker.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../../broker/call-signal.ts";
 import { callOperation } from "../../broker/operation-mapping.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { Connection, PlainRequest } from "../../http/exchange.ts";
 import type { RequestCredentials } from "../../http/guard.ts";
 import type {
@@ -109,7 +108,7 @@ export class ProxyServer {
   async #lookUp(name: string): Promise<QueueRecord> {
     const { access, engine } = this.#deps.services;
     await access.pending;
-    const machine = engine.replica(CATALOGUE)?.machine;
+    const machine = engine.replica(METADATA_GROUP)?.machine;
     const entry = machine?.findQueue(name);
     return {
       entry: encodeReply({ kind: "found", entry }),

@@ -1,6 +1,7 @@
 /** Sends the node's state to its edges whenever it changes. */
+
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { createChangeCounter } from "../../auth/setting-changes.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { clusterIdentity } from "../../broker/settings/cluster-identity.ts";
 import type { NodeState } from "../protocol.ts";
 import type { NodeServices } from "./node-services.ts";
@@ -62,14 +63,14 @@ export class StatePublisher {
   publish(): NodeState {
     const { services, urlOfNode } = this.#deps;
     const { access, engine, settings } = services;
-    const groups = [CATALOGUE, ...(engine.layout?.groups ?? []).map(({ id }) => id)];
+    const groups = [METADATA_GROUP, ...(engine.layout?.groups ?? []).map(({ id }) => id)];
     const state: NodeState = {
       generation: this.#generation,
       auth: access.auth,
       verifiesSignatures: this.#verifiesSignatures,
       identity: clusterIdentity(settings),
       directory: services.directory(),
-      featureLevel: engine.replica(CATALOGUE)?.machine.level ?? 1,
+      featureLevel: engine.replica(METADATA_GROUP)?.machine.level ?? 1,
       clientUrl: services.clientUrl(),
       leaderUrls: groups.map((group) => [group, urlOfNode(engine.leaderOf(group))]),
     };

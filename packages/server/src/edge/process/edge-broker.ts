@@ -4,6 +4,7 @@
  * are recognised from state that only a replica has. The node authorizes every call.
  */
 import { KQueueyError } from "@kqueuey/contract";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { failureBytes, messageBytes, progressBytes } from "../../auth/limits/sent-bytes.ts";
 import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
 import { callEngine } from "../../broker/engine-call.ts";
@@ -13,7 +14,6 @@ import { Sender, type SenderDeps } from "../../broker/messages/sender.ts";
 import { mapControlOperations } from "../../broker/operation-mapping.ts";
 import type { ControlOperation, MessageOperation } from "../../broker/operations.ts";
 import { QueueCalls } from "../../broker/queue-calls.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { Ticket } from "../call-frames.ts";
 import type {
   BrokerArguments,
@@ -55,7 +55,7 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
   const receipts = new ReceiptActions(calls);
   const local = new LocalCalls(deps);
   const isInDataGroup = (queue: string): boolean =>
-    (calls.directory.findLocal(queue)?.group ?? CATALOGUE) !== CATALOGUE;
+    (calls.directory.findLocal(queue)?.group ?? METADATA_GROUP) !== METADATA_GROUP;
   /** Runs `call` once the queue's entry is in the cache. */
   const loaded = <T>(queue: string, call: () => Promise<T>): Promise<T> =>
     deps.view.load(queue)?.then(call) ?? call();
@@ -137,7 +137,7 @@ class LocalCalls {
       } finally {
         // A call that needed no engine request, such as an empty batch, reveals nothing unless it is authorized.
         if (!signal.isPresented) {
-          await callEngine(engine, CATALOGUE, { kind: "find", name: queue, caller: signal });
+          await callEngine(engine, METADATA_GROUP, { kind: "find", name: queue, caller: signal });
         }
       }
     } catch (error) {

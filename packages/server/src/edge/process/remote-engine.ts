@@ -6,9 +6,9 @@ import type { ByteReader, ClusterTimeMs, GroupId, MonotonicMs } from "@kqueuey/b
 import { clusterTime, TransientMap } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine, LocalReplica } from "../../broker/call-engine.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { readClocks, readReplyFrame, type Ticket, undoGrant, writeCall } from "../call-frames.ts";
 import { type Channel, MESSAGE } from "../channel.ts";
 
@@ -110,7 +110,7 @@ export class RemoteEngine implements CallEngine {
   }
 
   replica(group: GroupId): LocalReplica | undefined {
-    return group === CATALOGUE ? this.#deps.catalogue : undefined;
+    return group === METADATA_GROUP ? this.#deps.catalogue : undefined;
   }
 
   clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {

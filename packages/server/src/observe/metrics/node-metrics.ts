@@ -2,8 +2,8 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/group-health.ts";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
@@ -97,7 +97,7 @@ async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
 /** Adds the metrics that describe the node as a whole, and those that only group 0's leader reports. */
 function addClusterMetrics(exposition: Exposition, sources: MetricSources): void {
   const { engine } = sources;
-  const replica = engine.replica(CATALOGUE);
+  const replica = engine.replica(METADATA_GROUP);
   if (replica === undefined) return;
   exposition.add("kqueuey_leader", replica.isLeader ? 1 : 0);
   for (const peer of sources.peers) {
@@ -122,7 +122,7 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   }
   const { failuresTolerated, groups } = clusterHealth(knowledgeOf(engine, reports));
   exposition.add("kqueuey_failures_tolerated", failuresTolerated);
-  const dataGroups = groups.filter(({ id, isFounding }) => id !== CATALOGUE && !isFounding);
+  const dataGroups = groups.filter(({ id, isFounding }) => id !== METADATA_GROUP && !isFounding);
   // The alert rules of earlier releases know no metric of data groups, but they fire for any condition.
   const isLeaderless = dataGroups.some(({ leader }) => leader === undefined);
   exposition.add("kqueuey_condition", isLeaderless ? 1 : 0, { condition: "group.leaderless" });
@@ -138,10 +138,10 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
 /** Adds the Raft metrics of one replica. Group 0's series have no `group` label, so they never change identity. */
 function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
   const { group, isLeader } = replica;
-  const labels = group === CATALOGUE ? {} : { group: String(group) };
+  const labels = group === METADATA_GROUP ? {} : { group: String(group) };
   const status = replica.raft.status();
   // Alerts detect a missing leader by summing `kqueuey_leader`, so the leaders of data groups must not add to it.
-  if (group !== CATALOGUE) exposition.add("kqueuey_group_leader", isLeader ? 1 : 0, labels);
+  if (group !== METADATA_GROUP) exposition.add("kqueuey_group_leader", isLeader ? 1 : 0, labels);
   exposition.add("kqueuey_term", status.term, labels);
   exposition.add("kqueuey_log_last_index", status.lastIndex, labels);
   exposition.add("kqueuey_log_commit_index", status.commit, labels);

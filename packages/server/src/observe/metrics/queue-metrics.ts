@@ -7,7 +7,7 @@ import { type MonotonicMs, must } from "@kqueuey/base";
 import { partitionName } from "@kqueuey/contract";
 import { PARTITIONS_LEVEL, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../../broker/queue-directory.ts";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
 import { addJobMetrics } from "./job-metrics.ts";
@@ -64,7 +64,7 @@ export async function addLedQueueMetrics(
   selection: QueueSelection,
 ): Promise<void> {
   const { engine } = sources;
-  const catalogue = engine.replica(CATALOGUE);
+  const catalogue = engine.replica(METADATA_GROUP);
   const led = [...engine.replicas()].filter(({ isLeader }) => isLeader);
   const waiting = led.reduce(
     (sum, each) => sum + each.waitingPolls,
@@ -154,7 +154,7 @@ async function readRemoteQueues(
   while (after !== undefined) {
     const entries = machine.list({ prefix: "", after, limit: QUEUES_PER_BATCH });
     for (const { name, group, queueId, partitions } of entries) {
-      if (group !== CATALOGUE)
+      if (group !== METADATA_GROUP)
         remote.queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
       if (partitions === undefined) continue;
       for (const each of partitions)

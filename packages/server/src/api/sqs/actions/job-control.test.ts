@@ -1,12 +1,12 @@
 /** Tests job control through SQS: the `kqueuey.*` and `KQueuey.*` attributes, and the handles of slots. */
 import { must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { attributes, receive } from "../../../../test/sqs/conformance/behaviour.ts";
 import { jobOptions } from "../../../../test/sqs/conformance/jobs.ts";
 import { queryForm } from "../../../../test/sqs/query-form.ts";
 import { SqsCaller, type SqsReply } from "../../../../test/sqs/sqs-caller.ts";
 import { CallAborter } from "../../../broker/call-signal.ts";
-import { CATALOGUE } from "../../../broker/queue-directory.ts";
 import { MemoryCluster } from "../../../testing/memory-cluster.ts";
 
 type Input = Readonly<Record<string, unknown>>;
@@ -299,7 +299,10 @@ test("DeleteMessage completes a message that keeps its result, with an empty res
 test("below feature level 5, job control is UnsupportedOperation and other kqueuey.* names stay ordinary", async () => {
   sqs = new SqsCaller({ cluster: new MemoryCluster({ groups: false }) });
   // A new cluster would raise its level instead of refusing.
-  const replica = must(sqs.node.engine.replica(CATALOGUE), "the node has a replica of group 0");
+  const replica = must(
+    sqs.node.engine.replica(METADATA_GROUP),
+    "the node has a replica of group 0",
+  );
   vi.spyOn(replica, "isNewCluster", "get").mockReturnValue(false);
   for (const name of ["q", "source"]) await sqs.createQueue(name);
   for (const [action, input] of [
