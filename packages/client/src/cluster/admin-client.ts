@@ -143,8 +143,8 @@ function memberCalls(
     async inviteMember(options = {}) {
       const { replaces, lastsMs } = options;
       const fields = {
-        ...(replaces === undefined ? {} : { replaces }),
-        ...(lastsMs === undefined ? {} : { lastsMs: uint64("lastsMs", lastsMs) }),
+        replaces,
+        lastsMs: lastsMs === undefined ? undefined : uint64("lastsMs", lastsMs),
       };
       const { token, nodeId, endsMs, flags } = await caller.call("inviteMember", fields, options);
       return { token, nodeId, endsMs: Number(endsMs), flags };
@@ -180,16 +180,11 @@ function planCalls(
     },
     async changePlan(options = {}) {
       const { stopped, replicas } = options;
-      const fields = {
-        ...(stopped === undefined ? {} : { stopped }),
-        ...(replicas === undefined ? {} : { replicas }),
-      };
-      return planOf(await caller.call("changePlan", fields, options));
+      return planOf(await caller.call("changePlan", { stopped, replicas }, options));
     },
     async recoverGroup(group, options = {}) {
       const { from, empty = false } = options;
-      const fields = { group, empty, ...(from === undefined ? {} : { from }) };
-      const response = await caller.call("recoverGroup", fields, options);
+      const response = await caller.call("recoverGroup", { group, empty, from }, options);
       const { recovered, lostNodes, nodes, queues } = response;
       const survivors = response.survivors.map(({ node, term, entry }) => ({
         node,

@@ -216,7 +216,7 @@ export class Connection {
       protocolVersion: PROTOCOL_VERSION,
       protocolVersionMin: PROTOCOL_VERSION_MIN,
       client: clientName,
-      ...(clusterId === undefined ? {} : { clusterId }),
+      clusterId,
     });
     beginFrame(this.#writer, { requestId: 0, kind: FRAME_KIND.hello });
     this.#writer.raw(toBinary(StreamHelloSchema, hello));

@@ -144,7 +144,7 @@ class ScriptedCluster implements TestCluster {
   #rewriteStatus({ pausedQueues, nodes: [engineNode] }: StatusResponse): StatusResponse {
     return create(StatusResponseSchema, {
       clusterId: CLUSTER_ID,
-      ...(this.#leader === undefined ? {} : { leader: this.#leader }),
+      leader: this.#leader,
       term: BigInt(this.#term),
       pausedQueues,
       nodes: this.nodes.map((node) => ({

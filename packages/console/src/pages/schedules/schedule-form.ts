@@ -79,7 +79,7 @@ function messageIn(
   return {
     body: isSameBody ? before.body : { case: "text", value: text },
     attributes,
-    ...(before?.traceHeader !== undefined && { traceHeader: before.traceHeader }),
+    traceHeader: before?.traceHeader,
     ...options,
   };
 }

@@ -233,10 +233,7 @@ export class StreamConnection {
     if (this.#state !== "open") return;
     this.#isGoAwaySent = true;
     const leaderUrl = this.#context.node.leaderUrl();
-    const message = create(StreamGoAwaySchema, {
-      reason,
-      ...(leaderUrl === undefined ? {} : { leaderUrl }),
-    });
+    const message = create(StreamGoAwaySchema, { reason, leaderUrl });
     const payload = toBinary(StreamGoAwaySchema, message);
     this.#send({ requestId: 0, kind: FRAME_KIND.goAway }, (writer) => writer.raw(payload));
   }
@@ -331,7 +328,7 @@ export class StreamConnection {
         clusterIdentity: directory.identity,
         memberUrls: [...directory.memberUrls],
       }),
-      ...(leaderUrl === undefined ? {} : { leaderUrl }),
+      leaderUrl,
     });
     const payload = toBinary(StreamWelcomeSchema, message);
     this.#send({ requestId: 0, kind: FRAME_KIND.welcome }, (writer) => writer.raw(payload));
