@@ -14,3 +14,5 @@ export const PARTITIONS_LEVEL = 4;
 
 /** The feature level from which a cluster offers job control. */
 export const JOBS_LEVEL = 5;
+/** The feature level from which the rules for a queue are the same wherever it is stored, and with any partitions. */
+export const UNIFORM_LEVEL = 6;

@@ -66,6 +66,7 @@ export {
   GROUPS_LEVEL,
   JOBS_LEVEL,
   PARTITIONS_LEVEL,
+  UNIFORM_LEVEL,
 } from "./feature-levels.ts";
 export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";

@@ -235,6 +235,7 @@ export {
   PARTITIONS_MAX,
   SESSION_WINDOW,
   SHIPMENT_MESSAGES_MAX,
+  UNIFORM_LEVEL,
 } from "./limits.ts";
 export { QueueMachine } from "./machine.ts";
 export {

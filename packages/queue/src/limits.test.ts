@@ -21,6 +21,7 @@ it("the limits equal those of every released version", () => {
     FAILURE_BYTES_MAX: 256,
     LEVEL_MAX: 6,
     JOBS_LEVEL: 5,
+    UNIFORM_LEVEL: 6,
     GROUPS_LEVEL: 3,
     PARTITIONS_LEVEL: 4,
     PARTITIONS_MAX: 64,
