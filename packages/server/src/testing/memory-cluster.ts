@@ -48,6 +48,9 @@ export interface MemoryClusterOptions {
   readonly served?: (node: number, call: ServedCall) => void;
 }
 
+/** Carries one peer frame by calling `deliver` later. The frames from one node to another must stay in order. */
+export type PeerNetwork = (deliver: () => void, from: number, to: number) => void;
+
 const TICK_MS = 10;
 /** Long enough to elect a leader, even after a split vote, and to found the data groups. */
 const STARTUP_MS = 4_000;
@@ -67,6 +70,12 @@ const ITERATIONS_MAX = 100_000;
 /** Runs the nodes, their network and their clock. */
 export class MemoryCluster {
   readonly time: MemoryTime = new MemoryTime();
+  /**
+   * Takes over the delivery of peer frames. Without it, the cluster finishes all background work before a caller
+   * resumes, so the next call never races with that work. For a latency of 1 ms, assign
+   * `(deliver) => cluster.time.after(1, deliver)`.
+   */
+  peerNetwork: PeerNetwork | undefined;
   readonly #nodes: MemoryNode[];
   readonly #options: MemoryClusterOptions;
   readonly #random: Prng;
@@ -349,10 +358,12 @@ export class MemoryCluster {
         const receiver = this.#engine(to);
         if (receiver === undefined) return false;
         const frame = new Uint8Array(Buffer.concat(chunks));
-        this.#frames.push(() => {
+        const deliver = (): void => {
           // Drop the frame if the receiver has restarted, because a new process has new connections.
           if (this.#engine(to) === receiver) receiver.onFrame(nodeId(number), channel, frame);
-        });
+        };
+        if (this.peerNetwork === undefined) this.#frames.push(deliver);
+        else this.peerNetwork(deliver, number, to);
         return true;
       },
     });
