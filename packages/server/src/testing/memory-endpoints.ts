@@ -24,8 +24,10 @@ export interface MemoryEndpointsOptions {
   clientUrl(node: number): string;
   /** Called with a description of each injected fault and each recovery. */
   onEvent(description: string): void;
-  /** Called when a broker call starts. */
-  onCall(): void;
+  /** Returns the id of an SQS request, which also selects its partition. Defaults to a random UUID. */
+  readonly newRequestId?: () => string;
+  /** Called with the name of the operation when a broker call starts. */
+  onCall(operation: string): void;
   /** Called when a handler fails with an internal error. */
   onFault(error: unknown): void;
 }
@@ -116,10 +118,10 @@ export class MemoryEndpoints {
   }
 
   #open(node: MemoryNode): void {
-    const { clientUrl, onFault } = this.#options;
+    const { clientUrl, onFault, newRequestId = randomUUID } = this.#options;
     const calls: CallCounter = { count: 0 };
     const broker = this.#instrument(node.broker, calls);
-    const deps = { broker, digests: nodeDigests, newRequestId: randomUUID, onFault };
+    const deps = { broker, digests: nodeDigests, newRequestId, onFault };
     const streams = new MemoryStreams({
       wire: this.#wire,
       broker,
@@ -152,7 +154,7 @@ export class MemoryEndpoints {
         if (typeof member !== "function") return member;
         return async (...args: unknown[]): Promise<unknown> => {
           calls.count += 1;
-          this.#options.onCall();
+          this.#options.onCall(String(name));
           const [, queue] = args;
           this.#maybeCrashLeader(typeof queue === "string" ? queue : undefined);
           try {
