@@ -5,6 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
+import type { SqsSettings } from "../api/sqs/call.ts";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
 import { nodeDigests } from "../host/digests.ts";
@@ -24,6 +25,8 @@ export interface MemoryEndpointsOptions {
   clientUrl(node: number): string;
   /** Called with a description of each injected fault and each recovery. */
   onEvent(description: string): void;
+  /** The settings of the SQS API that differ from the defaults. */
+  readonly sqs?: Partial<SqsSettings>;
   /** Returns the id of an SQS request, which also selects its partition. Defaults to a random UUID. */
   readonly newRequestId?: () => string;
   /** Called with the name of the operation when a broker call starts. */
@@ -141,7 +144,7 @@ export class MemoryEndpoints {
     });
     this.#endpoints.set(node.id, {
       streams,
-      sqs: new MemorySqs(createSqsApi(deps), this.#wire),
+      sqs: new MemorySqs(createSqsApi(deps, this.#options.sqs), this.#wire),
       calls,
     });
   }
