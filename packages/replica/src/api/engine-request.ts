@@ -84,8 +84,6 @@ export interface ResultRequest {
 /** A request with an optional call id, which identifies it in log output. */
 export type TracedRequest = EngineRequest & {
   readonly caller?: { readonly callId?: string | undefined } | undefined;
-  /** Makes a call to group 0 leave a former leader at once, as every call to a data group does. */
-  readonly followsLeader?: true;
 };
 
 /** A request with any command except a receive. */

@@ -59,12 +59,7 @@ export function createPartitionRouter(
     {
       id: config.id,
       // A call that waited at a failed leader of group 0 would also keep its caller from the other partitions.
-      call: (group, request, done) =>
-        node.call(
-          group,
-          group === METADATA_GROUP ? { followsLeader: true, ...request } : request,
-          done,
-        ),
+      call: (group, request, done) => node.call(group, request, done),
       cancel: (handle) => node.cancel(handle),
       leaderOf: (group) => node.leaderOf(group),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),

@@ -115,6 +115,18 @@ describe("a call", () => {
     expect(bench.take()).toEqual([]);
   });
 
+  test("a call to group 0 leaves a silent leader as soon as its successor is known", () => {
+    bench.call();
+    bench.leader = 0;
+    bench.run(100);
+    bench.run(200);
+    expect(bench.take()).toEqual(["request to 2"]);
+    bench.leader = three;
+    bench.run(300);
+    bench.run(325);
+    expect(bench.take()).toEqual(["request to 3"]);
+  });
+
   test("a call that finds no leader is retried after 5 to 25 ms", () => {
     bench.isOpen = false;
     bench.call();

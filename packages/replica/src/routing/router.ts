@@ -430,9 +430,8 @@ export class Router {
    * Returns true if a call waits for a node that no longer leads its group. A paused or partitioned node keeps its
    * connections open, so nothing else would end the wait before the call's deadline.
    */
-  #isAtFormerLeader({ group, state, request }: Call): boolean {
+  #isAtFormerLeader({ group, state }: Call): boolean {
     if (state.kind !== "forwarded") return false;
-    if (group === METADATA_GROUP && request.followsLeader !== true) return false;
     const leader = this.leaderOf(group);
     return leader !== 0 && leader !== state.node;
   }

@@ -83,9 +83,7 @@ function attemptsOf(history: History): Map<string, Attempt[]> {
     const { operation, call } = invoked;
     if (operation.kind !== "receive" || operation.inFlightMax !== undefined) continue;
     if (completed?.attemptAtMs === undefined || completed.response.kind !== "granted") continue;
-    const { atMs: untilMs, node, response } = completed;
-    // Unlike a call to a partition, a direct call to group 0 keeps waiting for a leader that has failed silently.
-    const fromMs = completed.failoverEndedAtMs ?? completed.attemptAtMs;
+    const { attemptAtMs: fromMs, atMs: untilMs, node, response } = completed;
     const attempts = byQueue.get(operation.queue) ?? [];
     byQueue.set(operation.queue, attempts);
     attempts.push({ call, node, fromMs, untilMs, hasMessages: response.messages.length > 0 });

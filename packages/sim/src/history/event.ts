@@ -192,8 +192,6 @@ export interface Completed {
   readonly isFromLeader?: boolean;
   /** When the attempt began that got the response. */
   readonly attemptAtMs?: number;
-  /** If that attempt called group 0 directly and the group changed its term meanwhile, when that call returned. */
-  readonly failoverEndedAtMs?: number;
   /** For a routed call, the Raft group that produced the response, unless several may have contributed to it. */
   readonly raftGroup?: number;
   /** For a routed receive, the id of the queue or partition that granted the messages. */

@@ -61,7 +61,6 @@ interface PendingCall {
   readonly done: Done;
   attempts: number;
   attemptAtMs: number;
-  failoverEndedAtMs: number | undefined;
   isDone: boolean;
   /** Cancels the attempt in flight. */
   withdraw: () => void;
@@ -108,7 +107,6 @@ export class ClientDriver {
       done,
       attempts: 0,
       attemptAtMs: 0,
-      failoverEndedAtMs: undefined,
       isDone: false,
       withdraw: () => undefined,
     };
@@ -135,7 +133,6 @@ export class ClientDriver {
     }
     pending.attempts += 1;
     pending.attemptAtMs = world.nowMs;
-    pending.failoverEndedAtMs = undefined;
     const { request } = pending.spec;
     let isCurrent = true;
     const cancel = this.#call(engine, pending, (reply, group) => {
@@ -163,10 +160,9 @@ export class ClientDriver {
   /** Starts one attempt, and returns the function that cancels it. */
   #call(
     engine: EngineEndpoint,
-    pending: PendingCall,
+    { spec, attempts }: PendingCall,
     done: (reply: EngineReply, group: GroupId) => void,
   ): () => void {
-    const { spec, attempts } = pending;
     const { request, routedTo: queueId, group = GROUP } = spec;
     if (queueId === undefined) {
       const handle = engine.call(group, request, (reply) => done(reply, group));
@@ -175,12 +171,9 @@ export class ClientDriver {
     const route = spec.isAnonymous === true ? undefined : routeOf(request, this.#random);
     const isFirstTry = attempts === 1 && spec.marksFirstTry === true && route !== undefined;
     const isOutdated = this.#random.chance(1, 8);
-    const onFailover = (): void => {
-      pending.failoverEndedAtMs = this.#cluster.world.nowMs;
-    };
     return callRouted(
       engine,
-      { request, queueId, createdIn: group, isOutdated, route, isFirstTry, onFailover },
+      { request, queueId, createdIn: group, isOutdated, route, isFirstTry },
       done,
     );
   }
@@ -268,12 +261,8 @@ export class ClientDriver {
   }
 }
 
-function routingFacts(
-  { failoverEndedAtMs, group }: PendingCall,
-  reply: EngineReply,
-): Partial<CompletionFacts> {
+function routingFacts({ group }: PendingCall, reply: EngineReply): Partial<CompletionFacts> {
   return {
-    ...(failoverEndedAtMs !== undefined && { failoverEndedAtMs }),
     ...(group !== PARTITIONED && { raftGroup: group }),
     ...(reply.kind === "granted" && reply.grant.count > 0 && { partition: reply.grant.queueId }),
   };

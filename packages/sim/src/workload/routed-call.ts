@@ -27,8 +27,6 @@ export interface RoutedAttempt {
   /** Undefined if the caller gave no request id. */
   readonly route: number | undefined;
   readonly isFirstTry: boolean;
-  /** Called when a direct call to group 0 returns in a later term, so that it may have waited at a former leader. */
-  onFailover(): void;
 }
 
 /**
@@ -52,19 +50,6 @@ export function callRouted(
   const { queueId, createdIn } = attempt;
   const handles: number[] = [];
   let isCancelled = false;
-  const termOfGroup0 = (): number | undefined => engine.replica(GROUP)?.role.term;
-  const callGroup = (
-    to: GroupId,
-    request: EngineRequest,
-    end: (reply: EngineReply) => void,
-  ): void => {
-    const term = termOfGroup0();
-    const onReply = (reply: EngineReply): void => {
-      if (to === GROUP && !isCancelled && termOfGroup0() !== term) attempt.onFailover();
-      end(reply);
-    };
-    handles.push(engine.call(to, request, onReply));
-  };
   const callPartitions = (): void => {
     const end = (reply: EngineReply): void =>
       done(reply, (reply.kind === "granted" ? reply.group : undefined) ?? PARTITIONED);
@@ -84,11 +69,11 @@ export function callRouted(
         // The queue may have had partitions before it was deleted.
         else done(reply, found.entry === undefined ? PARTITIONED : group);
       };
-      callGroup(GROUP, { kind: "locate", queueId }, onFound);
+      handles.push(engine.call(GROUP, { kind: "locate", queueId }, onFound));
     }
   };
   if (group === PARTITIONED) callPartitions();
-  else callGroup(group, requestFor(attempt, group), onPlainReply);
+  else handles.push(engine.call(group, requestFor(attempt, group), onPlainReply));
   return () => {
     isCancelled = true;
     for (const handle of handles) engine.cancel(handle);
