@@ -8,7 +8,7 @@ import type { EndedHold } from "./commands/hold-commands.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import type { QueueId } from "./ids.ts";
 import { GroupJobs } from "./jobs/queue-jobs.ts";
-import { DELETED_QUEUES_MAX } from "./limits.ts";
+import { DELETED_QUEUES_MAX, UNIFORM_LEVEL } from "./limits.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
@@ -115,6 +115,8 @@ export class Core {
   readonly queues: Map<number, QueueState> = new Map();
   /** The ids of all queues, ascending. */
   queueOrder: QueueId[] = [];
+  /** The deleted queues that still have messages in transit, by id. Only the commands of transfers can reach them. */
+  readonly remnants: Map<number, QueueState> = new Map();
   /** The ids of recently deleted queues, oldest first. */
   deletedQueues: QueueId[] = [];
   /** In a data group, no queue with a lower id remains to be created. See sync-queue.ts. */
@@ -161,6 +163,19 @@ export class Core {
     this.woken.push(queue);
   }
 
+  /** Returns the queue or the remnant with this id. */
+  outboxOwner(id: number): QueueState | undefined {
+    return this.queues.get(id) ?? this.remnants.get(id);
+  }
+
+  /** Returns how many more messages a queue's maximum length allows. It is negative if the queue has exceeded it. */
+  roomIn(queue: QueueState): number {
+    const most = queue.attributes.jobs?.maxMessages;
+    if (most === undefined) return Number.POSITIVE_INFINITY;
+    const departed = this.level >= UNIFORM_LEVEL ? queue.inTransit : queue.jobs?.waitingFollowUps;
+    return most - queue.stored + (departed ?? 0);
+  }
+
   addQueue(queue: QueueState): void {
     this.queueChanges += 1;
     this.queues.set(queue.id, queue);
@@ -184,8 +199,9 @@ export class Core {
 
   /** Yields every checkpoint unit except the header. */
   *allUnits(): Iterable<Unit> {
-    for (const id of this.queueOrder) {
-      const queue = this.queues.get(id);
+    const remnants = [...this.remnants.keys()].sort((a, b) => a - b);
+    for (const id of [...this.queueOrder, ...remnants]) {
+      const queue = this.outboxOwner(id);
       if (queue === undefined) continue;
       yield queue;
       yield* queue.pages.all();

@@ -19,8 +19,8 @@ import { checkTransfers } from "./transfer/transfer-invariants.ts";
 export function findViolation(core: Core): string | undefined {
   let timed = 0;
   let stored = 0;
-  for (const id of core.queueOrder) {
-    const queue = core.queues.get(id);
+  for (const id of [...core.queueOrder, ...core.remnants.keys()]) {
+    const queue = core.outboxOwner(id);
     if (queue === undefined) return `queue ${id} is in the id list but not in the queue map`;
     const found = checkQueue(core, queue);
     if (found !== undefined) return `queue ${id}: ${found}`;

@@ -39,6 +39,8 @@ const PARTITION_VERSIONS = 8;
 const HAS = { partition: 1, sealedAt: 2, keyedAt: 4 } as const;
 /** Added to any of those versions if the unit ends with the fields of job control. */
 const JOB_VERSIONS = 16;
+/** Marks the unit of a remnant, from feature level 6. The other bits of its field are reserved. */
+const REMNANT_FLAG = 1;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
@@ -117,6 +119,7 @@ export class QueueState implements Unit {
   observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */
   woken = false;
+  /** A deleted queue stays in the state as a remnant for as long as it has messages in transit. */
   deleted = false;
   mark: Mark = MARK.clean;
   position = 0;
@@ -137,11 +140,14 @@ export class QueueState implements Unit {
     return this.available + this.inFlight + this.delayed + this.outbox;
   }
 
-  /** How many more messages the queue's maximum length allows. Dead letters can make it negative. */
-  get room(): number {
-    const most = this.attributes.jobs?.maxMessages;
-    if (most === undefined) return Number.POSITIVE_INFINITY;
-    return most - this.stored + (this.jobs?.waitingFollowUps ?? 0);
+  /** The number of dead letters, retries and follow-up messages in the outbox, which have left the queue's depth. */
+  get inTransit(): number {
+    return this.outbox - this.outboxMoves;
+  }
+
+  /** The number of available messages that users see. A message of a move task counts until its destination has it. */
+  get reportedAvailable(): number {
+    return this.available + this.outboxMoves;
   }
 
   /** The size in bytes of the queue's lookup structures. The sizes of map entries are estimates. */
@@ -191,7 +197,7 @@ export class QueueState implements Unit {
     writer.u48(this.delayed);
     writer.u48(this.outbox);
     writer.u53(this.nextOutboxNumber);
-    writer.u16(0); // Reserved.
+    writer.u16(this.deleted ? REMNANT_FLAG : 0);
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
@@ -241,7 +247,9 @@ export function decodeQueue(
   queue.delayed = reader.u48();
   queue.outbox = reader.u48();
   queue.nextOutboxNumber = reader.u53();
-  if (reader.u16() !== 0) return undefined;
+  const flags = reader.u16();
+  queue.deleted = flags === REMNANT_FLAG && queue.outbox > 0 && queue.outbox === queue.stored;
+  if (flags !== 0 && !queue.deleted) return undefined;
   if ((version === FIFO_QUEUE_UNIT_VERSION) !== (queue.attributes.fifo !== undefined)) {
     return undefined;
   }

@@ -238,7 +238,7 @@ describe("a move task to another Raft group", () => {
 
   it("the task pauses at 2,048 messages in the outbox, without asking for an entry all the time", () => {
     const source = step(step(step(moving(3_000))));
-    expect(countsOf(source)).toEqual([952, 2_048]);
+    expect(outboxOf(source)).toHaveLength(2_048);
     expect(source.machine.nextDue()).toBe(source.timeMs + 100);
   });
 
@@ -246,7 +246,7 @@ describe("a move task to another Raft group", () => {
     const source = moving(3);
     shipped(source, 1, 1, 2);
     source.run([{ op: "cancelMove", queue: SOURCE, task: 1 }]);
-    expect(countsOf(source)).toEqual([1, 2]);
+    expect([countsOf(source), outboxOf(source).length]).toEqual([[3, 0], 2]);
     source.run([start(2), { op: "cancelMove", queue: SOURCE, task: 2 }]);
     source.run([settle(1, stored, omitted)]);
     expect(countsOf(source)).toEqual([2, 0]);

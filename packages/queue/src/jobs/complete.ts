@@ -2,13 +2,16 @@
  * Applies `complete`, which acknowledges a message and sends its follow-up messages in one step. A follow-up for a
  * queue that this step cannot reach is stored in the outbox of the acknowledged message's queue, from where the courier
  * delivers it exactly once.
+ *
+ * A rejection makes finished work run again, so from feature level 6 the state of a target never causes one. Follow-up
+ * messages may exceed its maximum length, and wait in the outbox while it is at a hard limit.
  */
 import { type Completion, readComplete } from "../commands/job-commands.ts";
 import { copyOptions } from "../commands/message-options.ts";
 import { SETTLED, type StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { queueId, sequence } from "../ids.ts";
-import { OUTBOX_FOLLOW_UPS_MAX } from "../limits.ts";
+import { OUTBOX_FOLLOW_UPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../operations/call.ts";
 import { checkLease, hasLeaseEnded } from "../operations/settle.ts";
 import { linkLast } from "../order/fifo.ts";
@@ -20,6 +23,9 @@ import { attachJob, type Located, locate, storeResult } from "./job-index.ts";
 import { append, exceedsHardLimits, exceedsLength, storeMessage } from "./store-message.ts";
 
 type FollowUp = Completion["messages"][number];
+
+/** A follow-up message, and its queue if this step stores it there. Otherwise it goes through the outbox. */
+type Routed = FollowUp & { readonly local: QueueState | undefined };
 
 /** Applies `complete`. */
 export function applyComplete(core: Core, call: Call): void {
@@ -38,13 +44,13 @@ export function applyComplete(core: Core, call: Call): void {
     finishJob(core, call, "stale");
     return;
   }
-  const { messages } = completion;
+  const messages = route(core, queue, completion.messages);
   if (rejectIfUnstorable(core, call, queue, messages)) return;
   core.touch(queue);
   core.touch(page);
   // In a FIFO queue, the messages in the outbox need the group of the acknowledged message to still exist.
   const shipped = messages.map((message) =>
-    localTarget(core, message) === undefined ? addToOutbox(core, found, message) : undefined,
+    message.local === undefined ? addToOutbox(core, found, message) : undefined,
   );
   detach(core, page, slot);
   storeResult(core, found, "done", completion.result);
@@ -53,10 +59,30 @@ export function applyComplete(core: Core, call: Call): void {
   finishJob(core, call, "completed", stored);
 }
 
-/** Returns the queue of a follow-up message if it is in this Raft group and has not been partitioned. */
-function localTarget(core: Core, { target }: FollowUp): QueueState | undefined {
-  const queue = core.queues.get(target);
-  return queue?.sealedAtMs === undefined ? queue : undefined;
+/** All messages for one target take the same route, so that they stay in order. */
+function route(core: Core, source: QueueState, messages: readonly FollowUp[]): readonly Routed[] {
+  const locals = new Map<number, QueueState | undefined>();
+  return messages.map((message) => {
+    const { target } = message;
+    if (!locals.has(target)) locals.set(target, localTarget(core, source, target, messages));
+    return { local: locals.get(target), ...message };
+  });
+}
+
+/** Returns a target if it is in this Raft group, has not been partitioned, and can store its messages now. */
+function localTarget(
+  core: Core,
+  source: QueueState,
+  id: number,
+  messages: readonly FollowUp[],
+): QueueState | undefined {
+  const queue = core.queues.get(id);
+  if (queue === undefined || queue.sealedAtMs !== undefined) return undefined;
+  if (core.level < UNIFORM_LEVEL) return queue;
+  // The messages must not overtake those that have had to wait.
+  if (source.lanes?.has(id) === true) return undefined;
+  const own = messages.filter(({ target }) => target === id);
+  return exceedsHardLimits(queue, own) ? undefined : queue;
 }
 
 /** Rejects the command unless all of its messages can be stored, and returns whether it did. */
@@ -64,10 +90,10 @@ function rejectIfUnstorable(
   core: Core,
   call: Call,
   source: QueueState,
-  messages: readonly FollowUp[],
+  messages: readonly Routed[],
 ): boolean {
-  for (const target of new Set(messages.map((message) => localTarget(core, message)))) {
-    const own = messages.filter((message) => localTarget(core, message) === target);
+  for (const target of new Set(messages.map(({ local }) => local))) {
+    const own = messages.filter(({ local }) => local === target);
     const waiting = (source.jobs?.waitingFollowUps ?? 0) + own.length;
     if (target ? exceedsHardLimits(target, own) : waiting > OUTBOX_FOLLOW_UPS_MAX) {
       reject(core, call, "limit-reached");
@@ -78,7 +104,7 @@ function rejectIfUnstorable(
       reject(core, call, "wrong-kind");
       return true;
     }
-    if (exceedsLength(core, target, own, target === source ? 1 : 0)) {
+    if (core.level < UNIFORM_LEVEL && exceedsLength(core, target, own, target === source ? 1 : 0)) {
       rejectAsFull(core, call, target, own.length);
       return true;
     }
@@ -100,8 +126,8 @@ function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): Stor
   return { queueId: queue.id, sequence: sequence(page.firstSequence + slot) };
 }
 
-function storeLocally(core: Core, message: FollowUp): StoredMessage[] {
-  const target = localTarget(core, message);
+function storeLocally(core: Core, message: Routed): StoredMessage[] {
+  const target = message.local;
   if (target === undefined) return [];
   core.touch(target);
   const stored = storeMessage(core, target, message);

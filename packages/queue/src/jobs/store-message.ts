@@ -70,7 +70,7 @@ export function exceedsLength(
   messages: readonly Pick<NewMessage, "options">[],
   freed = 0,
 ): boolean {
-  const room = queue.room + freed;
+  const room = core.roomIn(queue) + freed;
   if (messages.length <= room) return false;
   const added = new Set<unknown>();
   for (const [position, { options }] of messages.entries()) {

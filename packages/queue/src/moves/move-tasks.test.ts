@@ -28,6 +28,7 @@ function taskOf(changes: Partial<MoveTask> = {}): MoveTask {
     failure: "none",
     steppedAt: 1_200,
     credit: 300,
+    window: 2_048,
     ...changes,
   };
 }

@@ -13,12 +13,17 @@ import {
   MOVE_SHARES_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
+  OUTBOX_MOVES_MAX,
 } from "../limits.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
 
 const MOVES_UNIT_VERSION = 1;
 /** The unit version in which each task ends with its number of shares. */
 const SHARED_UNIT_VERSION = 2;
+/** The unit version in which each task ends with its number of shares and its window. */
+const WINDOW_UNIT_VERSION = 3;
+/** The time between two offers to a full destination. Each offer writes one body to the destination's log. */
+const FULL_DESTINATION_STEP_MS = 500;
 /** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
 /**
@@ -70,6 +75,12 @@ export interface MoveTask {
   steppedAt: number;
   /** The unused allowance of the rate limiter. See `CREDIT_PER_MESSAGE`. */
   credit: number;
+  /**
+   * How many messages the task may have in the outbox, where consumers cannot receive them. It is `OUTBOX_MOVES_MAX`
+   * until a destination is full. It then drops to the number that the last shipment stored, and grows by one with each
+   * moved message. While it is 0, the task occasionally offers a single message.
+   */
+  window: number;
 }
 
 /** The tasks of one queue, oldest first. */
@@ -95,9 +106,15 @@ export class MoveTasks extends TrackedUnit {
     return this.tasks.find((task) => task.id.every((byte, i) => byte === id[i]));
   }
 
+  /** The oldest unit version that can hold the tasks. */
+  get unitVersion(): number {
+    if (this.tasks.some(({ window }) => window < OUTBOX_MOVES_MAX)) return WINDOW_UNIT_VERSION;
+    return this.tasks.some(({ shares }) => shares > 1) ? SHARED_UNIT_VERSION : MOVES_UNIT_VERSION;
+  }
+
   encode(writer: ByteWriter): void {
-    const hasShares = this.tasks.some(({ shares }) => shares > 1);
-    writer.u8(hasShares ? SHARED_UNIT_VERSION : MOVES_UNIT_VERSION);
+    const version = this.unitVersion;
+    writer.u8(version);
     writer.u8(this.tasks.length);
     for (const task of this.tasks) {
       writer.raw(task.id);
@@ -112,7 +129,8 @@ export class MoveTasks extends TrackedUnit {
       writer.u8(MOVE_FAILURES.indexOf(task.failure));
       writer.u48(task.steppedAt);
       writer.u32(task.credit);
-      if (hasShares) writer.u16(task.shares);
+      if (version >= SHARED_UNIT_VERSION) writer.u16(task.shares);
+      if (version >= WINDOW_UNIT_VERSION) writer.u16(task.window);
     }
   }
 }
@@ -134,12 +152,13 @@ export function creditMax(task: MoveTask): number {
 
 /** Returns the cluster time of a running task's next step. */
 export function nextStepOf(task: MoveTask): number {
+  if (task.window === 0) return task.steppedAt + FULL_DESTINATION_STEP_MS;
   if (task.credit >= CREDIT_PER_MESSAGE) return task.steppedAt;
   const wait = Math.ceil(((CREDIT_PER_MESSAGE - task.credit) * task.shares) / rateOf(task));
   return task.steppedAt + Math.max(MOVE_STEP_MS, wait);
 }
 
-function decodeTask(reader: ByteReader, hasShares: boolean): MoveTask | undefined {
+function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const id = reader.raw(TASK_ID_BYTES).slice();
   const destination = reader.u48();
   const perSecond = reader.u32();
@@ -152,13 +171,15 @@ function decodeTask(reader: ByteReader, hasShares: boolean): MoveTask | undefine
   const failure = MOVE_FAILURES[reader.u8()];
   const steppedAt = reader.u48();
   const credit = reader.u32();
-  const shares = hasShares ? reader.u16() : 1;
+  const shares = version >= SHARED_UNIT_VERSION ? reader.u16() : 1;
+  const window = version >= WINDOW_UNIT_VERSION ? reader.u16() : OUTBOX_MOVES_MAX;
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
-  const task = { ...settings, moved, status, failure, steppedAt, credit };
+  const task = { ...settings, moved, status, failure, steppedAt, credit, window };
   const isValid =
     destination < ID_END &&
     perSecond <= MOVE_RATE_MAX &&
+    window <= OUTBOX_MOVES_MAX &&
     shares >= 1 &&
     shares <= MOVE_SHARES_MAX &&
     startedAt <= steppedAt &&
@@ -244,17 +265,15 @@ export class MoveTaskTable {
   /** Loads a queue's tasks from their checkpoint unit. Returns false if the unit is malformed. */
   load(source: number, reader: ByteReader): boolean {
     const version = reader.u8();
-    const hasShares = version === SHARED_UNIT_VERSION;
-    if (version !== MOVES_UNIT_VERSION && !hasShares) return false;
     const tasks = new MoveTasks(source);
     const count = reader.u8();
     if (count < 1 || count > MOVE_TASKS_MAX) return false;
     for (let i = 0; i < count; i++) {
-      const task = decodeTask(reader, hasShares);
+      const task = decodeTask(reader, version);
       if (task === undefined) return false;
       tasks.tasks.push(task);
     }
-    if (hasShares !== tasks.tasks.some(({ shares }) => shares > 1)) return false;
+    if (version !== tasks.unitVersion) return false;
     tasks.saved = true;
     this.#bySource.set(source, tasks);
     if (tasks.running !== undefined) this.#addRunning(tasks);

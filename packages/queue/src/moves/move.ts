@@ -79,6 +79,7 @@ export function applyStartMove(core: Core, call: Call): void {
     failure: "none",
     steppedAt: core.now,
     credit: 0,
+    window: OUTBOX_MOVES_MAX,
   };
   core.moves.start(source.id, task);
   hashTaskStatus(core, source.id, "running");
@@ -161,7 +162,7 @@ function stepTask(
       return left;
     }
     if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
-    if (source.outboxMoves >= OUTBOX_MOVES_MAX || isDestinationFull(core, task, next)) {
+    if (source.outboxMoves >= Math.max(1, task.window) || isDestinationFull(core, task, next)) {
       waitOneStep(task);
       return left;
     }
@@ -195,7 +196,24 @@ export function countArrivedMove(core: Core, item: ShippedItem): void {
   const found = taskOf(core, item);
   if (found === undefined) return;
   core.moves.touch(found.tasks);
-  found.task.moved += 1;
+  countMoved(found.task);
+}
+
+/**
+ * Reacts to a destination in another Raft group that became full after it had stored `stored` messages of a shipment.
+ * The other messages wait in their queue, as they do for a destination in this group.
+ */
+export function waitForRoom(core: Core, sourceId: number, stored: number): void {
+  const [source, tasks] = [core.queues.get(sourceId), core.moves.of(sourceId)];
+  if (source === undefined || tasks?.running === undefined) return;
+  core.moves.touch(tasks);
+  tasks.running.window = stored;
+  returnWaitingMoves(core, source);
+}
+
+function countMoved(task: MoveTask): void {
+  task.moved += 1;
+  task.window = Math.min(task.window + 1, OUTBOX_MOVES_MAX);
 }
 
 /** Fails the task of a message whose destination in another Raft group has refused it. */
@@ -294,7 +312,8 @@ function destinationOf(task: MoveTask, { page, slot }: Found): number {
 
 /** Whether the message's destination is in this Raft group and has reached its maximum length. */
 function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean {
-  return (core.queues.get(destinationOf(task, message))?.room ?? 1) <= 0;
+  const destination = core.queues.get(destinationOf(task, message));
+  return destination !== undefined && core.roomIn(destination) <= 0;
 }
 
 /** Moves one message, or puts it in the outbox. Returns the reason if it cannot be moved. */
@@ -317,7 +336,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
     putOutbox(core, { page, slot }, destination, "move");
     return undefined;
   }
-  task.moved += 1;
+  countMoved(task);
   moveAsNew(core, { page, slot }, target);
   return undefined;
 }

@@ -39,11 +39,12 @@ export function viewStats({ queues }: Core): QueueStats[] {
 }
 
 function statsOf(queue: QueueState): QueueStats {
-  const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
+  const { id, name, inFlight, delayed, nextSequence, nextToken, stored } = queue;
+  const available = queue.reportedAvailable;
   const first = queue.partition?.firstNumber ?? 1;
   // Follow-up messages for other queues only pass through the outbox.
   const taken = nextSequence - first - (queue.jobs?.followUps ?? 0);
-  const removed = taken - stored + (queue.jobs?.waitingFollowUps ?? 0);
+  const removed = taken - stored + queue.inTransit;
   const counts = { taken, granted: nextToken - first, removed };
   const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
   const stats: QueueStats = { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };

@@ -15,13 +15,13 @@ export interface QueueView extends FairnessView {
   /** In wall-clock ms, like `modifiedAtMs`. */
   readonly createdAtMs: number;
   readonly modifiedAtMs: number;
-  /** The number of messages that are ready to be received. */
+  /** The number of messages that are ready to be received, or that a move task is offering to their destination. */
   readonly available: number;
   /** The number of leased messages. */
   readonly inFlight: number;
   /** The number of messages whose delay has not ended. */
   readonly delayed: number;
-  /** The number of messages in transit to a dead-letter queue in another Raft group. */
+  /** The number of dead letters, retries and follow-up messages that are in transit to other queues. */
   readonly outbox: number;
   /** Set if the counts are incomplete: for a sealed partition, and for group 0's record of a partitioned queue. */
   readonly isSealed?: true;
@@ -43,10 +43,10 @@ export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
     tags,
     createdAtMs: queue.createdAtMs,
     modifiedAtMs,
-    available: queue.available,
+    available: queue.reportedAvailable,
     inFlight: queue.inFlight,
     delayed: queue.delayed,
-    outbox: queue.outbox,
+    outbox: queue.inTransit,
     ...viewFairness(queue),
     ...(queue.sealedAtMs !== undefined && { isSealed: true }),
   };

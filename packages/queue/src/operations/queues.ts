@@ -17,6 +17,7 @@ import {
   decodeAllAttributes,
   decodeAttributes,
   decodeTexts,
+  withJobs,
 } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
@@ -32,7 +33,7 @@ import { newGeneration } from "../partitions/new-generation.ts";
 import { readCandidates, readPartitionCount } from "../partitions/partition-commands.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
 import { jobsOf, QueueState } from "../queue.ts";
-import { clearOutbox } from "../transfer/outbox.ts";
+import { keepSurvivors, purgeLanes } from "../transfer/purge-survivors.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 
 /** Adds an administrative command to the chain hash. */
@@ -60,7 +61,7 @@ export function applyCreate(core: Core, call: Call): void {
     finish(call, false);
     return;
   }
-  if (core.deletedQueues.includes(id)) {
+  if (core.deletedQueues.includes(id) || core.remnants.has(id)) {
     reject(core, call, "queue-deleted");
     return;
   }
@@ -179,7 +180,7 @@ export function deleteQueue(core: Core, queue: QueueState): void {
   core.rememberDeleted(queue.id);
 }
 
-/** Removes a queue and its messages from this Raft group. */
+/** Removes a queue and its messages from this Raft group. If some are in transit, the queue stays as a remnant. */
 export function discardQueue(core: Core, queue: QueueState): void {
   core.touch(queue);
   removeAllMessages(core, queue);
@@ -187,6 +188,28 @@ export function discardQueue(core: Core, queue: QueueState): void {
   queue.deleted = true;
   core.wake(queue);
   core.removeQueue(queue);
+  if (queue.outbox === 0) core.units.remove(queue);
+  else keepRemnant(core, queue);
+}
+
+/** Of its job control state, a remnant keeps only what is derived from its messages. */
+function keepRemnant(core: Core, queue: QueueState): void {
+  core.remnants.set(queue.id, queue);
+  const former = queue.jobs;
+  if (former === undefined) return;
+  queue.attributes = withJobs(queue.attributes, undefined);
+  queue.jobs = undefined;
+  const jobs = jobsOf(core, queue);
+  jobs.isPrioritized = former.isPrioritized;
+  jobs.waitingFollowUps = former.waitingFollowUps;
+  jobs.histories = former.histories;
+}
+
+/** Removes a remnant once its last message has left. It does nothing to any other queue. */
+export function removeIfDrained(core: Core, queue: QueueState): void {
+  if (!queue.deleted || queue.outbox > 0) return;
+  removeAllMessages(core, queue);
+  core.remnants.delete(queue.id);
   core.units.remove(queue);
 }
 
@@ -209,9 +232,17 @@ export function applyPurge(core: Core, call: Call): void {
   finish(call, had);
 }
 
-/** Removes all messages from the queue immediately. Their memory is freed incrementally by later sweeps. */
+/**
+ * Removes all messages from the queue immediately, except those in transit. Their memory is freed incrementally by
+ * later sweeps.
+ */
 export function removeAllMessages(core: Core, queue: QueueState): void {
-  for (const page of queue.pages.takeAll()) {
+  core.stored -= queue.stored;
+  const kept = purgeLanes(core, queue);
+  const formerGroups = queue.fifo?.groups ?? queue.fair?.tenants;
+  const pages = queue.pages.takeAll();
+  for (const page of pages) {
+    if (kept.has(page)) continue;
     page.purged = true;
     core.units.remove(page);
     core.purgedPages.push(page);
@@ -226,13 +257,12 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.fair?.tenants.drop();
   queue.fair = undefined;
   clearJobIndexes(core, queue);
-  core.stored -= queue.stored;
-  clearOutbox(core, queue);
   queue.available = 0;
   queue.inFlight = 0;
   queue.delayed = 0;
   queue.recent = undefined;
   queue.oldestSecond = Number.POSITIVE_INFINITY;
+  for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups);
 }
 
 /** Applies `reserveQueue`. If the name already has a catalogue entry, the outcome describes that entry. */

@@ -41,7 +41,8 @@ export function applySendFifo(core: Core, call: Call): void {
     reject(core, call, "limit-reached");
     return;
   }
-  if (count > queue.room && countNew(core, call, queue, count) > Math.max(0, queue.room)) {
+  const room = core.roomIn(queue);
+  if (count > room && countNew(core, call, queue, count) > Math.max(0, room)) {
     rejectAsFull(core, call, queue, count);
     return;
   }

@@ -31,7 +31,7 @@ export function applySend(core: Core, call: Call): void {
     return;
   }
   const count = call.u16();
-  if (count > queue.room) {
+  if (count > core.roomIn(queue)) {
     rejectAsFull(core, call, queue, count);
     return;
   }

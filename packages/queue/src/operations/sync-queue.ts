@@ -72,6 +72,7 @@ function retire(core: Core, call: Call, createdBelow: number): void {
 
 /** The list of deleted queues is bounded, and `createdBelow` covers the ids that have left it. */
 function wasDeleted(core: Core, id: QueueId): boolean {
+  if (core.remnants.has(id)) return true;
   return core.group === 0 || id < core.createdBelow || core.deletedQueues.includes(id);
 }
 

@@ -87,5 +87,5 @@ export function noisyTenants(queue: QueueState): number[] {
 export function viewFairness(queue: QueueState): FairnessView {
   const noisy = noisyTenants(queue);
   const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
-  return { noisyGroups: noisy.length, availableQuiet: queue.available - ready };
+  return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };
 }

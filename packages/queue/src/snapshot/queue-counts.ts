@@ -13,6 +13,8 @@ import { UNIT_KIND, UnitTracker } from "./units.ts";
 export interface QueueCounts {
   readonly name: string;
   readonly messages: number;
+  /** Set for a deleted queue that still has messages in transit. */
+  readonly isRemnant?: true;
 }
 
 /** Whether the unit with this key is a queue unit, which `readQueueCounts` can read. */
@@ -25,5 +27,6 @@ export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | u
   const id = Math.floor(key / 8) as QueueId;
   const deps = { units: new UnitTracker(), takeUnit: () => 1, jobs: new GroupJobs() };
   const queue = decodeQueue(id, new ByteReader(bytes), deps);
-  return queue === undefined ? undefined : { name: queue.name, messages: queue.stored };
+  if (queue === undefined) return undefined;
+  return { name: queue.name, messages: queue.stored, ...(queue.deleted && { isRemnant: true }) };
 }

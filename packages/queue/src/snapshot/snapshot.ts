@@ -250,7 +250,8 @@ export class CheckpointLoader {
     }
     for (const [id, queue] of this.#queues) {
       queue.saved = true;
-      core.addQueue(queue);
+      if (queue.deleted) core.remnants.set(id, queue);
+      else core.addQueue(queue);
       const pages = (this.#pages.get(id) ?? []).sort((a, b) => a.firstSequence - b.firstSequence);
       let end = 1;
       for (const page of pages) {

@@ -30,6 +30,13 @@ export class OutboxLane {
     this.#sequences.push(sequence);
   }
 
+  /** Removes every message for which `isKept` returns false, and returns the new length. */
+  retain(isKept: (sequence: number) => boolean): number {
+    this.#sequences = this.#sequences.slice(this.#head).filter(isKept);
+    this.#head = 0;
+    return this.length;
+  }
+
   /** Removes a message. The cost grows with its position, which is 0 unless earlier messages are held back. */
   remove(sequence: number): void {
     const sequences = this.#sequences;

@@ -1,10 +1,10 @@
 /**
  * The transitions into and out of a queue's outbox, where a message waits until a queue in another Raft group has
- * stored it. An outbox message counts towards its source queue, but cannot be received and does not expire.
+ * stored it. An outbox message is stored in its source queue, but cannot be received and does not expire.
  *
  * The message's slot holds everything that is replicated. Its token is its number in the outbox, its deadline is the
  * time at which it entered, and its lease duration is a tag: the index of its purpose times 2, plus 1 once it is
- * shipped.
+ * shipped, plus 256 once it has survived a purge.
  */
 
 import { must } from "@kqueuey/base";
@@ -20,6 +20,7 @@ import { OutboxLane } from "./outbox-lane.ts";
 import { PURPOSES, type Purpose } from "./transfer-state.ts";
 
 const SHIPPED = 1;
+const SURVIVOR = 256;
 
 /** The location of a message. */
 export interface Slot {
@@ -73,7 +74,7 @@ export function linkToLane(core: Core, message: Slot): void {
 
 /** Returns the item's message if it is in the outbox and addressed to the item's target. */
 export function findInOutbox(core: Core, item: OutboxItem): Slot | undefined {
-  const page = core.queues.get(item.queue)?.find(item.sequence);
+  const page = core.outboxOwner(item.queue)?.find(item.sequence);
   if (page === undefined) return undefined;
   const slot = item.sequence - page.firstSequence;
   const isThere = page.state(slot) === STATE.outbox && page.targetQueue(slot) === item.target;
@@ -91,7 +92,7 @@ export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Slot> {
 
 /** Returns why the message is in the outbox, or undefined if its tag is invalid. */
 export function purposeOf({ page, slot }: Slot): Purpose | undefined {
-  return PURPOSES[page.leaseMs(slot) >>> 1];
+  return PURPOSES[(page.leaseMs(slot) & ~SURVIVOR) >>> 1];
 }
 
 /** Whether the outbox message is part of a shipment in flight, so that its target may already have it. */
@@ -103,6 +104,16 @@ export function isShipped({ page, slot }: Slot): boolean {
 export function setShipped(core: Core, { page, slot }: Slot, shipped: boolean): void {
   core.touch(page);
   page.setLeaseMs(slot, (page.leaseMs(slot) & ~SHIPPED) | (shipped ? SHIPPED : 0));
+}
+
+/** Whether the message's queue was purged or deleted after the message had left it. It can then never return. */
+export function isSurvivor({ page, slot }: Slot): boolean {
+  return (page.leaseMs(slot) & SURVIVOR) !== 0;
+}
+
+/** Records that an outbox message has survived a purge. The caller must have touched the page. */
+export function markSurvivor({ page, slot }: Slot): void {
+  page.setLeaseMs(slot, page.leaseMs(slot) | SURVIVOR);
 }
 
 /** Deletes an outbox message. */
@@ -140,12 +151,10 @@ export function returnWaitingMoves(core: Core, queue: QueueState): void {
   for (const message of waiting) returnToQueue(core, message, returned);
 }
 
-/** Empties the outbox of a queue whose messages are all being removed. Shipments in flight keep their items. */
-export function clearOutbox(core: Core, queue: QueueState): void {
-  for (const lane of queue.lanes?.values() ?? []) core.transfers.lanes.delete(lane);
-  queue.lanes = undefined;
-  queue.outbox = 0;
-  queue.outboxMoves = 0;
+/** Removes a lane whose messages have all left the outbox. Shipments in flight keep their items. */
+export function closeLane(core: Core, queue: QueueState, lane: OutboxLane): void {
+  queue.lanes?.delete(lane.target);
+  core.transfers.lanes.delete(lane);
 }
 
 function leaveOutbox(core: Core, message: Slot): void {
@@ -161,7 +170,5 @@ function leaveOutbox(core: Core, message: Slot): void {
   lane.remove(sequence);
   queue.outbox -= 1;
   if (purposeOf(message) === "move") queue.outboxMoves -= 1;
-  if (lane.length > 0) return;
-  queue.lanes?.delete(lane.target);
-  core.transfers.lanes.delete(lane);
+  if (lane.length === 0) closeLane(core, queue, lane);
 }

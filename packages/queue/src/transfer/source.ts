@@ -7,12 +7,15 @@ import { must } from "@kqueuey/base";
 import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
 import { countEvent } from "../jobs/job-events.ts";
-import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
+import { countArrivedMove, failRefusedMove, waitForRoom } from "../moves/move.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
+import { removeIfDrained } from "../operations/queues.ts";
 import {
   deleteFromOutbox,
   findInOutbox,
   isShipped,
+  isSurvivor,
   purposeOf,
   type Returned,
   returnToQueue,
@@ -58,7 +61,20 @@ export function applySettleShipment(core: Core, call: Call): void {
     core.chain.mix(result);
     settle(core, item, result, returned);
   }
+  if (core.level >= UNIFORM_LEVEL) slowRefusedTasks(core, stream.items, results);
   finish(call, true);
+}
+
+/** Tells each move task that has found its destination full how many of its messages the shipment has stored. */
+function slowRefusedTasks(core: Core, items: readonly ShippedItem[], results: Uint8Array): void {
+  if (!results.includes(DELIVERY.queueFull)) return;
+  const sourcesWith = (result: number): number[] =>
+    items.flatMap(({ queue, purpose }, i) =>
+      purpose === "move" && results[i] === result ? queue : [],
+    );
+  const stored = sourcesWith(DELIVERY.stored);
+  for (const source of new Set(sourcesWith(DELIVERY.queueFull)))
+    waitForRoom(core, source, stored.filter((each) => each === source).length);
 }
 
 /** Applies `recall`. A shipped message is skipped, because its target may already have stored it. */
@@ -71,7 +87,7 @@ export function applyRecall(core: Core, call: Call): void {
     const isWaiting = message !== undefined && !isShipped(message);
     if (!isWaiting) continue;
     changed = true;
-    if (reason === "discarded") deleteFromOutbox(core, message);
+    if (reason === "discarded") remove(core, message);
     else settle(core, describe(message), DELIVERY.noQueue, returned);
   }
   finish(call, changed);
@@ -92,7 +108,7 @@ function describe(message: Slot): ShippedItem {
 function settle(core: Core, item: ShippedItem, result: number, returned: Returned): void {
   const message = findInOutbox(core, item);
   if (result === DELIVERY.stored) {
-    if (message !== undefined) deleteFromOutbox(core, message);
+    if (message !== undefined) remove(core, message);
     if (item.purpose === "move") countArrivedMove(core, item);
     return;
   }
@@ -101,16 +117,21 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
     setShipped(core, message, false);
     return;
   }
-  // A follow-up message does not belong in the queue whose outbox holds it.
-  if (item.purpose === "follow-up") {
-    countEvent(message.page.queue, "undeliverable");
-    deleteFromOutbox(core, message);
+  // A follow-up message does not belong in the queue whose outbox holds it, and a survivor would have been purged there.
+  if (item.purpose === "follow-up" || isSurvivor(message)) {
+    if (item.purpose === "follow-up") countEvent(message.page.queue, "undeliverable");
+    remove(core, message);
     return;
   }
   returnToQueue(core, message, returned);
   // Without one of these two steps, the message would go straight back into the outbox.
   if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
   else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item);
+}
+
+function remove(core: Core, message: Slot): void {
+  deleteFromOutbox(core, message);
+  removeIfDrained(core, message.page.queue);
 }
 
 function isPostponed(result: number): boolean {
@@ -125,6 +146,7 @@ function isReturned(core: Core, item: ShippedItem, result: number): boolean {
     case "follow-up":
       return result === DELIVERY.noQueue;
     case "move":
+      if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;
       return !isPostponed(result) || core.moves.of(item.queue)?.running === undefined;
   }
 }

@@ -49,7 +49,7 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   const followUp = envelope.job?.followUp;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
-  if (isOfMoveTask && queue.room <= 0) return DELIVERY.queueFull;
+  if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
   // The level of this group follows that of group 0, and may not have done so yet.
   if (usesJobFields(envelope)) raiseLevel(core, JOBS_LEVEL);
   core.touch(queue);

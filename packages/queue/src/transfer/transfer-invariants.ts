@@ -1,7 +1,7 @@
 /** Checks that the outbox lanes and the shipments in flight agree with the message slots. */
 import type { Core } from "../core.ts";
 import type { QueueState } from "../queue.ts";
-import { findInOutbox, isShipped, purposeOf } from "./outbox.ts";
+import { findInOutbox, isShipped, isSurvivor, purposeOf } from "./outbox.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkTransfers(core: Core): string | undefined {
@@ -14,7 +14,7 @@ export function checkTransfers(core: Core): string | undefined {
     if (message !== undefined) shipped.add(key);
   }
   let lanes = 0;
-  for (const queue of core.queues.values()) {
+  for (const queue of [...core.queues.values(), ...core.remnants.values()]) {
     const found = checkOutbox(core, queue, shipped);
     if (found !== undefined) return `queue ${queue.id}: ${found}`;
     lanes += queue.lanes?.size ?? 0;
@@ -48,6 +48,8 @@ function checkOutbox(
         return `message ${sequence} has no purpose or no target`;
       if (isShipped(message) !== shipped.has(`${queue.id}/${sequence}`))
         return `message ${sequence} disagrees with the shipments in flight`;
+      if (isSurvivor(message) ? purpose === "move" : queue.deleted)
+        return `message ${sequence} should have been purged`;
       if (purpose === "move") moves += 1;
     }
     count += lane.length;

@@ -5,7 +5,7 @@ import { COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import { type Envelope, type OutboxItem, readShipmentId } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
-import { queueId } from "../ids.ts";
+import { type QueueId, queueId } from "../ids.ts";
 import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { Partition } from "../partitions/partition.ts";
@@ -72,9 +72,22 @@ export class TransferView {
 
   /** Yields the messages of a lane in the order in which they entered the outbox. */
   *messages({ source, target }: Lane): Iterable<OutboxMessage> {
-    const lane = this.#core.queues.get(source)?.lanes?.get(target);
+    const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
     if (lane === undefined) return;
     for (const message of messagesOf(this.#core, lane)) yield this.#view(message);
+  }
+
+  /** Lists the deleted queues that still have messages in transit, in no particular order. */
+  remnants(): readonly {
+    readonly id: QueueId;
+    readonly name: string;
+    readonly messages: number;
+  }[] {
+    return [...this.#core.remnants.values()].map(({ id, name, outbox }) => ({
+      id,
+      name,
+      messages: outbox,
+    }));
   }
 
   /** Returns the number of the last shipment to a group, or 0. */

@@ -21,6 +21,7 @@ import {
   encodeShip,
   PARTITIONED,
   SHIPMENT_MESSAGES_MAX,
+  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
@@ -51,7 +52,7 @@ export interface CourierNode {
 export interface CourierDeps {
   readonly group: GroupId;
   readonly node: CourierNode;
-  machine(): Pick<QueueMachine, "transfers">;
+  machine(): Pick<QueueMachine, "transfers" | "level">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
@@ -280,7 +281,9 @@ export class Courier {
     // The results of an inherited shipment may belong to a copy that named other partitions.
     const offers = own?.number === number ? own.partitions : undefined;
     const shipment = this.#deps.machine().transfers.shipment(group);
-    this.#fullLanes.record(shipment, results, this.#nowMs);
+    // From feature level 6, a move task takes its refused messages back, and backs off by itself.
+    if (this.#deps.machine().level < UNIFORM_LEVEL)
+      this.#fullLanes.record(shipment, results, this.#nowMs);
     for (const [position, message] of shipment.entries()) {
       if (message === undefined || results[position] === DELIVERY.stored) continue;
       if (results[position] === DELIVERY.queueFull) continue;

@@ -199,6 +199,8 @@ export class DirectoryVerifier {
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
+    for (const { id, name, messages } of machine.transfers.remnants())
+      queues.push({ name: `${name} (deleted)`, messages, damaged: damaged.get(id) ?? 0 });
     this.#replicas.push({
       directory: {
         storage,

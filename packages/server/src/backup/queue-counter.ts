@@ -20,7 +20,7 @@ export class QueueCounter {
 
   /** The partitions of a queue have its name, and count as one queue. */
   get queueCount(): number {
-    return new Set(this.queues.map(({ name }) => name)).size;
+    return new Set(this.queues.flatMap(({ name, isRemnant }) => (isRemnant ? [] : name))).size;
   }
 
   get messages(): number {

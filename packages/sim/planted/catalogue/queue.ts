@@ -236,8 +236,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/queues.ts",
-        find: "  for (const page of queue.pages.takeAll()) {",
-        replace: "  if (queue.inFlight > 0) return;\n  for (const page of queue.pages.takeAll()) {",
+        find: "  core.stored -= queue.stored;",
+        replace: "  if (queue.inFlight > 0) return;\n  core.stored -= queue.stored;",
       },
     ],
     caughtBy: ["message-fate", "counters"],

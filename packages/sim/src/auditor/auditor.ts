@@ -76,6 +76,7 @@ const DEFAULTS: ReadonlyMap<string, number> = new Map([
 ]);
 const GROUPS_LEVEL = 3;
 const PARTITIONS_LEVEL = 4;
+const UNIFORM_LEVEL = 6;
 const NO_CHANGES: AttributeChanges = {
   numbers: new Map(),
   deadLetter: "keep",
@@ -171,7 +172,7 @@ export class Auditor {
     if (entry.kind === "commands") this.#auditCommands(entry);
     const queues: QueueAfter[] = [];
     for (const queue of touched) {
-      const counters = { ...queue.counters, ...fairnessOf(queue) };
+      const counters = { ...queue.reported, ...fairnessOf(queue) };
       const { attributes, isReceivable, grants } = queue;
       queue.states.push({
         index: entry.index,
@@ -311,6 +312,7 @@ export class Auditor {
     this.#level = level;
     this.rules.hasDataGroups ||= level >= GROUPS_LEVEL;
     this.rules.hasPartitions = level >= PARTITIONS_LEVEL;
+    this.rules.isUniform = level >= UNIFORM_LEVEL;
     return true;
   }
 

@@ -85,9 +85,9 @@ export function noisyGroupsOf(queue: Queue): Set<string> {
 
 /** Computes the number of noisy groups and of available messages outside them. */
 export function fairnessOf(queue: Queue): FairnessCounts {
-  if (!queue.hasGroups) return { noisyGroups: 0, availableQuiet: queue.counters.available };
+  if (!queue.hasGroups) return { noisyGroups: 0, availableQuiet: queue.reported.available };
   const noisy = noisyGroupsOf(queue);
-  let availableQuiet = 0;
+  let availableQuiet = queue.offered.size;
   for (const { state, group } of queue.live.values()) {
     if (state === "ready" && !noisy.has(group)) availableQuiet += 1;
   }

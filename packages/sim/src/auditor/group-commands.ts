@@ -55,6 +55,7 @@ export interface Envelope extends LocatedBody {
   readonly group: string;
   readonly failure: string;
   readonly job: ShippedJob | undefined;
+  readonly isRetry: boolean;
 }
 
 /** Identifies a shipment by the other group and its number between the two groups. */
@@ -90,6 +91,7 @@ export type GroupCommand =
 const IS_FIFO = 2;
 const HAS_GROUP = 4;
 const HAS_JOB = 8;
+const IS_RETRY = 16;
 const KEY_BYTES = 16;
 const SYNC_FORM = { deletion: 0, partition: 2, retirement: 3 };
 const STEP_REMOVED = 2;
@@ -170,7 +172,8 @@ function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelop
     reader.skip(6);
     const ageMs = reader.u48();
     const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
-    const route = { target, originQueue, originSequence, source, isFifo: (flags & IS_FIFO) !== 0 };
+    const kind = { isFifo: (flags & IS_FIFO) !== 0, isRetry: (flags & IS_RETRY) !== 0 };
+    const route = { target, originQueue, originSequence, source, ...kind };
     const failure = reader.text();
     const job = (flags & HAS_JOB) === 0 ? undefined : readShippedJob(reader);
     envelopes.push({ ...route, count, ageMs, group, failure, job, ...readBody() });

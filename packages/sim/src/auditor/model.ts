@@ -127,6 +127,8 @@ export interface Departure {
   readonly fromMs: number;
   untilMs: number;
   state: "waiting" | "shipped" | "stored" | "returned";
+  /** True once the message has outlived a purge or the deletion of its queue, to which it then cannot return. */
+  isSurvivor?: boolean;
 }
 
 /** The status of a task, followed by the reason if it failed. */
@@ -162,6 +164,8 @@ export interface Task {
   steppedAt: number;
   /** The token-bucket balance, in thousandths of a message. */
   credit: number;
+  /** The number of messages that the task may have in the outbox. A full destination reduces it. */
+  window: number;
   readonly late: LateStep[];
 }
 
@@ -243,6 +247,8 @@ export class Queue {
   /** In a data group, the version of the queue that the group has, and the number of purges up to that version. */
   synced: { readonly version: number; readonly purges: number } | undefined;
   readonly texts: Map<string, string | undefined> = new Map();
+  /** The messages that move tasks have put in the outbox. Reads count them as available. */
+  readonly offered: Set<Message> = new Set();
   readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
   /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */
   readonly live: Map<number, Message> = new Map();
@@ -274,6 +280,11 @@ export class Queue {
     return this.attributes.numbers.get(attribute) ?? 0;
   }
 
+  /** The counters that a read returns. */
+  get reported(): QueueCounters {
+    return { ...this.counters, available: this.counters.available + this.offered.size };
+  }
+
   get nextToken(): number {
     return this.firstNumber + this.grants.length;
   }
@@ -300,12 +311,18 @@ export function isRedelivered(message: Message): boolean {
   return message.count > message.countOnArrival;
 }
 
+/** Whether the message is a dead letter, a retry or a follow-up message that is on its way to another queue. */
+export function isInTransit(message: Message): boolean {
+  return message.state === "outbox" && !message.queue.offered.has(message);
+}
+
 /** Changes the state of a message and updates the queue's counters. */
 export function setState(message: Message, state: MessageState): void {
   const { counters } = message.queue;
   count(counters, message.state, -1);
   count(counters, state, 1);
   message.state = state;
+  message.queue.offered.delete(message);
   const { fifo, fresh, redelivered } = message.queue;
   if (fifo !== undefined) fifo.groups.updateRotation(message.group);
   else if (state === "ready") (isRedelivered(message) ? redelivered : fresh).push(message);

@@ -13,6 +13,8 @@ const REMEMBERED_MAX = 10;
 /** The default rate of a task, in messages per second. */
 const DEFAULT_RATE = 10_000;
 const STEP_MS = 100;
+const FULL_DESTINATION_STEP_MS = 500;
+const WINDOW_MAX = 2_048;
 /** A task that was paused may catch up by moving faster, but only by this many ms worth of messages. */
 const SAVED_MS_MAX = 200;
 const DURATION_MS_MAX = 36 * 3_600_000;
@@ -22,6 +24,7 @@ export const LATE_MS = 5_000;
 
 /** Cluster time of the task's next step. */
 export function nextStepOf(task: Task): number {
+  if (task.window === 0) return task.steppedAt + FULL_DESTINATION_STEP_MS;
   if (task.credit >= 1_000) return task.steppedAt;
   const waitMs = Math.ceil(((1_000 - task.credit) * task.shares) / task.rate);
   return task.steppedAt + Math.max(STEP_MS, waitMs);
@@ -70,6 +73,7 @@ export class MoveTasks {
       status: "running",
       steppedAt: at.now,
       credit: 0,
+      window: WINDOW_MAX,
       late: [],
     };
     this.all.push(task);
@@ -82,7 +86,19 @@ export class MoveTasks {
   end(task: Task, status: TaskStatus, at: Moment): void {
     task.status = status;
     this.touched.add(task);
-    for (const departure of this.#inTransit(task.source)) {
+    this.#returnWaiting(task.source, at);
+  }
+
+  /** Slows the queue's running task down, after a shipment of which a full destination has stored only `stored`. */
+  waitForRoom(source: Queue, stored: number, at: Moment): void {
+    const task = this.tasks.get(source)?.find(isRunning);
+    if (task === undefined) return;
+    task.window = stored;
+    this.#returnWaiting(source, at);
+  }
+
+  #returnWaiting(source: Queue, at: Moment): void {
+    for (const departure of this.#inTransit(source)) {
       if (departure.state === "waiting") this.#rules.returnFromOutbox(departure, at);
     }
   }
@@ -90,7 +106,7 @@ export class MoveTasks {
   /** Counts a message that another Raft group has stored, even if its task has ended since. */
   countArrival(task: Task): void {
     if (this.tasks.get(task.source)?.includes(task) !== true) return;
-    task.moved += 1;
+    countMoved(task);
     this.touched.add(task);
   }
 
@@ -127,6 +143,10 @@ export class MoveTasks {
       const message = this.#rules.oldestReady(task.source);
       const isComplete = message === undefined || message.sequence >= task.horizon;
       if (!isComplete && (left === 0 || task.credit < 1_000)) return left;
+      if (!isComplete && this.#mustWait(task, message)) {
+        task.credit = 999;
+        return left;
+      }
       const status = isComplete ? "completed" : this.#move(task, message, at);
       if (status === "running") continue;
       // The task waits for another step while some of its queue's moves are in transit.
@@ -134,6 +154,13 @@ export class MoveTasks {
       else this.end(task, status, at);
       return left;
     }
+  }
+
+  /** Whether the task has filled its window, or the message's destination is in this group and full. */
+  #mustWait({ source, window, destination }: Task, message: Message): boolean {
+    if (source.offered.size >= Math.max(1, window)) return true;
+    const here = this.#rules.queues.get(destination === 0 ? message.source : destination);
+    return here !== undefined && this.#rules.roomIn(here) <= 0;
   }
 
   /** Moves the message or puts it in the outbox. Otherwise returns the status with which the task must end. */
@@ -146,7 +173,7 @@ export class MoveTasks {
       this.#rules.putInOutbox(message, { target: to, purpose: "move", task }, at);
     } else if (target !== undefined && isSameKind(target, task.source)) {
       this.#rules.moveTo(message, target, at);
-      task.moved += 1;
+      countMoved(task);
     } else {
       return "failed queue-gone";
     }
@@ -166,6 +193,11 @@ export class MoveTasks {
     const running = [...this.tasks.values()].flatMap((tasks) => tasks.filter(isRunning));
     return running.sort((a, b) => a.source.id - b.source.id);
   }
+}
+
+function countMoved(task: Task): void {
+  task.moved += 1;
+  task.window = Math.min(task.window + 1, WINDOW_MAX);
 }
 
 function isRunning(task: Task): boolean {

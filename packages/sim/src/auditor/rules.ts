@@ -13,6 +13,7 @@ import {
   type Departure,
   endLease,
   type Grant,
+  isInTransit,
   isRedelivered,
   leave,
   type Message,
@@ -82,6 +83,10 @@ export class Rules {
   hasDataGroups = false;
   /** Whether a queue that has left this group may live on in partitions. */
   hasPartitions = false;
+  /** Whether the group has feature level 6, from which results do not depend on where queues are stored. */
+  isUniform = false;
+  /** The deleted queues that had messages in transit. */
+  readonly remnants: Map<number, Queue> = new Map();
   /** The ids of the queues that were deleted. A retired partition is not among them. */
   readonly deleted: Set<number> = new Set();
   /** Every time that a message entered an outbox, in order. */
@@ -330,6 +335,15 @@ export class Rules {
     this.touched.add(message.queue);
   }
 
+  /** Returns how many more messages the queue's maximum length allows. */
+  roomIn({ attributes, live }: Queue): number {
+    const { maxMessages } = attributes.jobs;
+    if (maxMessages === Number.POSITIVE_INFINITY) return maxMessages;
+    const hasLeft = (each: Message): boolean =>
+      this.isUniform ? isInTransit(each) : each.departures[0]?.purpose === "follow-up";
+    return maxMessages - [...live.values()].filter((each) => !hasLeft(each)).length;
+  }
+
   hasDeadLetterQueue(queue: Queue): boolean {
     return this.#policyOf(queue) !== undefined;
   }
@@ -397,6 +411,7 @@ export class Rules {
     const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
     const departure: Departure = { message, history, state: "waiting", ...to, ...times };
     message.departures.push(departure);
+    if (to.purpose === "move") queue.offered.add(message);
     this.departures.push(departure);
     this.touched.add(queue);
   }
@@ -441,7 +456,14 @@ export class Rules {
   purge(queue: Queue, fate: "purged" | "deleted" | "retired", at: Moment): boolean {
     const had = queue.live.size > 0;
     queue.fifo?.clear();
-    for (const message of [...queue.live.values()]) leave(message, fate, at);
+    const keepsTransit = this.isUniform && fate !== "retired";
+    for (const message of [...queue.live.values()]) {
+      const departure =
+        keepsTransit && isInTransit(message) ? message.departures.at(-1) : undefined;
+      if (departure === undefined || departure.target === queue.publicId) leave(message, fate, at);
+      else departure.isSurvivor = true;
+    }
+    if (fate === "deleted" && queue.live.size > 0) this.remnants.set(queue.id, queue);
     queue.fresh.clear();
     queue.redelivered.clear();
     this.touched.add(queue);

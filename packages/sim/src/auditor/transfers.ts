@@ -6,7 +6,7 @@ import { messageIdOf } from "../workload/response.ts";
 import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
 import { carriedJob } from "./jobs/job-model.ts";
 import { JobStore } from "./jobs/job-store.ts";
-import type { Moment } from "./model.ts";
+import type { Moment, Queue } from "./model.ts";
 import { type Departure, leave, setState } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
 import type { Rules } from "./rules.ts";
@@ -15,6 +15,7 @@ import type { Rules } from "./rules.ts";
 const STORED = 0;
 const OMITTED = 1;
 const NO_QUEUE = 2;
+const QUEUE_FULL = 4;
 
 interface Shipment {
   readonly number: number;
@@ -69,7 +70,8 @@ export class Transfers {
 
   #waiting(items: readonly OutboxItem[]): Departure[] {
     return items.flatMap(({ queue, sequence, target }) => {
-      const departure = this.#rules.queues.get(queue)?.live.get(sequence)?.departures.at(-1);
+      const source = this.#rules.queues.get(queue) ?? this.#rules.remnants.get(queue);
+      const departure = source?.live.get(sequence)?.departures.at(-1);
       return departure?.state === "waiting" && departure.target === target ? [departure] : [];
     });
   }
@@ -87,6 +89,7 @@ export class Transfers {
       if (message !== undefined) message.isFromOtherGroup = true;
       return;
     }
+    if (envelope.source === 0 && !envelope.isRetry && this.#rules.roomIn(queue) <= 0) return;
     const arrival = {
       id,
       entry: at.index,
@@ -111,6 +114,14 @@ export class Transfers {
     shipment.departures.forEach((departure, i) => {
       this.#settle(departure, results[i] ?? OMITTED, at);
     });
+    const sourcesWith = (result: number): Queue[] =>
+      shipment.departures.flatMap(({ task }, i) =>
+        task && results[i] === result ? task.source : [],
+      );
+    for (const source of new Set(this.#rules.isUniform ? sourcesWith(QUEUE_FULL) : [])) {
+      const stored = sourcesWith(STORED).filter((each) => each === source);
+      this.#moves.waitForRoom(source, stored.length, at);
+    }
   }
 
   #settle(departure: Departure, result: number, at: Moment): void {
@@ -123,17 +134,18 @@ export class Transfers {
       this.#rules.touched.add(message.queue);
       return;
     }
+    const isPostponed = result === OMITTED || (result === QUEUE_FULL && !this.#rules.isUniform);
     const keepsWaiting =
-      result === OMITTED && (task === undefined || this.#moves.isRunningOn(message.queue));
+      isPostponed && (task === undefined || this.#moves.isRunningOn(message.queue));
     if (isPurged || keepsWaiting) return;
-    if (purpose === "follow-up") {
+    if (purpose === "follow-up" || departure.isSurvivor === true) {
       leave(message, "deleted", at);
       this.#rules.touched.add(message.queue);
       return;
     }
     this.#rules.returnFromOutbox(departure, at);
     if (purpose === "dead-letter") message.queue.goneTarget = target;
-    else if (result !== OMITTED && task?.status === "running") {
+    else if (result === NO_QUEUE && task?.status === "running") {
       this.#moves.end(task, "failed queue-gone", at);
     }
   }

@@ -33,7 +33,7 @@ export class Counters implements Checker {
     for (const { id, replica } of end.nodes) {
       if (replica.machine.appliedIndex !== this.#auditor.index) continue;
       for (const queue of this.#auditor.rules.queues.values()) {
-        this.#compare(id, replica.machine, { id: queue.id, ...queue.counters });
+        this.#compare(id, replica.machine, { id: queue.id, ...queue.reported });
       }
       for (const queue of this.#auditor.allQueues.values()) {
         if (!queue.isDeleted || replica.machine.nextSequence(queueId(queue.id)) === undefined)

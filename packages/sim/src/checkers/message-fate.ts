@@ -90,7 +90,7 @@ export class MessageFate implements Checker {
     const { machine } = replica;
     if (machine.appliedIndex !== this.#auditor.index) return;
     const live = new Map<number, number>();
-    for (const queue of this.#auditor.rules.queues.values()) {
+    for (const queue of this.#auditor.allQueues.values()) {
       for (const { entry } of queue.live.values()) live.set(entry, (live.get(entry) ?? 0) + 1);
     }
     machine.forEachLiveBody((entry, count) => {

@@ -149,7 +149,7 @@ function settle(cluster: SimCluster): string | undefined {
     if (exit !== undefined) return `node ${exit.node} exited: ${exit.reason}`;
     cancelRemovals(cluster, ids);
     why = whyUnsettled(cluster);
-    const isMoving = leadingMachines(cluster).some((machine) => messagesOf(machine, "outbox") > 0);
+    const isMoving = leadingMachines(cluster).some(({ transfers }) => !transfers.isIdle);
     if (isMoving) why ??= "messages stay in an outbox";
   }
   const broken = leadingMachines(cluster).map((machine) => machine.checkInvariants());
@@ -176,11 +176,14 @@ function leadingMachines(cluster: SimCluster): QueueMachine[] {
   return cluster.activeGroups.flatMap((group) => cluster.leadingReplica(group)?.machine ?? []);
 }
 
-function messagesOf(machine: QueueMachine, only?: "outbox"): number {
+function messagesOf(machine: QueueMachine): number {
   const views = machine.queueIds().flatMap((id) => machine.describe(id) ?? []);
-  if (only === "outbox") return sum(views.map(({ outbox }) => outbox));
   const counted = views.filter(isCounted);
-  return sum(counted.map((view) => view.available + view.inFlight + view.delayed + view.outbox));
+  const remnants = machine.transfers.remnants().filter(isCounted);
+  return sum([
+    ...counted.map((view) => view.available + view.inFlight + view.delayed + view.outbox),
+    ...remnants.map(({ messages }) => messages),
+  ]);
 }
 
 function isCounted({ name }: { readonly name: string }): boolean {

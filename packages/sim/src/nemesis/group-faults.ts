@@ -81,7 +81,7 @@ export function delayCommands(context: NemesisContext, fault: LateCommands): boo
     const machine = cluster.leadingReplica(group)?.machine;
     if (machine === undefined) return false;
     if (fault.sender === "reconciler") return machine.remoteQueues.unconfirmed.size > 0;
-    return machine.queueIds().some((id) => (machine.describe(id)?.outbox ?? 0) > 0);
+    return !machine.transfers.isIdle;
   };
   return keepTrying(context, fault.durationMs, () => {
     const group = cluster.activeGroups.find(hasWork);

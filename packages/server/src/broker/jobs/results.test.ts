@@ -130,17 +130,14 @@ describe.each([
 });
 
 describe("completing a message", () => {
-  test("a full target refuses the acknowledgement, unless the acknowledgement makes room", async () => {
+  test("follow-up messages exceed the maximum length of their queue", async () => {
     const bench = new JobBench({ nodes: 1 });
     await bench.create("q", { jobs: { maxMessages: 1 } });
     await bench.sendOne("q", "job");
     const held = await bench.receiveOne("q");
     const messages = [followUp("q", "a"), followUp("q", "b")];
-    await expect(bench.complete("q", held, { messages })).rejects.toMatchObject({
-      code: "QUEUE_FULL",
-    });
-    expect(await bench.complete("q", held, { messages: messages.slice(1) })).toBe("effective");
-    expect(await bench.texts("q")).toEqual(["b"]);
+    expect(await bench.complete("q", held, { messages })).toBe("effective");
+    expect(await bench.texts("q")).toEqual(["a", "b"]);
   });
 
   test("an invalid follow-up message or result fails the whole call and keeps the lease", async () => {

@@ -13,7 +13,7 @@ import {
   policyDelayMs,
   recordFailedAttempt,
 } from "./job-rules.ts";
-import { exceedsLength, JobStore } from "./job-store.ts";
+import { JobStore } from "./job-store.ts";
 import { holdGroup } from "./limits.ts";
 import { executeSchedule } from "./schedule-rules.ts";
 
@@ -56,7 +56,7 @@ export class JobOperations {
 
   send(queue: Queue, sends: readonly JobSend[], at: Moment): AuditedOutcome {
     if (queue.isSealed && queue.fifo === undefined) return rejected("moved");
-    if (exceedsLength(queue, sends)) return rejected("queue-full");
+    if (this.#store.exceedsLength(queue, sends)) return rejected("queue-full");
     return { kind: "sent", messageIds: sends.map((send) => this.#store.store(queue, send, at)) };
   }
 
@@ -90,10 +90,10 @@ export class JobOperations {
     if (typeof message === "string") return jobOutcome(message);
     if (queue.fifo !== undefined && isExpired(message, at)) return jobOutcome("stale");
     const { messages, result } = completion;
-    for (const { target: id } of messages) {
+    for (const { target: id } of this.#rules.isUniform ? [] : messages) {
       const target = this.#reachable(id);
       const own = messages.filter((each) => each.target === id);
-      if (target !== undefined && exceedsLength(target, own, target === queue ? 1 : 0))
+      if (target !== undefined && this.#store.exceedsLength(target, own, target === queue ? 1 : 0))
         return rejected("queue-full");
     }
     const shipped = messages.map((send) =>

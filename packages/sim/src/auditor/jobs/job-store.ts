@@ -57,6 +57,11 @@ export class JobStore {
     return message.id;
   }
 
+  /** Whether the messages would exceed the queue's maximum length, if `freed` messages leave it in the same step. */
+  exceedsLength(queue: Queue, sends: readonly SendOptions[], freed = 0): boolean {
+    return needsMoreThan(this.#rules.roomIn(queue) + freed, queue, sends);
+  }
+
   /** Appends a message that has no state yet. */
   append(queue: Queue, send: NewMessage, job: Job | undefined, at: Moment): Message {
     const arrival = {
@@ -84,10 +89,7 @@ export class JobStore {
   }
 }
 
-/** Whether the messages would exceed the queue's maximum length, if `freed` messages leave it in the same step. */
-export function exceedsLength(queue: Queue, sends: readonly SendOptions[], freed = 0): boolean {
-  const stored = [...queue.live.values()].filter((each) => !isWaitingFollowUp(each)).length;
-  const room = queue.attributes.jobs.maxMessages - stored + freed;
+function needsMoreThan(room: number, queue: Queue, sends: readonly SendOptions[]): boolean {
   // The workload never repeats a deduplication id in a queue that has a maximum length.
   const added = sends.flatMap(({ slot }, position): (number | string)[] => {
     if (slot === "") return [position];

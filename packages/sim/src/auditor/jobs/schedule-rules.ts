@@ -3,7 +3,7 @@ import type { Moment, Queue } from "../model.ts";
 import { type AuditedOutcome, jobOutcome, rejected } from "../outcome.ts";
 import type { ScheduleCommand, ScheduleDefinition } from "./job-commands.ts";
 import type { Schedule } from "./job-model.ts";
-import { exceedsLength, type JobStore } from "./job-store.ts";
+import type { JobStore } from "./job-store.ts";
 
 type Step<Name> = Extract<ScheduleCommand, { readonly step: Name }>;
 
@@ -25,7 +25,7 @@ export function executeSchedule(
   const isNext = !known.isPaused && command.tickMs === known.nextTickMs;
   if (command.version !== known.version || !(isManual || isNext))
     return rejected("not-as-expected");
-  const isFull = exceedsLength(queue, [definition.options]);
+  const isFull = store.exceedsLength(queue, [definition.options]);
   if (isManual && isFull) return rejected("queue-full");
   const isLastPresent = [...queue.live.values()].some(
     ({ id, state, isMoved }) => id === lastSent && state !== "outbox" && !isMoved,

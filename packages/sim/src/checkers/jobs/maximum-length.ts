@@ -1,6 +1,6 @@
 /**
- * Checks that a send, a tick or a follow-up message from the same Raft group never takes a queue beyond its maximum
- * length. Dead letters, retries and follow-up messages from an outbox may, and a replacement in a slot needs no room.
+ * Checks that a send or a tick never takes a queue beyond its maximum length. Dead letters, retries and follow-up
+ * messages may, a replacement in a slot needs no room, and a message in transit takes none in its source.
  */
 import type { JobCheck } from "./job-facts.ts";
 
@@ -9,6 +9,9 @@ export const maximumLength: JobCheck = {
   name: "maximum-length",
   promise: "sends never exceed the maximum length of a queue",
   *check({ queues }) {
+    const followUps = new Set(
+      queues.flatMap(({ model }) => model.jobs.followUps.map(({ body }) => body)),
+    );
     for (const { model, snapshots, arrivals } of queues) {
       for (const [at, { index, attributes, messages }] of snapshots.entries()) {
         const { maxMessages } = attributes.jobs;
@@ -17,10 +20,11 @@ export const maximumLength: JobCheck = {
         const added = arrivals.filter((arrival) => arrival.index === index);
         // The messages that may exceed the maximum can have arrived later in the same entry.
         const exempt = added.filter(
-          ({ isMoved, view }) => isMoved || (view.job?.slot ?? "") !== "",
+          ({ isMoved, view, body }) =>
+            isMoved || followUps.has(body) || (view.job?.slot ?? "") !== "",
         );
         const needsRoom = added.find((arrival) => !exempt.includes(arrival));
-        const length = messages.length - exempt.length;
+        const length = messages.filter(({ state }) => state !== "moving").length - exempt.length;
         if (needsRoom !== undefined && length > maxMessages)
           yield `at index ${index}, ${needsRoom.body} made ${model.name} hold ${length} of at most ${maxMessages} messages`;
       }

@@ -1,0 +1,221 @@
+/** Tests that purges, deletions and full targets have the same results for a target in another Raft group. */
+import { groupId } from "@kqueuey/base";
+import { describe, expect, it } from "vitest";
+import {
+  DELIVERY,
+  type OutboxMessage,
+  type QueueAttributeChanges,
+  queueId,
+  UNIFORM_LEVEL,
+} from "../src/index.ts";
+import {
+  checkpoint,
+  type Driver,
+  observableState,
+  restored,
+  resumed,
+  type UnitStore,
+} from "./driver.ts";
+import { deadLettersTo, FIFO_QUEUE, JobDriver, type TestJob } from "./job-driver.ts";
+import { arriving, deliver, recall, settle, ship } from "./transfer-commands.ts";
+
+const SOURCE = queueId(1);
+/** A queue in Raft group 7. */
+const REMOTE = 50;
+const { stored, queueFull, noQueue } = DELIVERY;
+
+function driverWith(...queues: readonly QueueAttributeChanges[]): JobDriver {
+  const driver = new JobDriver(...queues);
+  driver.run([{ op: "raise", level: UNIFORM_LEVEL }]);
+  return driver;
+}
+
+function outboxOf({ machine }: Driver): OutboxMessage[] {
+  return [...machine.transfers.messages({ source: SOURCE, target: REMOTE })];
+}
+
+/** Ships the first messages of the outbox, and logs one result for each. */
+function transfer(driver: Driver, ...results: readonly number[]): void {
+  const number = driver.machine.transfers.lastNumber(groupId(7)) + 1;
+  driver.run([ship(number, outboxOf(driver).slice(0, results.length)), settle(number, ...results)]);
+}
+
+/** Returns a level 5 machine with a dead letter, a follow-up message and a retry in transit among other messages. */
+function withMessagesInTransit(isFifo: boolean): JobDriver {
+  const driver = new JobDriver({ ...deadLettersTo(REMOTE, 1, 7), ...(isFifo && FIFO_QUEUE) });
+  const jobOf = (group: string): TestJob => ({
+    group,
+    ttlMs: 60_000,
+    keepResultMs: 60_000,
+    ...(isFifo ? { deduplicationId: group } : { priority: "high", slot: group }),
+  });
+  const send = (...groups: string[]): unknown =>
+    driver.job({ op: isFifo ? "sendFifoJobs" : "sendJobs", queue: 1, messages: groups.map(jobOf) });
+  send("leased", "dead", "done");
+  const [, dead, done] = [driver.leaseOne(), driver.leaseOne(), driver.leaseOne()];
+  driver.job({ op: "releaseJobs", queue: 1, lease: dead, failure: "broken" });
+  driver.take();
+  driver.job({ op: "complete", queue: 1, lease: done, messages: [{ target: REMOTE }] });
+  driver.run([deliver(1, arriving(1, { isFifo, group: "retried" }))]);
+  driver.job({ op: "changeMessage", queue: 1, action: "retry", message: 5 });
+  send(...Array.from({ length: 40 }, (_, i) => `ready-${i}`));
+  expect(outboxOf(driver).map(({ sequence }) => sequence)).toEqual([2, 4, 5]);
+  return driver;
+}
+
+describe.each([
+  { op: "purge", isFifo: false },
+  { op: "purge", isFifo: true },
+  { op: "delete", isFifo: false },
+  { op: "delete", isFifo: true },
+] as const)("$op of a source queue (FIFO: $isFifo)", ({ op, isFifo }) => {
+  const upgradeAndRemove = [
+    { op: "raise", level: UNIFORM_LEVEL },
+    { op, queue: 1 },
+  ] as const;
+
+  it("waiting and shipped messages in transit survive unchanged, and nothing else does", () => {
+    const driver = withMessagesInTransit(isFifo);
+    driver.run([ship(1, outboxOf(driver).slice(0, 1))]);
+    const contents = () => outboxOf(driver).map((each) => ({ ...each, orderKey: undefined }));
+    const before = contents();
+    driver.run(upgradeAndRemove);
+    expect(contents()).toEqual(before);
+    expect(driver.machine.memory().messages).toBe(3);
+    expect(driver.machine.queueIds()).toEqual(op === "purge" ? [1] : []);
+    driver.run([settle(1, stored)]);
+    transfer(driver, stored, stored);
+    expect(driver.machine.transfers.remnants()).toEqual([]);
+    expect(driver.bodies.size).toBe(0);
+  });
+
+  it("checkpoints before, during and after the transit restore the same state", () => {
+    const driver = withMessagesInTransit(isFifo);
+    const { machine } = driver;
+    const store: UnitStore = new Map();
+    const before = machine.stateHash();
+    checkpoint(machine, store, {
+      mode: "full",
+      bytes: 1,
+      between: () => driver.run(upgradeAndRemove),
+    });
+    expect(restored(store).stateHash()).toBe(before);
+    checkpoint(machine, store, { mode: "changed" });
+    const twin = resumed(driver);
+    for (let left = 3; left > 0; left--) {
+      for (const each of [driver, twin]) {
+        each.run([], each.timeMs + 40_000);
+        transfer(each, stored);
+      }
+      expect(observableState(twin, [])).toEqual(observableState(driver, []));
+      checkpoint(machine, store, { mode: "changed" });
+      expect(restored(store).stateHash()).toBe(machine.stateHash());
+    }
+  });
+
+  it("messages in transit survive the restore of a backup", () => {
+    const driver = withMessagesInTransit(isFifo);
+    driver.run(upgradeAndRemove);
+    const copy = resumed(driver);
+    copy.machine.endLeases();
+    copy.machine.markRestored("backup");
+    copy.run([]);
+    expect(outboxOf(resumed(copy))).toEqual(outboxOf(driver));
+  });
+
+  it("a message whose target is gone does not return to the emptied queue", () => {
+    const driver = withMessagesInTransit(isFifo);
+    driver.run(upgradeAndRemove);
+    transfer(driver, noQueue);
+    driver.run([recall(outboxOf(driver))]);
+    expect(driver.machine.transfers.remnants()).toEqual([]);
+    expect(driver.bodies.size).toBe(0);
+  });
+
+  it("below feature level 6, messages in transit are removed", () => {
+    const driver = withMessagesInTransit(isFifo);
+    driver.run([{ op, queue: 1 }]);
+    expect([driver.machine.transfers.isIdle, driver.bodies.size]).toEqual([true, 0]);
+  });
+});
+
+describe("a redrive to a full queue in another Raft group", () => {
+  const taskOf = ({ machine }: Driver) => machine.moveTasks(SOURCE)?.[0];
+
+  function redriving(): JobDriver {
+    const driver = driverWith({});
+    driver.send(...Array.from({ length: 10 }, () => ({})));
+    driver.run([{ op: "startMove", queue: 1, task: 1, destination: REMOTE }]);
+    driver.advance(100);
+    return driver;
+  }
+
+  it("messages count as available until the destination has stored them", () => {
+    const driver = redriving();
+    expect(outboxOf(driver)).toHaveLength(10);
+    transfer(driver, stored);
+    expect(driver.machine.describe(SOURCE)).toMatchObject({ available: 9, outbox: 0 });
+    expect(driver.machine.stats()).toMatchObject([{ available: 9, removed: 1 }]);
+  });
+
+  it("the refused and the waiting messages can be received again", () => {
+    const driver = redriving();
+    transfer(driver, stored, stored, queueFull);
+    expect(taskOf(driver)).toMatchObject({ status: "running", moved: 2 });
+    expect(driver.take()).toEqual([3, 4, 5, 6, 7, 8, 9, 10]);
+  });
+
+  it("the task offers one message after 500 ms, and speeds up once there is room", () => {
+    const first = redriving();
+    transfer(first, queueFull);
+    const driver = resumed(first);
+    const offers = [499, 1, 100, 100, 100, 100, 100].map((ms) => {
+      driver.run([], driver.timeMs + ms);
+      const offered = outboxOf(driver).map(({ sequence }) => sequence);
+      if (offered.length > 0) transfer(driver, ...offered.map(() => stored));
+      return offered;
+    });
+    expect(offers).toEqual([[], [1], [2], [3, 4], [5, 6, 7, 8], [9, 10], []]);
+    expect(taskOf(driver)).toMatchObject({ status: "completed", moved: 10 });
+  });
+
+  it.each([
+    [{ op: "purge", queue: 1 }, "completed", 0],
+    [{ op: "cancelMove", queue: 1, task: 1 }, "cancelled", 9],
+  ] as const)(
+    "%o during an offer ends the task as %s with %i messages left",
+    (command, status, left) => {
+      const driver = redriving();
+      transfer(driver, stored, queueFull);
+      driver.advance(100);
+      driver.run([ship(2, outboxOf(driver)), command, settle(2, queueFull)]);
+      driver.advance(500);
+      expect(taskOf(driver)).toMatchObject({ status, moved: 1 });
+      expect(driver.take()).toHaveLength(left);
+    },
+  );
+});
+
+describe("the maximum length", () => {
+  it("follow-up messages exceed that of a queue in the same Raft group, and that of their own queue", () => {
+    const limited = { jobs: { maxMessages: 1 } };
+    const driver = driverWith(limited, limited);
+    driver.send({});
+    const messages = [1, 1, 2, 2].map((target) => ({ target }));
+    driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });
+    expect([driver.take(9, 1), driver.take(9, 2)]).toEqual([
+      [2, 3],
+      [1, 2],
+    ]);
+    expect(driver.send({})).toMatchObject({ reason: "queue-full" });
+  });
+
+  it("a dead letter in transit takes no room in its source from feature level 6", () => {
+    const driver = new JobDriver({ jobs: { maxMessages: 1 }, ...deadLettersTo(REMOTE, 1, 7) });
+    driver.send({});
+    driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne() });
+    expect(driver.send({})).toMatchObject({ reason: "queue-full" });
+    driver.run([{ op: "raise", level: UNIFORM_LEVEL }]);
+    expect(driver.send({})).toMatchObject({ kind: "sent" });
+  });
+});
