@@ -19,7 +19,7 @@ import { runCli } from "../program.ts";
 import { ClientSpy } from "../testing/client-spy.ts";
 import { setUp } from "../testing/command-line.ts";
 import { logTail } from "./log-tail.ts";
-import { planDev } from "./plan.ts";
+import { commonFlags, planDev } from "./plan.ts";
 import {
   type DevState,
   processStart,
@@ -60,6 +60,12 @@ describe("planDev", () => {
         "--peers 1@127.0.0.1:9325=http://127.0.0.1:9324,2@127.0.0.1:9335=http://127.0.0.1:9334," +
         "3@127.0.0.1:9345=http://127.0.0.1:9344 --storage-directory /work/.kqueuey/node-2 --wal-segment-bytes 16MiB --dead-after-ms 20s --log-level info",
     );
+  });
+
+  it("--edges is passed to every node, including those that join later", () => {
+    const plan = planDev({ edges: 2, ...OPTIONS }, "/x");
+    for (const { args } of plan.nodes) expect(args.join(" ")).toContain("--edges 2");
+    expect(commonFlags(plan)).toMatchObject({ "--edges": "2" });
   });
 
   it("a plan with clashing ports is rejected, and the error names them", () => {

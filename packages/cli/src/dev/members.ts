@@ -20,13 +20,13 @@ export function joinedNodes(plan: DevPlan): readonly PlannedNode[] {
   const names = existsSync(plan.directory) ? readdirSync(plan.directory) : [];
   return names
     .filter((name) => /^node-\d+$/.test(name))
-    .flatMap((name) => joinedNode(plan.directory, name, plan.logLevel))
+    .flatMap((name) => joinedNode(plan, name))
     .filter(({ id }) => !plan.nodes.some((node) => node.id === id))
     .sort((one, other) => one.id - other.id);
 }
 
-function joinedNode(directory: string, name: string, logLevel: string): readonly PlannedNode[] {
-  const dataDirectory = join(directory, name);
+function joinedNode(plan: DevPlan, name: string): readonly PlannedNode[] {
+  const dataDirectory = join(plan.directory, name);
   const joined = readJoinedNode(dataDirectory);
   if (joined === undefined) return [];
   const { clientListen, nodeId: id, peerListen } = joined;
@@ -34,7 +34,7 @@ function joinedNode(directory: string, name: string, logLevel: string): readonly
     "--client-listen": clientListen,
     "--peer-listen": peerListen,
     "--storage-directory": dataDirectory,
-    ...commonFlags(logLevel),
+    ...commonFlags(plan),
   };
   const node = {
     id,

@@ -9,9 +9,14 @@ export interface DevOptions {
   /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly logLevel: string;
+  /** The number of edge processes of each node. */
+  readonly edges?: number | undefined;
   /** The absolute path of the file of declared queues. */
   readonly declare?: string | undefined;
 }
+
+/** The options that also apply to nodes that join later. */
+type CommonOptions = Pick<DevOptions, "logLevel" | "edges">;
 
 /** One node to start. */
 export interface PlannedNode {
@@ -27,11 +32,10 @@ export interface PlannedNode {
 }
 
 /** The cluster to start. */
-export interface DevPlan {
+export interface DevPlan extends CommonOptions {
   readonly clusterId: string;
   /** The absolute path of the data directory. */
   readonly directory: string;
-  readonly logLevel: string;
   readonly nodes: readonly PlannedNode[];
 }
 
@@ -71,7 +75,7 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
       "--peer-listen": peerAddress,
       "--peers": peers,
       "--storage-directory": dataDirectory,
-      ...commonFlags(options.logLevel),
+      ...commonFlags(options),
       ...(options.declare === undefined ? {} : { "--declare": options.declare }),
     };
     return {
@@ -86,15 +90,17 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
     };
   });
   checkSharedHost(nodes.map((node) => configOf(node.args)));
-  return { clusterId: DEV_CLUSTER_ID, directory, logLevel: options.logLevel, nodes };
+  const { logLevel, edges } = options;
+  return { clusterId: DEV_CLUSTER_ID, directory, logLevel, edges, nodes };
 }
 
 /** Returns the flags that all nodes share, including those that joined later. */
-export function commonFlags(logLevel: string): Readonly<Record<string, string>> {
+export function commonFlags({ logLevel, edges }: CommonOptions): Readonly<Record<string, string>> {
   return {
     "--wal-segment-bytes": WAL_SEGMENT_BYTES,
     "--dead-after-ms": DEAD_AFTER,
     "--log-level": logLevel,
+    ...(edges === undefined ? {} : { "--edges": String(edges) }),
   };
 }
 

@@ -28,6 +28,7 @@ const START_OPTIONS = [
   "clientPortBase",
   "peerPortBase",
   "nodes",
+  "edges",
   "logLevel",
   "declare",
 ];
@@ -64,6 +65,11 @@ export function addDev(parent: Command, context: CliContext): void {
       9_325,
     )
     .option("--nodes <count>", "number of nodes: 1 to 9", countParser(1, 9), 3)
+    .option(
+      "--edges <count>",
+      "edge processes per node, as on a server with many cores; none by default",
+      countParser(0, 64),
+    )
     .addOption(
       new Option("--log-level <level>", "log level of the nodes")
         .choices(["error", "warn", "info", "debug"])
