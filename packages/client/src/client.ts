@@ -161,7 +161,11 @@ class ClusterClient implements JobClient {
     if (options.transport === undefined) {
       this.#renewalThread = new RenewalThread(
         transport.timers,
-        () => this.#pool.urls(),
+        () => {
+          // The thread cannot discover nodes while the main thread is blocked.
+          this.#pool.prepareFailover();
+          return this.#pool.urls();
+        },
         authorization,
         ca,
       );

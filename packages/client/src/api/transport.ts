@@ -38,6 +38,11 @@ export interface StreamSocket {
   terminate(): void;
   /** Returns the number of bytes that were passed to `send` but not yet written to the network. */
   bufferedBytes(): number;
+  /**
+   * Returns the number of bytes received so far, including incomplete frames and pings. The client uses it to
+   * distinguish a slow transfer from a silent node.
+   */
+  receivedBytes?(): number;
 }
 
 /** The callbacks of a {@link StreamSocket}. No event follows `closed`. */

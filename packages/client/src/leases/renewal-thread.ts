@@ -28,7 +28,7 @@ const REPORT_DELAY_MS = 200;
 const IDLE_MS = 10_000;
 /** How long process exit may be delayed to release messages. */
 const EXIT_TIMEOUT_MS = 3_000;
-/** Node addresses rarely change, so they are resent with new leases at most this often. */
+/** Node addresses rarely change, so they are resent with new and renewed leases at most this often. */
 const ADDRESSES_EVERY_MS = 1_000;
 /** The maximum number of entries in one release request. */
 const RELEASE_MAX = 1_000;
@@ -104,11 +104,7 @@ export class RenewalThread {
     const id = this.#newId();
     batch.threadBatchId = id;
     this.#batches.set(id, batch);
-    const nowMs = this.#timers.nowMs();
-    if (nowMs >= this.#addressesDueMs) {
-      this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
-      this.#post({ urls: this.#addresses() });
-    }
+    this.#refreshAddresses();
     const times = { untilMs: this.#time.toShared(batch.untilMs), ...options };
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
@@ -116,6 +112,13 @@ export class RenewalThread {
     if (runs.length === 1 && run !== undefined && thread.ring.write(id, queue, run, times)) return;
     const receipts = messages.map(({ receiptHandle }) => receiptHandle);
     this.#post({ added: { id, queue, receipts, ...times } });
+  }
+
+  #refreshAddresses(): void {
+    const nowMs = this.#timers.nowMs();
+    if (nowMs < this.#addressesDueMs) return;
+    this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
+    this.#post({ urls: this.#addresses() });
   }
 
   #newId(): number {
@@ -127,6 +130,7 @@ export class RenewalThread {
   /** Reports that the main thread has renewed a lease. */
   renewed({ batch, batchIndex: at, deadlineMs }: Leased): void {
     if (batch === undefined || batch.threadBatchId === 0) return;
+    this.#refreshAddresses();
     this.#renewed.push({
       batch: batch.threadBatchId,
       at,

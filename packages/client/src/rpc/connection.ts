@@ -21,9 +21,11 @@ import {
   StreamGoAwaySchema,
   StreamHelloSchema,
   StreamWelcomeSchema,
+  UNIFORM_LEVEL,
   WireWriter,
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+import { SilenceDetector } from "./silence-detector.ts";
 
 /** The interval of the liveness check. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -59,6 +61,10 @@ export interface ConnectionEvents {
   updated(connection: Connection): void;
   /** The node is shutting down, so new calls must use another node. */
   goingAway(connection: Connection, leaderUrl: string | undefined): void;
+  /** Returns true if the pool knows another node to which it could fail over. */
+  hasAlternative(): boolean;
+  /** The node has stopped responding. The event repeats until the node responds. */
+  suspected(connection: Connection): void;
   /** The node requires a valid access key. A `closed` event follows. */
   refused(): void;
   /** `wasReady` distinguishes a lost connection from a failed connection attempt. */
@@ -78,6 +84,8 @@ export interface ConnectionConfig {
 /** A connection to one node, which multiplexes calls by frame id. */
 export class Connection {
   readonly url: string;
+  /** When the connection attempt began. */
+  readonly startedMs: number;
   readonly #config: ConnectionConfig;
   readonly #transport: Transport;
   readonly #events: ConnectionEvents;
@@ -85,13 +93,19 @@ export class Connection {
   readonly #writer = new WireWriter();
   readonly #calls = new Map<number, ResponseSink>();
   readonly #abandoned = new Map<number, LateResponseCallback | undefined>();
+  readonly #silence: SilenceDetector;
   #state: "connecting" | "ready" | "closed" = "connecting";
   /** When the node announced its shutdown. */
   #drainingSinceMs: number | undefined;
+  #helloSentMs = 0;
   #nextId = 1;
   #maxInFlight = REQUESTS_IN_FLIGHT_MAX;
   #cancelTimer: () => void;
   #lastReceivedMs: number;
+  /** The number of frames and pongs received. */
+  #arrivals = 0;
+  /** The socket's count of received bytes at the last liveness check. */
+  #checkedBytes = 0;
   #lastCheckMs = 0;
   /**
    * When the latest stall of this process began. It stays set until the next liveness check, because frames that
@@ -101,6 +115,10 @@ export class Connection {
   #pingSentMs: number | undefined;
   #pongTimeoutMs = PONG_MS;
   #roundTripMs = 0;
+  /** When the oldest ping without a pong was sent. Unlike `#pingSentMs`, it stays set when other frames arrive. */
+  #pongDueSinceMs: number | undefined;
+  /** The callback of the latest `probe`, until a pong arrives. */
+  #onPong: (() => void) | undefined;
   /** This field and the following ones are set from the node's welcome frame. */
   nodeId = 0;
   clusterId = "";
@@ -118,10 +136,20 @@ export class Connection {
     this.#config = config;
     this.#transport = transport;
     this.#events = events;
-    this.#lastReceivedMs = transport.timers.nowMs();
+    this.startedMs = transport.timers.nowMs();
+    this.#lastReceivedMs = this.startedMs;
     this.#cancelTimer = transport.timers.schedule(HANDSHAKE_TIMEOUT_MS, () =>
       this.#close(`the handshake timed out after ${HANDSHAKE_TIMEOUT_MS} ms`),
     );
+    this.#silence = new SilenceDetector({
+      timers: transport.timers,
+      // A node of an earlier release sends nothing while it receives a large request, so its silence proves less.
+      isNeeded: () =>
+        !this.#isIdle && this.featureLevel >= UNIFORM_LEVEL && events.hasAlternative(),
+      progress: () => this.#arrivals + (this.#socket.receivedBytes?.() ?? 0),
+      ping: () => this.probe(undefined),
+      suspected: () => events.suspected(this),
+    });
     const socketEvents: SocketEvents = {
       opened: () => this.#hello(),
       received: (bytes) => this.#received(bytes),
@@ -145,6 +173,15 @@ export class Connection {
 
   get inFlight(): number {
     return this.#calls.size;
+  }
+
+  /** Whether the node has stopped responding while calls wait for it, and has ignored a ping sent before `sinceMs`. */
+  isSuspectedSince(sinceMs: number): boolean {
+    return this.#silence.isSuspected && (this.#pongDueSinceMs ?? sinceMs) < sinceMs;
+  }
+
+  get #isIdle(): boolean {
+    return this.#calls.size === 0 && this.#abandoned.size === 0;
   }
 
   /**
@@ -179,7 +216,16 @@ export class Connection {
     }
     this.#calls.set(id, sink);
     this.#socket.send(writer.take());
+    this.#silence.start();
     return id;
+  }
+
+  /** Pings the node, and calls `responded` when the pong arrives. Does nothing while an earlier ping is unanswered. */
+  probe(responded: (() => void) | undefined): void {
+    if (this.#pongDueSinceMs !== undefined) return;
+    this.#onPong = responded;
+    // An early ping must not shorten the silence after which the connection is closed.
+    this.#ping(PING_BUSY_MS + PONG_MS);
   }
 
   /** Cancels a call. `late` is called once, with the response if one still arrives. */
@@ -211,6 +257,7 @@ export class Connection {
 
   #hello(): void {
     if (this.#state !== "connecting") return;
+    this.#helloSentMs = this.#transport.timers.nowMs();
     const { clientName, clusterId } = this.#config;
     const hello = create(StreamHelloSchema, {
       protocolVersion: PROTOCOL_VERSION,
@@ -227,6 +274,7 @@ export class Connection {
     if (this.#state === "closed") return;
     this.#lastReceivedMs = this.#transport.timers.nowMs();
     this.#pingSentMs = undefined;
+    this.#arrivals += 1;
     try {
       this.#dispatch(decodeFrame(bytes));
     } catch (error) {
@@ -291,6 +339,7 @@ export class Connection {
     this.memberUrls = welcome.memberUrls;
     if (this.#state !== "connecting") {
       this.#events.updated(this);
+      this.#silence.start();
       return;
     }
     const expected = this.#config.clusterId;
@@ -305,6 +354,7 @@ export class Connection {
     this.leaderUrl = welcome.leaderUrl;
     if (welcome.maxRequestsInFlight > 0) this.#maxInFlight = welcome.maxRequestsInFlight;
     this.#cancelTimer();
+    this.#silence.recordRoundTrip(this.#lastReceivedMs - this.#helloSentMs);
     this.#ping();
     this.#scheduleCheck();
     this.#events.ready(this);
@@ -328,6 +378,7 @@ export class Connection {
       this.#close("the node announced that it is shutting down");
       return;
     }
+    this.#recordTransfer(nowMs);
     if (nowMs - this.#lastCheckMs >= LONG_PAUSE_MS) {
       // Responses may be waiting to be read, so the connection is not closed at once. It has until the next check to
       // deliver a frame.
@@ -344,16 +395,25 @@ export class Connection {
     this.#scheduleCheck();
   }
 
+  /** Counts bytes that completed no frame as a sign of life, because a pong may be queued behind a large frame. */
+  #recordTransfer(nowMs: number): void {
+    const bytes = this.#socket.receivedBytes?.() ?? 0;
+    const isTransferring = bytes > this.#checkedBytes && this.#lastReceivedMs < this.#lastCheckMs;
+    this.#checkedBytes = bytes;
+    if (!isTransferring || this.#pingSentMs === undefined) return;
+    this.#pongTimeoutMs = Math.ceil(nowMs - this.#pingSentMs) + PING_BUSY_MS + PONG_MS;
+  }
+
   /** Whether a node that is shutting down has no calls left to finish, or has run out of time for them. */
   #isDrained(nowMs: number): boolean {
     if (this.#drainingSinceMs === undefined) return false;
-    const idle = this.#calls.size === 0 && this.#abandoned.size === 0;
-    return idle || nowMs - this.#drainingSinceMs >= DRAIN_TIMEOUT_MS;
+    return this.#isIdle || nowMs - this.#drainingSinceMs >= DRAIN_TIMEOUT_MS;
   }
 
   #ping(timeoutMs = PONG_MS): void {
     this.#pongTimeoutMs = timeoutMs;
     this.#pingSentMs = this.#transport.timers.nowMs();
+    this.#pongDueSinceMs ??= this.#pingSentMs;
     this.#socket.ping();
   }
 
@@ -361,8 +421,15 @@ export class Connection {
     if (this.#state === "closed") return;
     const nowMs = this.#transport.timers.nowMs();
     if (this.#pingSentMs !== undefined) this.#roundTripMs = nowMs - this.#pingSentMs;
+    if (this.#pongDueSinceMs !== undefined)
+      this.#silence.recordRoundTrip(nowMs - this.#pongDueSinceMs);
+    this.#pongDueSinceMs = undefined;
     this.#lastReceivedMs = nowMs;
     this.#pingSentMs = undefined;
+    this.#arrivals += 1;
+    const responded = this.#onPong;
+    this.#onPong = undefined;
+    responded?.();
   }
 
   #close(reason: string): void {
@@ -370,6 +437,7 @@ export class Connection {
     const wasReady = this.#state === "ready";
     this.#state = "closed";
     this.#cancelTimer();
+    this.#silence.stop();
     this.#socket.terminate();
     const calls = [...this.#calls.values()];
     this.#calls.clear();

@@ -53,6 +53,7 @@ export function checkingIdentity(
       ping: () => socket?.ping(),
       terminate: () => (socket === undefined ? checking.abort() : socket.terminate()),
       bufferedBytes: () => socket?.bufferedBytes() ?? 0,
+      receivedBytes: () => socket?.receivedBytes?.() ?? 0,
     };
   };
   return { connect, timers: transport.timers, random: () => transport.random() };

@@ -7,11 +7,14 @@
  * is as secure as the endpoints and leads to the same cluster. The pool connects to the advertised leader at once, and
  * to the other members only when it needs to fail over. It sends the access key to an advertised address only after
  * that address has reported the cluster's identity.
+ *
+ * The pool leaves a silent node early only when another node has responded since the silence was detected. A slow
+ * network delays all nodes alike and therefore causes no failover, and the only reachable node keeps its connection.
  */
 import { isDowngrade, KQueueyError, type PartitionKey } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { Connection } from "./connection.ts";
-import { streamUrl } from "./endpoint.ts";
+import { httpUrl, streamUrl } from "./endpoint.ts";
 import { checkingIdentity } from "./identity-check.ts";
 import { PartitionLeaders } from "./partition-leaders.ts";
 import { TLS_FAILURE_PREFIX } from "./tls-failure.ts";
@@ -89,20 +92,34 @@ export class Pool {
    */
   pick(queue: string, avoid: Connection | undefined, key?: PartitionKey): Connection | undefined {
     this.#start();
+    if (avoid !== undefined) return this.#nextAfter(avoid);
     const leader = this.#find(
       this.#partitionLeaders.get(queue, key) ?? this.#leaderOfQueue.get(queue) ?? this.#leader,
     );
-    if (leader?.connection?.usable === true && leader.connection !== avoid) {
-      return leader.connection;
-    }
-    let last: Connection | undefined;
+    if (leader?.connection?.usable === true) return leader.connection;
     for (const { connection } of this.#nodes.values()) {
-      if (connection?.usable !== true) continue;
-      if (connection !== avoid) return connection;
-      last = connection;
+      if (connection?.usable === true) return connection;
     }
     this.#connectStandbys();
-    return last;
+    return undefined;
+  }
+
+  /** Returns the next usable connection in a fixed cycle, so that the retries of a call reach every node. */
+  #nextAfter(failed: Connection): Connection | undefined {
+    this.#connectStandbys();
+    const usable = this.#usable();
+    return usable[usable.indexOf(failed) + 1] ?? usable[0];
+  }
+
+  #usable(): Connection[] {
+    return [...this.#nodes.values()].flatMap(({ connection }) =>
+      connection?.usable === true ? [connection] : [],
+    );
+  }
+
+  /** Connects to the other members if only one node is connected, so that `urls` can name a second one. */
+  prepareFailover(): void {
+    if (this.#usable().length === 1) this.#connectStandbys();
   }
 
   /** The highest feature level that the cluster has reported. It never decreases. */
@@ -164,6 +181,14 @@ export class Pool {
   learnPartitionLeader(queue: string, key: PartitionKey, count: number, leaderUrl: string): void {
     // The count is recorded even if the address cannot be used, because senders batch by partition.
     this.#partitionLeaders.set(queue, key, count, this.#connectAdvertised(leaderUrl) ?? "");
+  }
+
+  /** Sends further calls like this one to the node that has served it after another node could not. */
+  learnRoute(queue: string, key: PartitionKey | undefined, { url }: Connection): void {
+    const count = this.partitionCountOf(queue);
+    if (count === 1) this.learnLeader(queue, httpUrl(url));
+    else if (key !== undefined) this.#partitionLeaders.set(queue, key, count, url);
+    this.#leader ??= url;
   }
 
   /** Records the queue's number of partitions without any of their leaders. */
@@ -325,11 +350,34 @@ export class Pool {
         this.forgetLeader("", connection);
         if (leaderUrl !== undefined) this.learnLeader("", leaderUrl);
       },
+      hasAlternative: () => this.#nodes.size > 1,
+      suspected: (connection) => this.#findAlternative(connection),
       refused: () => {
         node.requiresAccessKey = true;
       },
       closed: (_connection, reason, wasReady) => this.#lost(node, reason, wasReady),
     });
+  }
+
+  #findAlternative(silent: Connection): void {
+    this.#connectStandbys();
+    const askedMs = this.#transport.timers.nowMs();
+    for (const other of this.#usable()) {
+      if (other !== silent) other.probe(() => this.#failOverTo(other, askedMs));
+    }
+  }
+
+  /**
+   * Closes the connections to the silent nodes that were pinged before the responsive one, which was contacted at
+   * `askedMs`. Their calls are then retried like those of a crashed node.
+   */
+  #failOverTo(responsive: Connection, askedMs: number): void {
+    if (!responsive.usable) return;
+    for (const { connection } of [...this.#nodes.values()]) {
+      if (connection?.isSuspectedSince(askedMs) !== true) continue;
+      connection.terminate(`the node stopped responding, while ${responsive.url} still responds`);
+      this.#leader ??= responsive.url;
+    }
   }
 
   /** Decides by the identity that a discovered node reports before the client has sent it any credentials. */
@@ -354,6 +402,7 @@ export class Pool {
       return;
     }
     if (connection.leaderUrl !== undefined) this.learnLeader("", connection.leaderUrl);
+    this.#failOverTo(connection, connection.startedMs);
     this.#wake();
   }
 

@@ -290,6 +290,9 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   response({ bytes, payloadStart: start, leaderUrl, partitions }: Frame): void {
     const connection = this.#connection;
     this.#id = undefined;
+    if (connection !== undefined && this.#lastError?.code === "UNAVAILABLE") {
+      this.#pool.learnRoute(this.#call.queue, this.#call.partitionKey, connection);
+    }
     if (leaderUrl !== undefined) this.#learnLeader(leaderUrl, partitions);
     let response: A;
     try {

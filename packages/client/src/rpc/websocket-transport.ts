@@ -58,7 +58,11 @@ function connectWebSocket(
   /** The error with which the connection attempt failed. */
   let failure: Error | undefined;
   const coalescer = new WriteCoalescer();
-  socket.on("upgrade", (response) => coalescer.begin(response.socket));
+  let upgraded: Socket | undefined;
+  socket.on("upgrade", (response) => {
+    upgraded = response.socket;
+    coalescer.begin(upgraded);
+  });
   socket.on("unexpected-response", (_request, { statusCode }) => {
     refused = statusCode === 401;
     reason = refused
@@ -96,6 +100,7 @@ function connectWebSocket(
     },
     terminate: () => socket.terminate(),
     bufferedBytes: () => socket.bufferedAmount,
+    receivedBytes: () => upgraded?.bytesRead ?? 0,
   };
 }
 

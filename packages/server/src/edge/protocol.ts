@@ -146,6 +146,8 @@ export interface NodeCalls {
     },
     end: string | Uint8Array | undefined,
   ];
+  /** Does nothing. Its response shows that the node's event loop runs. */
+  readonly probe: Command<undefined>;
   /** Reports that the edge has received the socket with this number, or that the socket has closed. */
   readonly socketReceived: Command<number>;
   readonly socketClosed: Command<number>;

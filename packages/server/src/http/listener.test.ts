@@ -593,3 +593,8 @@ describe("listener shutdown", () => {
     });
   });
 });
+
+test("a 503 response closes its connection, so that the retry can reach another node", async () => {
+  const { port } = await start(plain(async () => ({ ...text("unavailable"), status: 503 })));
+  expect(await exchangeBytes(port, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")).toContain(": close");
+});

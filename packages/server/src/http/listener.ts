@@ -395,7 +395,9 @@ class HttpListener implements AdoptingListener {
 
   #respond(response: NodeResponse, result: PlainResponse): void {
     const { writeTimeoutMs } = this.#limits;
-    respond(response, result, { lastOnConnection: this.#draining, writeTimeoutMs });
+    // A retry on the same connection would reach this node again, whereas a load balancer may choose another one.
+    const lastOnConnection = this.#draining || result.status === 503;
+    respond(response, result, { lastOnConnection, writeTimeoutMs });
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {

@@ -38,6 +38,15 @@ async function expectSend(client: TestClient, bytes: number): Promise<void> {
   expect((await client.next()).kind).toBe(FRAME_KIND.response);
 }
 
+test("a client whose message arrives slowly gets a ping as a sign of life", async () => {
+  const { clock, connect } = await setUp();
+  const { socket } = await connect();
+  const pinged = new Promise((resolve) => socket.once("ping", resolve));
+  clock.nowMs += 250;
+  socket.send(new Uint8Array(1_000), { fin: false });
+  expect(await pinged).toHaveLength(0);
+});
+
 test("a stalled message is evicted to make room for another client, and idle clients stay connected", async () => {
   const { clock, connect } = await setUp();
   const [idle, stalled, active] = [await connect(), await connect(), await connect()];

@@ -23,6 +23,11 @@ export class PartialMessage implements Evictable {
     this.#disconnect = disconnect;
   }
 
+  /** Whether a part of a message has arrived, and the rest has not. */
+  get isIncomplete(): boolean {
+    return this.#incompleteBytes > 0;
+  }
+
   /** Records a chunk from the socket. The caller first reports the messages and control frames that it completed. */
   onChunk(bytes: number): void {
     if (this.#isReleased) return;

@@ -92,6 +92,8 @@ export interface StreamNode {
   readonly featureLevel: () => number;
   /** The cluster's identity and members. It returns the same object for as long as they do not change. */
   readonly directory?: () => ClusterDirectory;
+  /** Calls `run` once the engine is known to respond. Only an edge has this, because its engine is another process. */
+  readonly whenResponsive?: (run: () => void) => void;
 }
 
 /** State shared by all stream connections of a node. */
@@ -115,6 +117,9 @@ const CLOSE = {
   unsupportedData: 1003,
   policy: 1008,
 } as const;
+
+/** How often a client gets a sign of life while one of its frames is arriving. */
+const UPLOAD_HEARTBEAT_MS = 250;
 
 const STOPPING = "the node is stopping";
 
@@ -154,6 +159,7 @@ export class StreamConnection {
   #fullSinceMs: number | undefined;
   #paused = false;
   #lastActivityMs: number;
+  #lastHeartbeatMs = 0;
   #draining = false;
   #isGoAwaySent = false;
 
@@ -197,6 +203,23 @@ export class StreamConnection {
     this.#lastActivityMs = this.#context.monotonicMs();
   }
 
+  /** Records that a part of a frame has arrived. The client's pings are queued behind that frame. */
+  onPartialFrame(): void {
+    const nowMs = this.#context.monotonicMs();
+    const quietMs = nowMs - Math.max(this.#lastActivityMs, this.#lastHeartbeatMs);
+    if (this.#state === "open" && quietMs >= UPLOAD_HEARTBEAT_MS) this.#sendHeartbeat(nowMs);
+  }
+
+  /** Shows a client whose pings cannot be read at the moment that the node is alive. */
+  #sendHeartbeat(nowMs: number): void {
+    const { whenResponsive } = this.#context.node;
+    this.#lastHeartbeatMs = nowMs;
+    if (whenResponsive === undefined) this.#ping();
+    else whenResponsive(this.#ping);
+  }
+
+  readonly #ping = (): void => this.#socket.ping();
+
   /** Handles the closing of the WebSocket, for any reason, by aborting all calls. */
   onClose(): void {
     if (this.#state === "closed") return;
@@ -221,6 +244,7 @@ export class StreamConnection {
     } else if (this.#paused) {
       // The socket is paused, so pongs are not read and idle time must not count.
       this.#lastActivityMs = nowMs;
+      this.#sendHeartbeat(nowMs);
     } else if (idleMs >= 2 * limits.pingIntervalMs) {
       this.#socket.terminate();
     } else if (idleMs >= limits.pingIntervalMs) {

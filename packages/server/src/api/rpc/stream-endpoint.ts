@@ -32,20 +32,22 @@ const SWEEP_INTERVAL_MS = 1_000;
 export class StreamEndpoint {
   readonly #context: StreamContext;
   readonly #connections = new Map<StreamConnection, StreamSocket>();
-  readonly #server = new WebSocketServer({
-    noServer: true,
-    clientTracking: false,
-    maxPayload: FRAME_BYTES_MAX,
-    perMessageDeflate: false,
-    // Handle all frames of a packet synchronously: deferring each one would cost more than processing it.
-    allowSynchronousEvents: true,
-  });
+  readonly #server: WebSocketServer;
   readonly #partialMessages: BodyBudget;
   readonly #timer: ReturnType<typeof setInterval>;
   /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
 
   constructor(broker: Broker, options: StreamEndpointOptions) {
+    this.#server = new WebSocketServer({
+      noServer: true,
+      clientTracking: false,
+      maxPayload: FRAME_BYTES_MAX,
+      perMessageDeflate: false,
+      // Handle all frames of a packet synchronously: deferring each one would cost more than processing it.
+      allowSynchronousEvents: true,
+      autoPong: options.node.whenResponsive === undefined,
+    });
     this.#context = {
       node: options.node,
       limits: { ...STREAM_LIMITS, ...options.limits },
@@ -117,7 +119,12 @@ export class StreamEndpoint {
     this.#connections.set(connection, streamSocket);
     const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
     // The library's listener was added first, so it has already emitted the frames that this chunk completes.
-    socket.on("data", (chunk: Uint8Array) => partial.onChunk(chunk.length));
+    socket.on("data", (chunk: Uint8Array) => {
+      partial.onChunk(chunk.length);
+      if (partial.isIncomplete) connection.onPartialFrame();
+    });
+    const { whenResponsive } = this.#context.node;
+    if (whenResponsive !== undefined) deferPongs(webSocket, whenResponsive);
     webSocket.on("message", (data: unknown, isBinary: boolean) => {
       if (!(data instanceof Uint8Array)) return;
       partial.onMessage(data.length);
@@ -138,4 +145,20 @@ export class StreamEndpoint {
       if (this.#connections.size === 0) this.#onEmpty?.();
     });
   }
+}
+
+/**
+ * Answers pings only while the engine responds, so that clients detect a frozen engine as they do without edges. Of
+ * several waiting pings, only the latest needs a pong (RFC 6455, section 5.5.3).
+ */
+function deferPongs(webSocket: WebSocket, whenResponsive: (run: () => void) => void): void {
+  let payload: Uint8Array | undefined;
+  const pong = (): void => {
+    if (webSocket.readyState === webSocket.OPEN) webSocket.pong(payload);
+    payload = undefined;
+  };
+  webSocket.on("ping", (data: Uint8Array) => {
+    payload = data;
+    whenResponsive(pong);
+  });
 }

@@ -68,6 +68,7 @@ export class ProxyServer {
   handlers(): Omit<Handlers<NodeCalls>, "socketReceived" | "socketClosed"> {
     const { adminRoute, backup, broker, callLog, logger, nodeRoutes } = this.#deps.services;
     return {
+      probe: () => undefined,
       lookUp: (name) => this.#lookUp(name),
       authenticate: (request, signal) => this.#authenticate(this.#requestOf(request, signal)),
       identify: (credentials) => this.#identify(this.#credentialsOf(credentials)),

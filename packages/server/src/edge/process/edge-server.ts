@@ -22,8 +22,14 @@ import type { Rpc } from "../rpc.ts";
 import { EdgeAuthenticator } from "./edge-authenticator.ts";
 import { createEdgeBroker } from "./edge-broker.ts";
 import { NodeView } from "./node-view.ts";
+import { NodeWatchdog, WATCHDOG_INTERVAL_MS } from "./node-watchdog.ts";
 import { RemoteEngine } from "./remote-engine.ts";
 import { RequestProxy } from "./request-proxy.ts";
+
+/** The edge closes its connections when its node has been silent for this long. */
+const NODE_SILENCE_MS_MAX = 3_000;
+/** The limit while a backup is being downloaded, which would have to start again. */
+const NODE_SILENCE_MS_MAX_DURING_BACKUP = 30_000;
 
 /** Serves the connections that the node passes to this process. */
 export class EdgeServer {
@@ -31,6 +37,8 @@ export class EdgeServer {
   readonly engine: RemoteEngine;
   readonly proxy: RequestProxy;
   readonly listener: AdoptingListener;
+  readonly watchdog: NodeWatchdog;
+  readonly #sockets = new Set<Socket>();
   readonly #rpc: Rpc<EdgeCalls, NodeCalls>;
   readonly #calls: CallMetrics;
   readonly #stream: StreamEndpoint;
@@ -47,6 +55,8 @@ export class EdgeServer {
     const proxy = new RequestProxy(rpc, origins);
     const authenticator = new EdgeAuthenticator({ rpc, proxy, state: () => view.state });
     [this.#rpc, this.view, this.engine, this.proxy] = [rpc, view, engine, proxy];
+    this.watchdog = new NodeWatchdog({ monotonicMs, probe: () => rpc.call("probe", undefined) });
+    setInterval(() => this.#checkNode(), WATCHDOG_INTERVAL_MS).unref();
     const logsAll = config.logLevel === "debug";
     this.#calls = new CallMetrics(monotonicMs, {
       shouldLog: (operation, tookMs) => logsAll || isSlowCall(operation, tookMs),
@@ -71,6 +81,7 @@ export class EdgeServer {
       partitionsOf: (queue) => openPartitionsOf(engine, queue),
       featureLevel: () => view.state.featureLevel,
       directory: () => view.state.directory,
+      whenResponsive: (run) => this.watchdog.whenResponsive(run),
     });
     const identify = (request: NodeRequest): ReturnType<EdgeAuthenticator["identify"]> =>
       authenticator.identify(credentialsOf(request, origins));
@@ -95,7 +106,11 @@ export class EdgeServer {
   /** Serves a connection. `number` is the node's number for it. */
   adopt(number: number, socket: Socket): void {
     this.#rpc.notify("socketReceived", number);
-    socket.once("close", () => this.#rpc.notify("socketClosed", number));
+    this.#sockets.add(socket);
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#rpc.notify("socketClosed", number);
+    });
     if (this.#streamStopped === undefined) this.listener.adopt(socket);
     else socket.destroy();
   }
@@ -118,6 +133,19 @@ export class EdgeServer {
     const cpuSeconds = (user + system - this.#reportedCpuMicros) / 1e6;
     this.#reportedCpuMicros = user + system;
     return { calls: this.#calls.take(), cpuSeconds, residentBytes: process.memoryUsage.rss() };
+  }
+
+  /**
+   * Makes a frozen node look like a crashed one to clients that send no pings, such as the AWS SDKs. The clients of a
+   * single node keep waiting, because no other node could serve them.
+   */
+  #checkNode(): void {
+    const silentMs = this.watchdog.check();
+    const limitMs = this.proxy.isStreaming
+      ? NODE_SILENCE_MS_MAX_DURING_BACKUP
+      : NODE_SILENCE_MS_MAX;
+    if (silentMs < limitMs || this.view.state.directory.memberUrls.length <= 1) return;
+    for (const socket of this.#sockets) socket.destroy();
   }
 
   /** Passes a call to the node's call log, which applies one rate limit to the lines of all edges. */

@@ -27,6 +27,11 @@ export class RequestProxy {
     this.#origins = origins;
   }
 
+  /** Whether a backup is being downloaded. */
+  get isStreaming(): boolean {
+    return this.#responses.size > 0;
+  }
+
   /** The routes of the administration and health endpoints and of the console. */
   routes(): Routes["requests"] {
     const handler: PlainHandler = {

@@ -24,6 +24,7 @@ export function runEdge(version: string = "unknown"): void {
   const channel = new Channel(new Socket({ fd: PIPE_FD, readable: true, writable: true }), {
     schedule: setImmediate,
     onMessage: (kind, payload) => {
+      started?.watchdog.onMessage();
       if (kind === MESSAGE.control) rpc.onMessage(payload);
       else if (!server().engine.onMessage(kind, payload)) channel.close();
     },
