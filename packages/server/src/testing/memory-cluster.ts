@@ -76,6 +76,8 @@ export class MemoryCluster {
    * `(deliver) => cluster.time.after(1, deliver)`.
    */
   peerNetwork: PeerNetwork | undefined;
+  /** The ids of the nodes whose engines do not run. Their connections stay open, as those of a paused process do. */
+  readonly frozen: Set<number> = new Set();
   readonly #nodes: MemoryNode[];
   readonly #options: MemoryClusterOptions;
   readonly #random: Prng;
@@ -297,7 +299,8 @@ export class MemoryCluster {
       for (const deliver of this.#frames.splice(0)) deliver();
       for (const node of this.nodes) {
         node.disk.run();
-        if (node.isUp) node.engine.run(this.#monotonicMs(), this.#wallMs());
+        if (node.isUp && !this.frozen.has(node.id))
+          node.engine.run(this.#monotonicMs(), this.#wallMs());
       }
     } while (this.#isAwake || this.#frames.length > 0 || this.#isWriting());
     this.#isRunning = false;
