@@ -249,7 +249,7 @@ export type { MoveTaskView } from "./moves/move-view.ts";
 export type { QueueExpiries } from "./operations/expiry-view.ts";
 export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
-export { leasesOf } from "./operations/grant-view.ts";
+export { endsAnyLease, leasesOf } from "./operations/grant-view.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
 export type {
   JobView,
@@ -301,3 +301,9 @@ export type {
   TransferTarget,
   TransferView,
 } from "./transfer/transfer-view.ts";
+export {
+  addInTransit,
+  type InTransit,
+  type LaneScope,
+  type LaneTail,
+} from "./transfer/transit-view.ts";

@@ -62,6 +62,7 @@ import { PartitionView } from "./partitions/partition-view.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
 import { TransferView } from "./transfer/transfer-view.ts";
+import { TransitView } from "./transfer/transit-view.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;
@@ -72,6 +73,8 @@ export class QueueMachine {
   readonly remoteQueues: RemoteQueuesView;
   /** The outboxes, and the streams to and from other Raft groups. */
   readonly transfers: TransferView;
+  /** The messages that have left their queue and wait for their target. */
+  readonly transit: TransitView;
   /** The partitions that this group holds. */
   readonly partitions: PartitionView;
   /** The counts, results and schedules of job control. */
@@ -86,6 +89,7 @@ export class QueueMachine {
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
     this.transfers = new TransferView(this.#core);
+    this.transit = new TransitView(this.#core);
     this.partitions = new PartitionView(this.#core);
     this.jobs = new JobsView(this.#core);
   }

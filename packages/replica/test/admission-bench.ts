@@ -1,9 +1,11 @@
 /** Test support: runs the leader's admission control without Raft or storage. */
+
 import { groupId, monotonic, nodeId, term } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
+import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
 import { RequestAdmission } from "../src/leader/admission.ts";
 import type { PendingRead } from "../src/leader/pending-reads.ts";
 import type { PendingCommand } from "../src/leader/proposals.ts";
@@ -46,6 +48,7 @@ export class AdmissionBench {
       { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
         group,
+        barrier: new DeliveryBarrier({ machine: () => this.log.machine, nowMs: () => 0 }),
         results: { submit: () => undefined },
         raft: { readIndex: () => this.read },
         reads: {

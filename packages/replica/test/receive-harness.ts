@@ -1,4 +1,5 @@
 /** A test harness for the receive handler, in which the test controls the log and the body reads. */
+
 import { groupId, logIndex, monotonic, must } from "@kqueuey/base";
 import {
   encodeReceive,
@@ -16,6 +17,7 @@ import {
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import type { EngineReply } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
+import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
 import type { PendingCommand } from "../src/leader/proposals.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { ReceiveHandler, ReceiveRegistry } from "../src/receives/receive-handler.ts";
@@ -69,6 +71,7 @@ export class ReceiveHarness {
 
   #createHandler(): ReceiveHandler {
     return new ReceiveHandler(10, {
+      barrier: new DeliveryBarrier({ machine: () => this.machine, nowMs: () => 0 }),
       registry: this.#registry,
       paused: this.paused,
       lost: new LostBodies({

@@ -3,13 +3,21 @@
  * leases of an undelivered response may be undone, and to find out when a lease began.
  */
 import { ByteReader, type ClusterTimeMs, clusterTime } from "@kqueuey/base";
-import { COMMAND, COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
+import {
+  COMMAND,
+  COMMAND_HEADER_BYTES,
+  EXTEND_REVIVES,
+  requestIdBytes,
+} from "../commands/command.ts";
+import { readExtendJobs } from "../commands/job-commands.ts";
 import type { Core } from "../core.ts";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { STATE } from "../pages/page.ts";
 import { hasToken } from "./granting.ts";
 
 const QUEUE_ID_BYTES = 6;
+/** A sequence number and a fencing token. */
+const LEASE_BYTES = 12;
 
 /** The fencing tokens `first` to `first + count - 1` that a receive was granted. */
 export interface GrantOfRequest {
@@ -22,8 +30,7 @@ export function leasesOf(command: Uint8Array): {
   readonly sequences: Float64Array;
   readonly tokens: Float64Array;
 } {
-  const id = requestIdBytes(command);
-  const reader = new ByteReader(command, COMMAND_HEADER_BYTES + (id?.length ?? 1) + QUEUE_ID_BYTES);
+  const reader = fieldsOf(command);
   const count = reader.u16();
   const sequences = new Float64Array(count);
   const tokens = new Float64Array(count);
@@ -32,6 +39,22 @@ export function leasesOf(command: Uint8Array): {
     tokens[i] = reader.u48();
   }
   return { sequences, tokens };
+}
+
+/** Whether a validated `extend` or `extendJobs` extends a lease by 0 ms, which releases its message. */
+export function endsAnyLease(command: Uint8Array): boolean {
+  const reader = fieldsOf(command);
+  if (command[0] === COMMAND.extendJobs) return readExtendJobs(reader).some(({ ms }) => ms === 0);
+  for (let left = reader.u16(); left > 0; left--) {
+    reader.skip(LEASE_BYTES);
+    if (reader.u32() % EXTEND_REVIVES === 0) return true;
+  }
+  return false;
+}
+
+function fieldsOf(command: Uint8Array): ByteReader {
+  const id = requestIdBytes(command);
+  return new ByteReader(command, COMMAND_HEADER_BYTES + (id?.length ?? 1) + QUEUE_ID_BYTES);
 }
 
 /** Returns the grant of an earlier attempt of a validated receive, or undefined if it is unknown or was empty. */

@@ -7,6 +7,7 @@ import type { ErrorCode } from "@kqueuey/contract";
 import type {
   CatalogueEntry,
   GrantedOutcome,
+  InTransit,
   JobCounts,
   MoveTaskView,
   Outcome,
@@ -182,6 +183,8 @@ export type EngineReply =
       readonly view: QueueView | undefined;
       /** Absent if all counts are 0, and below feature level 5. */
       readonly jobCounts?: JobCounts;
+      /** Absent if the messages that have left the queue have reached their targets. */
+      readonly inTransit?: InTransit;
       /** For a partitioned queue, what the counts were added up from. It has no wire format. */
       readonly depths?: readonly PartitionDepth[];
       /** Set if the reply is for or from a node without the feature `level-6`. */

@@ -6,6 +6,7 @@ import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine, ResultView } from "@kqueuey/queue";
 import { failure, type ResultRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 
 /** The state machine does not report the end of a message that keeps no result, so its wait looks it up this often. */
 export const LOOKUP_EVERY_MS = 1_000;
@@ -16,6 +17,7 @@ const SEARCH_EVERY_MS = 50;
 
 /** The collaborators of {@link ResultWaits}. */
 export interface ResultWaitsDeps {
+  readonly barrier: Pick<DeliveryBarrier, "reply">;
   machine(): Pick<QueueMachine, "jobs">;
   /** Returns true if the node has as many long polls as it allows. */
   isFull(): boolean;
@@ -51,7 +53,7 @@ export class ResultWaits {
     if (ticket.cancelled) return;
     const result = this.#lookUp(request);
     if (!isPending(result) || request.waitMs === 0) {
-      ticket.reply({ kind: "result", result });
+      this.#reply(ticket, request, result);
       return;
     }
     if (this.#deps.isFull()) {
@@ -116,7 +118,14 @@ export class ResultWaits {
     const result = this.#lookUp(wait.request);
     if (isPending(result) && this.#nowMs < wait.untilMs)
       wait.lookupAtMs = this.#nextLookupMs(result, wait.untilMs);
-    else if (this.#remove(wait)) wait.ticket.reply({ kind: "result", result });
+    else if (this.#remove(wait)) this.#reply(wait.ticket, wait.request, result);
+  }
+
+  /** A caller that learns of a message's end must find its follow-up messages or its dead letter. */
+  #reply(ticket: Ticket, { queueId }: ResultRequest, result: ResultView | undefined): void {
+    const reply = { kind: "result", result } as const;
+    if (isPending(result)) ticket.reply(reply);
+    else this.#deps.barrier.reply(ticket, reply, queueId, "in-transit");
   }
 
   #lookUp({ queueId, id }: ResultRequest): ResultView | undefined {

@@ -4,7 +4,14 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import type { CommandKind, CommandSpec, DrainWindows, QueueId, QueueMachine } from "@kqueuey/queue";
+import type {
+  CommandKind,
+  CommandSpec,
+  DrainWindows,
+  LaneScope,
+  QueueId,
+  QueueMachine,
+} from "@kqueuey/queue";
 import {
   commandSpec,
   isKeyHash,
@@ -20,8 +27,11 @@ import {
 import type { Raft, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
+import type { InspectQuery } from "../api/inspect-query.ts";
 import type { ReplicaLimits } from "../api/replica-deps.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { scopeOfCommand } from "../courier/awaited-messages.ts";
+import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { ResultWaits } from "../jobs/result-waits.ts";
 import { readSchedules } from "../jobs/schedule-page.ts";
@@ -38,6 +48,7 @@ export interface RequestAdmissionDeps {
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo" | "watch" | "knows"> &
     InspectorDeps["receives"];
   readonly results: Pick<ResultWaits, "submit">;
+  readonly barrier: DeliveryBarrier;
   readonly history: InspectorDeps["history"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
@@ -68,6 +79,14 @@ const WRONG_STATE: EngineReply = {
 /** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
 const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDOW_MS };
+
+/** What the reply to a command depends on. */
+interface AdmittedCommand {
+  readonly spec: CommandSpec;
+  readonly queueId: QueueId | 0;
+  /** The lanes of the queue's outbox for which the reply waits. */
+  readonly scope: LaneScope | undefined;
+}
 
 /** A linearizable read. */
 type Read = Extract<
@@ -112,6 +131,8 @@ export class RequestAdmission {
         this.#submitReceive(ticket, request, nowMs);
         return;
       case "describe":
+        this.#submitRead(ticket, () => this.#describe(ticket, request.queueId));
+        return;
       case "moveTasks":
       case "find":
       case "locate":
@@ -139,11 +160,38 @@ export class RequestAdmission {
         ticket.reply({ kind: "drained", stage: this.#drainStage(request.queueId) });
         return;
       case "inspect":
-        this.#submitRead(ticket, () =>
-          this.#inspector.execute(request.query, (reply) => ticket.reply(reply)),
-        );
+        this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
         return;
     }
+  }
+
+  /** The messages that are missing from the counts have reached their targets, or else are reported as in transit. */
+  #describe(ticket: Ticket, queue: QueueId): void {
+    const deps = this.#deps;
+    const reply = describe(deps.machine(), queue);
+    if (reply.view === undefined) {
+      ticket.reply(reply);
+      return;
+    }
+    deps.barrier.wait({ queue, scope: "in-transit" }, (end) => {
+      const { transit } = deps.machine();
+      const inTransit = end === "undelivered" ? transit.of(queue, deps.clusterNow()) : undefined;
+      if (end === "stepped-down") ticket.reply(REPEAT_REQUEST);
+      else ticket.reply(inTransit === undefined ? reply : { inTransit, ...reply });
+    });
+  }
+
+  /** Peeks and explanations show outbox messages, so they first let the messages in transit arrive. */
+  #inspect(ticket: Ticket, query: InspectQuery): void {
+    const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
+    if (query.kind !== "peek" && query.kind !== "explain") {
+      execute();
+      return;
+    }
+    this.#deps.barrier.wait({ queue: query.queueId, scope: "in-transit" }, (end) => {
+      if (end === "stepped-down") ticket.reply(REPEAT_REQUEST);
+      else execute();
+    });
   }
 
   #knowsReceive(command: Uint8Array): boolean {
@@ -207,9 +255,10 @@ export class RequestAdmission {
       return;
     }
     if (this.#collides(ticket, request)) return;
+    const scope = scopeOfCommand(spec.kind, command);
     const earlierOutcome = this.#outcomeWithoutLog(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
-      this.#replyWithOutcome(ticket, spec, queueId, earlierOutcome);
+      this.#replyWithOutcome(ticket, { spec, queueId, scope }, earlierOutcome);
       return;
     }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
@@ -235,7 +284,7 @@ export class RequestAdmission {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
-        this.#replyWithOutcome(ticket, spec, queueId, outcome);
+        this.#replyWithOutcome(ticket, { spec, queueId, scope }, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
@@ -274,13 +323,13 @@ export class RequestAdmission {
   /** The reply to a change of a queue waits until the queue's data group has that change. */
   #replyWithOutcome(
     ticket: Ticket,
-    spec: CommandSpec,
-    queueId: QueueId | 0,
+    { spec, queueId, scope }: AdmittedCommand,
     outcome: Extract<EngineReply, { kind: "outcome" }>["outcome"],
   ): void {
     const reply: EngineReply = { kind: "outcome", outcome };
     if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
+    else if (scope !== undefined) this.#deps.barrier.reply(ticket, reply, queueId, scope);
     else ticket.reply(reply);
   }
 
@@ -408,7 +457,10 @@ export class RequestAdmission {
 }
 
 /** Below feature level 5 the counts are left out, because an earlier version could not decode them. */
-function describe(machine: QueueMachine, queueId: QueueId): EngineReply {
+function describe(
+  machine: QueueMachine,
+  queueId: QueueId,
+): Extract<EngineReply, { kind: "described" }> {
   const view = machine.describe(queueId);
   const jobCounts = machine.level < JOBS_LEVEL ? undefined : machine.jobs.counts(queueId);
   const hasCounts = jobCounts !== undefined && Object.values(jobCounts).some((count) => count > 0);

@@ -10,6 +10,7 @@ import type { ReplicaDeps, ReplicaLimits } from "../api/replica-deps.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { Courier } from "../courier/courier.ts";
+import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
@@ -73,7 +74,12 @@ export class Leadership {
    */
   readonly heldLeases: HeldLeases = new Map();
   readonly receives: ReceiveHandler;
+  readonly #barrier = new DeliveryBarrier({
+    machine: () => this.#deps.applier.machine,
+    nowMs: () => this.#deps.nowMs(),
+  });
   readonly results: ResultWaits = new ResultWaits({
+    barrier: this.#barrier,
     machine: () => this.#deps.applier.machine,
     isFull: () => this.#deps.node.budgets.pollsOfOthers() >= this.#deps.limits.waitingPollsMax,
   });
@@ -112,6 +118,7 @@ export class Leadership {
     this.receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine,
       propose,
+      barrier: this.#barrier,
       registry: deps.receiveRegistry,
       waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage) + this.results.size,
       readResponseBodies: node.readResponseBodies,
@@ -143,6 +150,7 @@ export class Leadership {
       raft: deps.raft,
       receives: this.receives,
       results: this.results,
+      barrier: this.#barrier,
       history: deps.history,
       reads: this.reads,
       reconciler: this.#reconciler,
@@ -189,6 +197,7 @@ export class Leadership {
       if (applier.lastTerm < this.#deps.role().term || !this.#synchronize(nowMs)) return;
     }
     const clusterNow = clock.now(nowMs);
+    this.#barrier.run();
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
@@ -218,6 +227,7 @@ export class Leadership {
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
     this.#courier.stop();
+    this.#barrier.stop();
     this.#drains.stop();
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();

@@ -5,6 +5,7 @@
  */
 import { must } from "@kqueuey/base";
 import type { JobCounts, Partition, QueueId, QueueView } from "@kqueuey/queue";
+import { addInTransit } from "@kqueuey/queue";
 import type { EngineReply, PartitionDepth } from "../api/engine-request.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
 import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
@@ -69,7 +70,17 @@ function sum(
   });
   const counts = replies.flatMap((reply) => (reply.kind === "described" && reply.jobCounts) || []);
   const jobCounts = counts.length === 0 ? undefined : counts.reduce(addJobCounts);
-  return { kind: "described", view, depths, ...(jobCounts && { jobCounts }) };
+  const transits = replies.flatMap(
+    (reply) => (reply.kind === "described" && reply.inTransit) || [],
+  );
+  const inTransit = transits.length === 0 ? undefined : transits.reduce(addInTransit);
+  return {
+    kind: "described",
+    view,
+    depths,
+    ...(jobCounts && { jobCounts }),
+    ...(inTransit && { inTransit }),
+  };
 }
 
 function addJobCounts(one: JobCounts, other: JobCounts): JobCounts {

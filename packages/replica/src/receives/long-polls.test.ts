@@ -2,6 +2,7 @@
  * Tests the cost of ten thousand waiting long polls, measured in state machine accesses and proposals rather than time.
  * The polls must cost nothing while their queue is idle, even if other queues are busy.
  */
+
 import { groupId, logIndex, monotonic } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -20,6 +21,7 @@ import {
 import { beforeEach, describe, expect, test } from "vitest";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { DiscardedMessages } from "../repair/discarded-messages.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
 import { creationOf, encoded, entryOf, sendOf } from "../testing/manual-log.ts";
@@ -46,6 +48,7 @@ class Counted {
 
   constructor() {
     this.#receives = new ReceiveHandler(POLLS, {
+      barrier: new DeliveryBarrier({ machine: () => this.#machine, nowMs: () => 0 }),
       registry: new ReceiveRegistry(),
       paused: new PausedQueues(),
       released: () => undefined,

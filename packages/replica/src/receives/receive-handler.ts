@@ -13,9 +13,11 @@ import {
   requestIdBytes,
   sequence,
 } from "@kqueuey/queue";
-import type { BodyRef, StoreFailure } from "@kqueuey/storage";
+import { type BodyRef, LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { awaitedByGrant } from "../courier/awaited-messages.ts";
+import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
 import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
 import { ReceivePeaks } from "../inspect/receive-peaks.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
@@ -33,6 +35,7 @@ export interface ReceiveHandlerDeps {
   /** Returns the number of receives that wait in the other groups of this node. */
   readonly waitingElsewhere?: () => number;
   machine(): QueueMachine;
+  readonly barrier: DeliveryBarrier;
   readonly registry: ReceiveRegistry;
   readonly readResponseBodies: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
@@ -54,6 +57,8 @@ export interface ReceiveRequest {
   readonly waitMs: number;
   readonly nowMs: MonotonicMs;
 }
+
+type Records = readonly Uint8Array[];
 
 interface Receive {
   /** The ticket of the request's latest attempt. */
@@ -187,9 +192,9 @@ export class ReceiveHandler {
       // Group 0 can still describe a queue that has left it, but no message will ever arrive there.
       ticket.reply(rejected("queue-not-found"));
     } else if (machine.partitions.isSealed(queue)) {
-      ticket.reply(rejected("moved"));
+      this.#deps.barrier.reply(ticket, rejected("moved"), queue, "dead-letters");
     } else if (request.waitMs === 0) {
-      ticket.reply(this.#emptyGrant(queue));
+      this.#deps.barrier.reply(ticket, this.#emptyGrant(queue), queue, "dead-letters");
     } else if (this.#waiters.full) {
       ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
     } else {
@@ -389,7 +394,7 @@ export class ReceiveHandler {
     const receive = this.#registry.bySerial.get(waiter.serial);
     if (receive === undefined) return;
     this.#unregister(receive);
-    receive.ticket.reply(reply);
+    this.#deps.barrier.reply(receive.ticket, reply, waiter.queue, "dead-letters");
   }
 
   #propose(receive: Receive): void {
@@ -423,8 +428,7 @@ export class ReceiveHandler {
       receive.waiter = { ...waiter, deadlineMs: untilMs };
       this.#waiters.putBack(receive.waiter);
     } else {
-      this.#unregister(receive);
-      receive.ticket.reply({ kind: "granted", grant: outcome, records: [], checked: true });
+      this.#reply(waiter, { kind: "granted", grant: outcome, records: [], checked: true });
     }
   }
 
@@ -444,28 +448,19 @@ export class ReceiveHandler {
     let returned = false;
     const read = (result: Parameters<Parameters<BudgetedRead>[1]>[0]): void => {
       const respond = (): void => {
-        this.#unregister(receive);
-        const { ticket } = receive;
         if (!result.ok) {
+          this.#unregister(receive);
           this.undo(grant);
-          ticket.reply(
+          receive.ticket.reply(
             failure(
               "UNAVAILABLE",
               "the leader could not read the message bodies: retry the request",
             ),
           );
           this.#deps.failed(result.failure);
-        } else if (ticket.cancelled) {
-          this.#deps.released(result.value);
-          this.undo(grant);
-        } else {
-          // The read may take seconds if corrupt bodies have to be repaired from peers.
-          const passedMs = this.#nowMs - grantedMs;
-          const reply = this.#deps.lost.withholdLost(grant, result.value, passedMs);
-          // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
-          if (reply.records !== result.value) this.#deps.released(result.value);
-          ticket.reply(reply);
-        }
+        } else if (this.#deps.barrier.isClear(grant.queueId))
+          this.#respond(receive, grant, result.value, grantedMs);
+        else this.#respondAfterBarrier(receive, grant, result.value, grantedMs);
       };
       // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
       if (returned) this.#deps.later(respond);
@@ -486,6 +481,48 @@ export class ReceiveHandler {
       },
     });
     returned = true;
+  }
+
+  /**
+   * The bodies are read before the wait, because a receive with a lease of 0 ms can dead-letter its own messages. They
+   * wait as copies outside the response budget, which the courier needs to end the wait.
+   */
+  #respondAfterBarrier(
+    receive: Receive,
+    grant: GrantedOutcome,
+    read: Records,
+    grantedMs: number,
+  ): void {
+    const isFifo = this.#deps.machine().attributes(grant.queueId)?.fifo !== undefined;
+    const awaited = awaitedByGrant(grant, { isFifo, maxMessages: receive.maxMessages });
+    const bytes = read.reduce((sum, { length }) => sum + length, 0);
+    let records = read;
+    const isWaiting = this.#deps.barrier.wait({ bytes, ...awaited }, (end) => {
+      // The next leader could not replay a grant whose leases have already ended.
+      if (end !== "stepped-down" || grant.leaseMs === 0)
+        this.#respond(receive, grant, records, grantedMs);
+      else {
+        this.#deps.released(records);
+        this.#reply(receive.waiter, REPEAT_REQUEST);
+      }
+    });
+    if (!isWaiting) return;
+    records = read.map((record) => (record === LOST_BODY ? record : new Uint8Array(record)));
+    this.#deps.released(read);
+  }
+
+  #respond(receive: Receive, grant: GrantedOutcome, records: Records, grantedMs: number): void {
+    this.#unregister(receive);
+    if (receive.ticket.cancelled) {
+      this.#deps.released(records);
+      this.undo(grant);
+      return;
+    }
+    // The read may take seconds if corrupt bodies have to be repaired from peers.
+    const reply = this.#deps.lost.withholdLost(grant, records, this.#nowMs - grantedMs);
+    // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
+    if (reply.records !== records) this.#deps.released(records);
+    receive.ticket.reply(reply);
   }
 
   /** Returns true if all messages of a grant still exist and are leased under its tokens. */

@@ -15,7 +15,7 @@ import {
   u32,
   u48,
 } from "@kqueuey/base";
-import type { QueueView, Texts } from "@kqueuey/queue";
+import type { InTransit, QueueView, Texts } from "@kqueuey/queue";
 import { decodeAllAttributes, encodeAttributes, queueId } from "@kqueuey/queue";
 
 const TEXTS_MAX = 64;
@@ -26,6 +26,9 @@ export const TEXTS: Codec<Texts> = mapped(
   (entries): Texts => new Map(entries.map(({ name, value }) => [name, value])),
   (texts) => Array.from(texts, ([name, value]) => ({ name, value })),
 );
+
+/** The messages in transit from a queue. */
+export const IN_TRANSIT: Codec<InTransit> = struct<InTransit>({ count: u48, oldestAgeMs: u48 });
 
 /** A queue's attributes, tags and message counts. */
 export const QUEUE_VIEW: Codec<QueueView> = struct<QueueView>({

@@ -30,7 +30,7 @@ import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
 import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
-import { QUEUE_VIEW } from "./queue-view.ts";
+import { IN_TRANSIT, QUEUE_VIEW } from "./queue-view.ts";
 
 const OUTCOME = 1;
 const GRANTED = 2;
@@ -65,7 +65,14 @@ const REGULAR_REPLY = union<RegularReply>({
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],
   // The replies from here on go only to nodes with the feature `level-6`.
-  described: [23, { view: optional(QUEUE_VIEW), jobCounts: optional(JOB_COUNTS) }],
+  described: [
+    23,
+    {
+      view: optional(QUEUE_VIEW),
+      jobCounts: optional(JOB_COUNTS),
+      inTransit: optional(IN_TRANSIT),
+    },
+  ],
 });
 
 /** Encodes a reply. */

@@ -1,0 +1,112 @@
+/**
+ * The read-only view of the messages in transit: the dead letters, retries and follow-up messages that have left the
+ * depth of their source queue, and that their target is not yet known to have stored.
+ */
+import type { Core } from "../core.ts";
+import type { QueueState } from "../queue.ts";
+import { findInOutbox, messagesOf, purposeOf, type Slot } from "./outbox.ts";
+import type { OutboxLane } from "./outbox-lane.ts";
+
+/** The messages that are in transit from one queue. */
+export interface InTransit {
+  readonly count: number;
+  /** How long the oldest of them has been in transit. */
+  readonly oldestAgeMs: number;
+}
+
+/** Selects lanes of a queue. Only "outbox" selects any while the outbox has nothing but the messages of move tasks. */
+export type LaneScope = "dead-letters" | "in-transit" | "outbox";
+
+/** The last message of a lane. */
+export interface LaneTail {
+  readonly lane: OutboxLane;
+  /** The message's number in the outbox. These numbers increase along a lane. */
+  readonly number: number;
+  /** The cluster time at which the message entered the outbox. */
+  readonly queuedAt: number;
+}
+
+/** The messages in transit from the queues of one state machine. */
+export class TransitView {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** The non-empty lanes of all queues. A lane that has been emptied never gets another message. */
+  get lanes(): ReadonlySet<OutboxLane> {
+    return this.#core.transfers.lanes;
+  }
+
+  /** Whether a queue's outbox has messages. It is cheap enough to call for every request. */
+  hasOutbox(queue: number): boolean {
+    return this.lanes.size > 0 && (this.#owner(queue)?.outbox ?? 0) > 0;
+  }
+
+  /** Returns the outbox number of a lane's first message, or infinity if the lane has been emptied. */
+  headNumber(lane: OutboxLane): number {
+    const head = this.lanes.has(lane) ? this.#messageAt(lane, 0) : undefined;
+    return head?.page.token(head.slot) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns the last message of each selected lane of a queue. */
+  tails(source: number, scope: LaneScope): readonly LaneTail[] {
+    const queue = this.#owner(source);
+    if (queue === undefined || (scope !== "outbox" && countOf(queue) === 0)) return [];
+    const tails: LaneTail[] = [];
+    for (const lane of queue.lanes?.values() ?? []) {
+      if (scope === "dead-letters" && lane.target !== queue.attributes.deadLetter?.queueId)
+        continue;
+      const last = this.#messageAt(lane, lane.length - 1);
+      if (last === undefined) continue;
+      const { page, slot } = last;
+      tails.push({ lane, number: page.token(slot), queuedAt: page.visibleAt(slot) });
+    }
+    return tails;
+  }
+
+  /** Describes a queue's messages in transit at a cluster time, or returns undefined if it has none. */
+  of(source: number, nowMs: number): InTransit | undefined {
+    const queue = this.#owner(source);
+    if (queue === undefined || countOf(queue) === 0) return undefined;
+    let since = nowMs;
+    for (const lane of queue.lanes?.values() ?? []) {
+      for (const message of messagesOf(this.#core, lane)) {
+        if (purposeOf(message) === "move") continue;
+        since = Math.min(since, message.page.visibleAt(message.slot));
+        break;
+      }
+    }
+    return { count: countOf(queue), oldestAgeMs: Math.floor(nowMs - since) };
+  }
+
+  /** Yields the name of each queue or partition that has messages in transit, even if it has been deleted. */
+  *sources(nowMs: number): Iterable<readonly [name: string, messages: InTransit]> {
+    for (const id of new Set(Array.from(this.lanes, ({ source }) => source))) {
+      const [name, messages] = [this.#owner(id)?.name, this.of(id, nowMs)];
+      if (name !== undefined && messages !== undefined) yield [name, messages];
+    }
+  }
+
+  #messageAt(lane: OutboxLane, position: number): Slot | undefined {
+    const { source: queue, target } = lane;
+    return findInOutbox(this.#core, { queue, sequence: lane.at(position), target });
+  }
+
+  #owner(queue: number): QueueState | undefined {
+    return this.#core.queues.get(queue);
+  }
+}
+
+/** Combines the messages in transit from two queues or partitions. */
+export function addInTransit(one: InTransit | undefined, other: InTransit): InTransit {
+  return {
+    count: (one?.count ?? 0) + other.count,
+    oldestAgeMs: Math.max(one?.oldestAgeMs ?? 0, other.oldestAgeMs),
+  };
+}
+
+function countOf(queue: QueueState): number {
+  return queue.outbox - queue.outboxMoves;
+}
