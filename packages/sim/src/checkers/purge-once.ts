@@ -5,6 +5,7 @@
  */
 import type { Message } from "../auditor/model.ts";
 import type { History } from "../history/history.ts";
+import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import type { AppliedLog, ObservedGroups } from "./observed-groups.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -22,10 +23,13 @@ export class PurgeOnce implements Checker {
   readonly name = "purge-once";
   readonly promise = "a purge takes effect once, between its request and its response";
   readonly #violations = new ViolationList(this.name, this.promise);
-  readonly #groups: ObservedGroups;
+  readonly #groups: Pick<ObservedGroups, "audits">;
+  readonly #isForJobs: boolean;
 
-  constructor(groups: ObservedGroups) {
+  /** Each workload has its own queues and its own history. */
+  constructor(groups: Pick<ObservedGroups, "audits">, workload: "ordinary" | "jobs" = "ordinary") {
     this.#groups = groups;
+    this.#isForJobs = workload === "jobs";
   }
 
   get violations(): readonly Violation[] {
@@ -36,6 +40,7 @@ export class PurgeOnce implements Checker {
     const purges = purgesOf(history);
     for (const { auditor, log } of this.#groups.audits.values()) {
       for (const message of auditor.rules.messages) {
+        if (message.queue.name.startsWith(JOB_QUEUE_PREFIX) !== this.#isForJobs) continue;
         const what = check(message, log, purges.get(message.queue.name) ?? []);
         if (what !== undefined) this.#violations.report(`${message.body} ${what}`);
       }
@@ -65,7 +70,9 @@ function purgesOf(history: History): Map<string, Purge[]> {
 
 function check(message: Message, log: AppliedLog, purges: readonly Purge[]): string | undefined {
   const arrivedMs = log.timeOf(message.arrivedAt);
-  const leftMs = log.timeOf(message.leftAt);
+  // A message that survives a purge in transit left its queue when it entered the outbox.
+  const transit = message.departures.find(({ isSurvivor }) => isSurvivor);
+  const leftMs = log.timeOf(transit?.index ?? message.leftAt);
   const missed = purges.find(({ fromMs, untilMs }) => arrivedMs < fromMs && leftMs > untilMs);
   if (missed !== undefined) {
     return `was in ${message.queue.name} from ${arrivedMs} to ${leftMs}, despite the purge of call ${missed.call}`;

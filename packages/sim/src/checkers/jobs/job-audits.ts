@@ -7,6 +7,7 @@ import { FifoOrder } from "../fifo-order.ts";
 import { GroupLock } from "../group-lock.ts";
 import { LinearizableReads } from "../linearizable-reads.ts";
 import type { GroupAudit } from "../observed-groups.ts";
+import { PurgeOnce } from "../purge-once.ts";
 import { Responses } from "../responses.ts";
 import { ViolationList } from "../violation-list.ts";
 import { cancelledMessages } from "./cancelled-messages.ts";
@@ -81,6 +82,9 @@ export class JobAudits {
         );
       }
     }
+    const purges = new PurgeOnce({ audits: this.#groups }, "jobs");
+    purges.ended({ drained, nodes: [], history });
+    violations.push(...purges.violations);
     const queues = jobQueuesOf([...this.#groups.values()], history);
     const facts = { queues, calls: history.calls(), calm: this.#calm };
     for (const each of JOB_CHECKS) {
