@@ -76,7 +76,7 @@ groups:
       - alert: KQueueyCondition
         # auth.open describes the configuration, so it would fire permanently on a trusted network or behind a TLS proxy.
         # node.unready and group.leaderless have alerts of their own.
-        expr: kqueuey_condition{condition!~"auth.open|node.unready|group.leaderless"} == 1
+        expr: kqueuey_condition{condition!~"auth.open|node.unready|group.leaderless|messages.stuck"} == 1
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -145,6 +145,13 @@ groups:
         annotations:
           summary: "The dead-letter queue {{ $labels.queue }} holds {{ $value }} messages."
           description: "Inspect them with `kqueuey dlq list`, fix the cause, and then redrive or purge them."
+      - alert: KQueueyMessagesInTransit
+        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages from queue {{ $labels.queue }} have waited for their target queue for {{ $value | humanizeDuration }}."
+          description: "They are stored safely, and arrive when the target is available again. Run `kqueuey doctor` to find the cause."
       - alert: KQueueyMessagesExpired
         expr: max by (job, cluster, namespace, service) (increase(kqueuey_messages_expired_total[30m])) > 0
         labels: { severity: warning }

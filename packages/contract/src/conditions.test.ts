@@ -9,6 +9,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
     "certificate.ends",
     "clock.set",
     "log.blocked",
+    "messages.stuck",
     "node.unready",
   ]);
   expect(describeCondition("disk.full")).toMatchObject({ severity: "critical" });

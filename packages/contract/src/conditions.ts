@@ -80,6 +80,12 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "has message bodies that are corrupt on every reachable replica",
     advice: "start any nodes that are down, which may have them; then see kqueuey cluster lost",
   },
+  "messages.stuck": {
+    severity: "warning",
+    summary: "has had messages in transit to another queue for more than a minute",
+    advice:
+      "start any nodes that are down and free full disks; kqueuey doctor names the source queues",
+  },
   "node.unready": {
     severity: "warning",
     summary: "is not ready to serve or to count toward the quorum",

@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 16;
+export const PROTOCOL_VERSION = 17;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -99,5 +99,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 16,
     schemas: "fcb217ade5572ccc",
     summary: "Job control, and the history of queue statistics.",
+  },
+  {
+    version: 17,
+    schemas: "03cb893f8933047c",
+    summary: "Messages in transit in queue descriptions.",
   },
 ];

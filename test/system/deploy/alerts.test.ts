@@ -60,6 +60,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyDeadLetters"],
   ],
   [
+    "a message that is stuck in transit",
+    [{ ...LEADER, 'kqueuey_queue_in_transit_oldest_seconds queue="q"': "90x30" }],
+    ["KQueueyMessagesInTransit"],
+  ],
+  [
     "an expired message",
     [{ ...LEADER, kqueuey_messages_expired_total: "0x10 1x20" }],
     ["KQueueyMessagesExpired"],

@@ -1,6 +1,6 @@
-/** Tests the memory and round-trip checks of `kqueuey doctor`. */
+/** Tests the memory, round-trip and transit checks of `kqueuey doctor`. */
 import { expect, test } from "vitest";
-import { checkMemory, checkRoundTrips, parseMetrics } from "./metric-checks.ts";
+import { checkMemory, checkRoundTrips, checkTransit, parseMetrics } from "./metric-checks.ts";
 
 const MIB = 1_048_576;
 
@@ -30,6 +30,15 @@ test("the memory check reports a problem when the budget or heap limit exceeds t
   });
   expect(memory(1_024, { held: 1_000 })?.severity).toBe("critical");
   expect(checkMemory(parseMetrics("process_resident_memory_bytes 5"), "node 1")).toBeUndefined();
+});
+
+test("the transit check names the queues whose messages have waited for more than five seconds", () => {
+  const series = (queue: string, seconds: number): string =>
+    `kqueuey_queue_in_transit_messages{queue="${queue}"} 1200\nkqueuey_queue_in_transit_oldest_seconds{queue="${queue}"} ${seconds}\n`;
+  expect(checkTransit(series("busy", 5), "node 1")).toBeUndefined();
+  expect(checkTransit(series("busy", 5) + series("a.fifo", 42), "node 1")?.what).toMatch(
+    /queues: 1,200 from a\.fifo for up to 42 ?s$/,
+  );
 });
 
 test("the round-trip check warns only when the nearest quorum is slow, and ignores a distant minority", () => {

@@ -1,6 +1,9 @@
 /**
- * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use and round-trip times to peers.
+ * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use, round-trip times to peers and
+ * messages in transit.
  */
+import { formatShortDuration } from "../render/progress.ts";
+import { formatCount } from "../render/table.ts";
 import type { Finding } from "./finding.ts";
 
 /** Looks up the value of a series. Its name, with any labels, is a regular expression. */
@@ -9,6 +12,8 @@ export type MetricLookup = (name: string) => number | undefined;
 const MIB = 1_048_576;
 /** Above this round-trip time every send is slow, and the election timeouts need tuning. */
 const ROUND_TRIP_MAX_MS = 20;
+/** A failover does not keep a message in transit for this long. */
+const IN_TRANSIT_MAX_MS = 5_000;
 
 /** Returns a lookup function for metrics in the Prometheus text format. */
 export function parseMetrics(text: string): MetricLookup {
@@ -59,6 +64,27 @@ export function checkRoundTrips(text: string, where: string): Finding | undefine
   if (needed === undefined || needed.ms <= ROUND_TRIP_MAX_MS)
     return { severity: "ok", where, what };
   const next = "every send waits for this round trip: run the nodes in nearby zones of one region";
+  return { severity: "warning", where, what, next };
+}
+
+/** Reports the queues, including deleted ones, whose messages wait for another queue. */
+export function checkTransit(text: string, where: string): Finding | undefined {
+  const value = parseMetrics(text);
+  const ages = text.matchAll(
+    /^kqueuey_queue_in_transit_oldest_seconds\{queue="([\w.-]+)"\} (\S+)$/gm,
+  );
+  const waiting = [...ages].flatMap(([, queue = "", seconds]) => {
+    const ms = Number(seconds) * 1_000;
+    if (ms <= IN_TRANSIT_MAX_MS) return [];
+    const count = value(
+      `kqueuey_queue_in_transit_messages\\{queue="${queue.replaceAll(".", "\\.")}"\\}`,
+    );
+    return `${formatCount(count ?? 0)} from ${queue} for up to ${formatShortDuration(ms)}`;
+  });
+  if (waiting.length === 0) return undefined;
+  const what = `messages are in transit to other queues: ${waiting.join(", ")}`;
+  const next =
+    "start any nodes that are down and free full disks: the messages then arrive by themselves";
   return { severity: "warning", where, what, next };
 }
 

@@ -3,7 +3,13 @@ import { errorMessage } from "@kqueuey/contract";
 import type { NodeHttp } from "../cluster/node-http.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
-import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./metric-checks.ts";
+import {
+  checkMemory,
+  checkRoundTrips,
+  checkTransit,
+  type MetricLookup,
+  parseMetrics,
+} from "./metric-checks.ts";
 
 /** The result of checking one node. */
 export interface NodeCheck {
@@ -151,6 +157,7 @@ function checkMetrics(
     checkEventLoop(value, where),
     checkMemory(value, where),
     checkRoundTrips(text, where),
+    checkTransit(text, where),
   ];
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
   const backupSeconds = value("kqueuey_last_backup_timestamp_seconds");

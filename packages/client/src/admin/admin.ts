@@ -78,6 +78,7 @@ export class Admin {
     options: CallOptions,
   ): Promise<QueueDescription> {
     const result = await this.exchange("describeQueue", request, options);
+    const { inTransit } = result;
     return {
       name: result.queue,
       attributes: attributesOf(result.attributes),
@@ -93,6 +94,9 @@ export class Admin {
       ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
       ...(result.partitions.length === 0 ? {} : { partitions: result.partitions.map(partitionOf) }),
       ...(result.jobs === undefined ? {} : { jobs: jobCountsOf(result.jobs) }),
+      ...(inTransit && {
+        inTransit: { count: inTransit.count, oldestAgeMs: Number(inTransit.oldestAgeMs) },
+      }),
     };
   }
 

@@ -221,6 +221,8 @@ export interface QueueDescription {
   readonly partitions?: readonly QueuePartition[];
   /** What the job control features hold in the queue. It is absent if all counts are 0. */
   readonly jobs?: JobCounts;
+  /** The messages that have left this queue and wait for an unavailable target queue. Absent if there are none. */
+  readonly inTransit?: { readonly count: number; readonly oldestAgeMs: number };
 }
 
 /** One partition of a queue, and its message counts. */

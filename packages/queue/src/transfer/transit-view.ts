@@ -3,7 +3,6 @@
  * depth of their source queue, and that their target is not yet known to have stored.
  */
 import type { Core } from "../core.ts";
-import type { QueueState } from "../queue.ts";
 import { findInOutbox, messagesOf, purposeOf, type Slot } from "./outbox.ts";
 import type { OutboxLane } from "./outbox-lane.ts";
 
@@ -41,7 +40,7 @@ export class TransitView {
 
   /** Whether a queue's outbox has messages. It is cheap enough to call for every request. */
   hasOutbox(queue: number): boolean {
-    return this.lanes.size > 0 && (this.#owner(queue)?.outbox ?? 0) > 0;
+    return this.lanes.size > 0 && (this.#core.outboxOwner(queue)?.outbox ?? 0) > 0;
   }
 
   /** Returns the outbox number of a lane's first message, or infinity if the lane has been emptied. */
@@ -52,8 +51,8 @@ export class TransitView {
 
   /** Returns the last message of each selected lane of a queue. */
   tails(source: number, scope: LaneScope): readonly LaneTail[] {
-    const queue = this.#owner(source);
-    if (queue === undefined || (scope !== "outbox" && countOf(queue) === 0)) return [];
+    const queue = this.#core.outboxOwner(source);
+    if (queue === undefined || (scope !== "outbox" && queue.inTransit === 0)) return [];
     const tails: LaneTail[] = [];
     for (const lane of queue.lanes?.values() ?? []) {
       if (scope === "dead-letters" && lane.target !== queue.attributes.deadLetter?.queueId)
@@ -68,8 +67,8 @@ export class TransitView {
 
   /** Describes a queue's messages in transit at a cluster time, or returns undefined if it has none. */
   of(source: number, nowMs: number): InTransit | undefined {
-    const queue = this.#owner(source);
-    if (queue === undefined || countOf(queue) === 0) return undefined;
+    const queue = this.#core.outboxOwner(source);
+    if (queue === undefined || queue.inTransit === 0) return undefined;
     let since = nowMs;
     for (const lane of queue.lanes?.values() ?? []) {
       for (const message of messagesOf(this.#core, lane)) {
@@ -78,13 +77,13 @@ export class TransitView {
         break;
       }
     }
-    return { count: countOf(queue), oldestAgeMs: Math.floor(nowMs - since) };
+    return { count: queue.inTransit, oldestAgeMs: Math.floor(nowMs - since) };
   }
 
   /** Yields the name of each queue or partition that has messages in transit, even if it has been deleted. */
   *sources(nowMs: number): Iterable<readonly [name: string, messages: InTransit]> {
     for (const id of new Set(Array.from(this.lanes, ({ source }) => source))) {
-      const [name, messages] = [this.#owner(id)?.name, this.of(id, nowMs)];
+      const [name, messages] = [this.#core.outboxOwner(id)?.name, this.of(id, nowMs)];
       if (name !== undefined && messages !== undefined) yield [name, messages];
     }
   }
@@ -92,10 +91,6 @@ export class TransitView {
   #messageAt(lane: OutboxLane, position: number): Slot | undefined {
     const { source: queue, target } = lane;
     return findInOutbox(this.#core, { queue, sequence: lane.at(position), target });
-  }
-
-  #owner(queue: number): QueueState | undefined {
-    return this.#core.queues.get(queue);
   }
 }
 
@@ -105,8 +100,4 @@ export function addInTransit(one: InTransit | undefined, other: InTransit): InTr
     count: (one?.count ?? 0) + other.count,
     oldestAgeMs: Math.max(one?.oldestAgeMs ?? 0, other.oldestAgeMs),
   };
-}
-
-function countOf(queue: QueueState): number {
-  return queue.outbox - queue.outboxMoves;
 }

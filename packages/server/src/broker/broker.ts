@@ -91,6 +91,8 @@ export interface QueueDescription {
   readonly partitions?: readonly PartitionDescription[];
   /** It is absent if all counts are 0. */
   readonly jobs?: JobCounts;
+  /** The messages that have left this queue and wait for an unavailable target queue. Absent if there are none. */
+  readonly inTransit?: { readonly count: number; readonly oldestAgeMs: number };
 }
 
 /** The options of `describeQueue`. */

@@ -19,6 +19,7 @@ export const CONDITION_NAMES = [
   "disk.tight",
   "keys.sealed",
   "messages.lost",
+  "messages.stuck",
   "peers.untrusted",
 ] as const;
 

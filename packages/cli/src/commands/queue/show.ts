@@ -17,6 +17,7 @@ import {
 import type { CliContext } from "../../environment.ts";
 import { jobCountPairs } from "../../render/jobs.ts";
 import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
+import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
@@ -85,6 +86,7 @@ function renderDescription(
     ["available", formatCount(description.available)],
     ["in flight", formatCount(description.inFlight)],
     ["delayed", formatCount(description.delayed)],
+    ...transitPairs(description),
     ...jobCountPairs(description.jobs, description.available),
     ...expiredPairs(expiries),
     ...noisyPairs(description),
@@ -96,6 +98,12 @@ function renderDescription(
     ["created", formatTime(description.createdAtMs)],
     ["changed", formatTime(description.modifiedAtMs)],
   ]);
+}
+
+function transitPairs({ inTransit }: QueueDescription): readonly (readonly [string, string])[] {
+  if (inTransit === undefined) return [];
+  const age = formatShortDuration(inTransit.oldestAgeMs);
+  return [["in transit", `${formatCount(inTransit.count)} to other queues, the oldest for ${age}`]];
 }
 
 function expiredPairs({

@@ -1,9 +1,9 @@
-/** Shows on the queue page what limits, priorities and blocked FIFO groups currently do to deliveries. */
+/** Shows on the queue page what limits, priorities, blocked FIFO groups and unavailable targets do to deliveries. */
 import { type DescribeQueueResponse, describeBacklogLimit } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";
 import { describeLimit } from "../../jobs/limit-text.ts";
-import { count, plural } from "../../text/format.ts";
+import { count, duration, plural } from "../../text/format.ts";
 import { BlockedGroups } from "./blocked-groups.tsx";
 
 type Facts = (readonly [string, ReactNode])[];
@@ -16,7 +16,11 @@ interface JobStatusProps {
 
 /** Renders nothing for a standard queue that uses none of these features. */
 export function JobStatus({ description, limitedBy }: JobStatusProps): ReactNode {
-  const facts = [...limitFactsOf(description), ...countFactsOf(description)];
+  const facts = [
+    ...limitFactsOf(description),
+    ...countFactsOf(description),
+    ...transitFactsOf(description),
+  ];
   if (facts.length === 0) return null;
   return (
     <section className="panel" aria-labelledby="delivery">
@@ -87,6 +91,12 @@ function countFactsOf({
   if (slots) facts.push(["Slots in use", count(slots)]);
   if (results) facts.push(["Stored results", count(results)]);
   return facts;
+}
+
+function transitFactsOf({ inTransit }: DescribeQueueResponse): Facts {
+  if (inTransit === undefined) return [];
+  const text = `${plural(inTransit.count, "message")}, the oldest for ${duration(Number(inTransit.oldestAgeMs))}`;
+  return [["In transit to other queues", withTag(text, "waiting")]];
 }
 
 function withTag(text: string, tag: string | false): ReactNode {

@@ -287,7 +287,7 @@ export function toDescribeQueueResponse(
   description: QueueDescription,
 ): MessageInitShape<typeof DescribeQueueResponseSchema> {
   const { name, tags, available, inFlight, delayed, noisyGroups, availableQuiet } = description;
-  const { pausedAtMs, jobs } = description;
+  const { pausedAtMs, jobs, inTransit } = description;
   return {
     queue: name,
     attributes: toAttributes(description.attributes),
@@ -303,6 +303,7 @@ export function toDescribeQueueResponse(
     modifiedAtMs: BigInt(description.modifiedAtMs),
     pausedAtMs: optionalBigInt(pausedAtMs),
     jobs,
+    inTransit: inTransit && { count: inTransit.count, oldestAgeMs: BigInt(inTransit.oldestAgeMs) },
   };
 }
 

@@ -1,9 +1,11 @@
 /** Tests that the next call sees the messages that a call has sent to a queue in another Raft group. */
-import { nodeId } from "@kqueuey/base";
+import { monotonic, nodeId } from "@kqueuey/base";
 import { COMMAND } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { bodiesOf, context, FIFO, intercept, message } from "../../../test/partition-bench.ts";
+import { Exposition } from "../../observe/metrics/exposition.ts";
+import { addLedQueueMetrics } from "../../observe/metrics/queue-metrics.ts";
 import type { NewMessage, ReceivedMessage } from "../broker.ts";
 
 /** A cluster in which each delivery between groups takes much longer than a call. */
@@ -32,6 +34,21 @@ class TransitBench extends JobBench {
     return () => {
       for (const spy of spies) spy.end();
     };
+  }
+
+  /** Returns all nodes' series about messages in transit. */
+  async scrape(): Promise<readonly string[]> {
+    const exposition = new Exposition();
+    for (const { engine } of this.cluster.nodes) {
+      const sources = { engine, monotonicMs: () => monotonic(this.cluster.time.nowMs) };
+      await addLedQueueMetrics(exposition, sources, { queuesMax: 0, names: new Set() });
+    }
+    return (
+      exposition
+        .bytes()
+        .toString()
+        .match(/^kqueuey_queue_in_transit.*/gm) ?? []
+    );
   }
 
   async lease(leaseMs?: number): Promise<ReceivedMessage> {
@@ -152,6 +169,41 @@ describe("while the target is unavailable", () => {
     bench.settle();
     await bench.followUp("dead", message("c"));
     expect(await bench.texts("dead")).toEqual(["a", "b", "c"]);
+  });
+
+  test.each([1, 3])(
+    "every node describes the messages in transit from %i partitions until they arrive",
+    async (partitions) => {
+      const bench = new TransitBench();
+      await bench.createWithDeadLetters({ partitions }, { partitions });
+      const recover = bench.failDeliveries();
+      for (const body of ["a", "b"]) await bench.followUp("dead", message(body));
+      for (const node of bench.cluster.nodes) {
+        const { inTransit } = await bench.run(
+          (broker) => broker.describeQueue(context(), "q"),
+          node,
+        );
+        expect(inTransit?.count).toBe(2);
+        expect(inTransit?.oldestAgeMs).toBeGreaterThanOrEqual(1_900);
+      }
+      recover();
+      bench.settle();
+      expect(await bench.describe("q")).not.toHaveProperty("inTransit");
+    },
+  );
+
+  test("the metrics report the messages of a deleted source until they arrive", async () => {
+    const bench = await setUp();
+    const recover = bench.failDeliveries();
+    await bench.followUp("dead", message("a"));
+    await bench.run((broker) => broker.deleteQueue(context(), "q"));
+    expect(await bench.scrape()).toEqual([
+      'kqueuey_queue_in_transit_messages{queue="q"} 1',
+      expect.stringContaining('kqueuey_queue_in_transit_oldest_seconds{queue="q"} 2'),
+    ]);
+    recover();
+    bench.settle();
+    expect(await bench.scrape()).toEqual([]);
   });
 
   test("a receive waits for only a quarter of its lease", async () => {

@@ -197,13 +197,17 @@ export class QueueAdmin {
     return this.#calls.onQueue(context, name, async (location) => {
       if (options?.omitCounts === true && location.partitions !== undefined)
         return this.#definition(context, name);
-      const { view, depths, jobCounts } = await this.#calls.directory.describe(
+      const { view, depths, jobCounts, inTransit } = await this.#calls.directory.describe(
         location,
         context.signal,
       );
       if (view === undefined) throw queueNotFound(name);
       const base = await this.#description(view, context.signal);
-      const description = jobCounts === undefined ? base : { jobs: jobCounts, ...base };
+      const description = {
+        ...base,
+        ...(jobCounts && { jobs: jobCounts }),
+        ...(inTransit && { inTransit }),
+      };
       if (depths !== undefined) {
         const attributes = {
           partitions: depths.at(-1)?.partition.count,

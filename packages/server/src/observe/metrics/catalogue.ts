@@ -114,6 +114,16 @@ export const METRICS = {
     help: "Number of messages in the queue for which a consumer has reported a failure (reported by the queue's leader only).",
     labels: ["queue", "partition"],
   },
+  kqueuey_queue_in_transit_messages: {
+    type: "gauge",
+    help: "Number of dead letters and follow-up messages that have left the queue and wait for their target; absent if there are none (reported by the queue's leader only, also after its deletion).",
+    labels: ["queue"],
+  },
+  kqueuey_queue_in_transit_oldest_seconds: {
+    type: "gauge",
+    help: "How long the oldest message from the queue has been in transit; absent if there is none (reported by the queue's leader only, also after its deletion).",
+    labels: ["queue"],
+  },
   kqueuey_queue_dead_letters: {
     type: "gauge",
     help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only, also for the largest dead-letter queues).",

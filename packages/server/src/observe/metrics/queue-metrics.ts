@@ -8,6 +8,7 @@ import { partitionName } from "@kqueuey/contract";
 import { PARTITIONS_LEVEL, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { findMessagesInTransit } from "../messages-in-transit.ts";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
 import { addJobMetrics } from "./job-metrics.ts";
@@ -56,6 +57,8 @@ const LABELS = { available: "available", inFlight: "in_flight", delayed: "delaye
 const QUEUES_PER_BATCH = 250;
 /** The number of queues in group 0 that are named. */
 const IN_GROUP_0_MAX = 10;
+/** The number of queues whose messages in transit are reported even if the scrape asks for fewer queues. */
+const IN_TRANSIT_QUEUES_MIN = 10;
 
 /** Adds the metrics of the queues in the groups that this node leads. */
 export async function addLedQueueMetrics(
@@ -72,6 +75,7 @@ export async function addLedQueueMetrics(
   );
   if (led.length > 0 || waiting > 0) exposition.add("kqueuey_receives_waiting", waiting);
   if (catalogue === undefined || led.length === 0) return;
+  addTransitMetrics(exposition, sources, selection);
   const own = await readLoads(catalogue.machine);
   const remote = await readRemoteQueues(catalogue.machine);
   if (led.includes(catalogue)) addCatalogueMetrics(exposition, catalogue.machine, { own, remote });
@@ -119,6 +123,20 @@ export async function addLedQueueMetrics(
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
+  }
+}
+
+/** The source of messages in transit may be empty or deleted, so these series do not follow the largest queues. */
+function addTransitMetrics(
+  exposition: Exposition,
+  sources: QueueMetricSources,
+  { queuesMax, names }: QueueSelection,
+): void {
+  const all = findMessagesInTransit(sources.engine, sources.monotonicMs());
+  for (const [at, { queue, count, oldestAgeMs }] of all.entries()) {
+    if (at >= Math.max(queuesMax, IN_TRANSIT_QUEUES_MIN) && !names.has(queue)) continue;
+    exposition.add("kqueuey_queue_in_transit_messages", count, { queue });
+    exposition.add("kqueuey_queue_in_transit_oldest_seconds", oldestAgeMs / 1_000, { queue });
   }
 }
 
