@@ -11,6 +11,7 @@ import type { PreVoteRequest, PreVoteResponse, VoteRequest, VoteResponse } from 
 import { jointVote, voterSets } from "./quorum/joint.ts";
 import type { VoteResult } from "./quorum/majority.ts";
 import { becomeFollower, sendWhenDurable } from "./role.ts";
+import { deferToRival, retryIfSplit } from "./split-votes.ts";
 import {
   hasRecentLeader,
   inProbation,
@@ -28,19 +29,37 @@ export function startPreVote(core: RaftCore): void {
   const votes: Votes = new Map([
     [core.config.id, { granted: true, incarnation: core.incarnation }],
   ]);
-  core.role = { kind: "pre-candidate", votes };
-  for (const to of otherVoters(core)) {
-    sendWhenDurable(core, {
-      kind: "pre-vote-request",
-      from: core.config.id,
-      to,
-      term: term(core.term + 1),
-      ...lastPosition(core),
-      identity: core.identity,
-    });
-  }
+  const repeatDueMs = core.nowMs + core.config.heartbeatMs / 2;
+  core.role = { kind: "pre-candidate", votes, repeatDueMs };
+  for (const to of otherVoters(core)) requestPreVote(core, to);
   // A single voter wins without any response.
   resolveElection(core, votes);
+}
+
+/**
+ * Asks the voters that rejected a pre-vote again. They may not have noticed the leader's failure at that time, and they
+ * cannot win themselves if this node has the longest log.
+ */
+export function repeatRejectedPreVotes(core: RaftCore): void {
+  const { role } = core;
+  if (role.kind !== "pre-candidate" || core.nowMs < role.repeatDueMs) return;
+  role.repeatDueMs = core.nowMs + core.config.heartbeatMs / 2;
+  for (const [voter, { granted }] of role.votes) {
+    if (granted) continue;
+    role.votes.delete(voter);
+    requestPreVote(core, voter);
+  }
+}
+
+function requestPreVote(core: RaftCore, to: NodeId): void {
+  sendWhenDurable(core, {
+    kind: "pre-vote-request",
+    from: core.config.id,
+    to,
+    term: term(core.term + 1),
+    ...lastPosition(core),
+    identity: core.identity,
+  });
 }
 
 /** Increments the term and requests votes. `transfer` is true if the leader requested this election. */
@@ -81,6 +100,7 @@ export function handlePreVoteRequest(core: RaftCore, message: PreVoteRequest): v
     !hasRecentLeader(core) &&
     core.log.isUpToDate(message.lastIndex, message.lastTerm) &&
     isTrusted(core, message.from, message.identity);
+  if (granted) deferToRival(core, message);
   sendWhenDurable(core, {
     kind: "pre-vote-response",
     from: core.config.id,
@@ -140,6 +160,7 @@ function resolveElection(core: RaftCore, votes: Votes): void {
       becomeFollower(core, core.term, 0);
       return;
     case "pending":
+      if (core.role.kind === "candidate") retryIfSplit(core, votes);
       return;
   }
 }

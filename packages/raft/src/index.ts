@@ -17,8 +17,8 @@
  *    with `probation: true`.
  * 2. **Report events.** Call `tick` every 10 to 50 ms, `step` for each message from a peer, `peerDisconnected` when a
  *    connection is refused or closed, and `heardFrom` when bytes arrive that do not form a complete message yet. Call
- *    `propose`, `readIndex` and the other methods on behalf of clients. Then, if `hasReady()` is true, call `ready()`
- *    and process the result as follows.
+ *    `stalled` after a pause of the process, and `propose`, `readIndex` and the other methods on behalf of clients.
+ *    Then, if `hasReady()` is true, call `ready()` and process the result as follows.
  * 3. **Send** `messages` immediately, in any order. Losing, duplicating or delaying them is safe. A leader sends its
  *    appends in parallel with its own write. Nothing in `messages` depends on a write that is not yet durable.
  * 4. **Write** `hardState`, then `entries`, as one write after all earlier ones, and call `persisted(writeId)` when it

@@ -80,7 +80,8 @@ export function maybeCommit(core: RaftCore, lead: LeaderState): void {
 /** Runs the leader's timers: check-quorum, the transfer deadline, slow-disk detection and heartbeats. */
 export function tickLeader(core: RaftCore, lead: LeaderState): void {
   const { config } = core;
-  if (!lead.tracker.quorumHolds((progress) => isActive(core, progress))) {
+  const hasQuorum = lead.tracker.quorumHolds((progress) => isActive(core, progress));
+  if (!hasQuorum && core.nowMs >= lead.checkQuorumFromMs) {
     // Check-quorum: a leader that cannot reach a majority would only block clients (dissertation §6.2).
     becomeFollower(core, core.term, 0);
     return;

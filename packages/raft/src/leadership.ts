@@ -27,6 +27,7 @@ export function becomeLeader(core: RaftCore): LeaderState {
     admissions: new Map(),
     firstIndex: core.log.lastIndex + 1,
     heartbeatDueMs: core.nowMs,
+    checkQuorumFromMs: core.nowMs,
     transfer: undefined,
     appendsDue: true,
     uncommittedBytes: 0,
@@ -34,6 +35,7 @@ export function becomeLeader(core: RaftCore): LeaderState {
   tracker.applyMembership(core.memberships.latest.membership, core.log.lastIndex, core.nowMs);
   core.role = { kind: "leader", lead };
   core.leader = core.config.id;
+  core.disconnectedLeader = 0;
   appendAsLeader(core, lead, { kind: "noop", data: NO_DATA });
   return lead;
 }

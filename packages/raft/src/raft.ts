@@ -15,8 +15,14 @@ import {
 } from "@kqueuey/base";
 import { handlePreVoteResponse, handleTimeoutNow, handleVoteResponse } from "./candidate.ts";
 import type { RaftConfig } from "./config.ts";
-import { countOwnVote, handlePreVoteRequest, handleVoteRequest, startPreVote } from "./election.ts";
-import { failoverRank } from "./failover-rank.ts";
+import {
+  countOwnVote,
+  handlePreVoteRequest,
+  handleVoteRequest,
+  repeatRejectedPreVotes,
+  startPreVote,
+} from "./election.ts";
+import { failoverDelayMs } from "./failover-rank.ts";
 import {
   acknowledgeDurable,
   handleAppendRequest,
@@ -54,6 +60,7 @@ import type {
 } from "./results.ts";
 import { becomeFollower, followLeader, sendWhenDurable } from "./role.ts";
 import { beginInstall, finishInstall } from "./snapshot-install.ts";
+import { extendTimeoutsAfterStall } from "./stall.ts";
 import {
   createCore,
   hasRecentLeader,
@@ -89,6 +96,13 @@ export class Raft {
     this.#advanceClock(nowMs);
     if (core.role.kind === "leader") tickLeader(core, core.role.lead);
     else if (core.nowMs >= core.electionDueMs && core.installing === undefined) startPreVote(core);
+    else repeatRejectedPreVotes(core);
+  }
+
+  /** Reports that this process did not run during the last `stallMs`. Call it before any other event at `nowMs`. */
+  stalled(nowMs: MonotonicMs, stallMs: number): void {
+    this.#advanceClock(nowMs);
+    extendTimeoutsAfterStall(this.#core, nowMs - stallMs);
   }
 
   /**
@@ -143,14 +157,14 @@ export class Raft {
       return;
     }
     if (core.role.kind !== "follower" || core.leader !== id) return;
-    const rank = failoverRank(core, id);
-    if (rank === undefined) return;
+    const delayMs = failoverDelayMs(core, id);
+    if (delayMs === undefined) return;
     core.leader = 0;
+    core.disconnectedLeader = id;
     // This node cannot campaign while it installs a snapshot. It has cleared the leader, so it can still vote.
     if (core.installing !== undefined) return;
-    const dueMs = core.nowMs + (rank * core.config.heartbeatMs) / 2;
-    core.electionDueMs = Math.min(core.electionDueMs, dueMs);
-    if (rank === 0) startPreVote(core);
+    core.electionDueMs = Math.min(core.electionDueMs, core.nowMs + delayMs);
+    if (delayMs === 0) startPreVote(core);
   }
 
   /** Sets the order in which voters campaign when the leader disconnects. Unlisted voters follow, by id. */

@@ -30,6 +30,7 @@ export function becomeFollower(core: RaftCore, term: Term, leader: NodeId | 0): 
   if (term !== core.term) {
     core.term = term;
     core.vote = 0;
+    core.deferredTo.clear();
     resetMatch(core);
   }
   if (core.role.kind === "leader") core.outbox.dropFollowerRequests();

@@ -72,6 +72,8 @@ export interface LeaderState {
   /** The index of this term's no-op entry. Reads and membership changes wait until it is committed. */
   readonly firstIndex: number;
   heartbeatDueMs: number;
+  /** Check-quorum is suspended before this time. See stall.ts. */
+  checkQuorumFromMs: number;
   transfer: Transfer | undefined;
   /** True if there may be new appends to send. `ready()` checks and clears it. */
   appendsDue: boolean;
@@ -82,7 +84,7 @@ export interface LeaderState {
 /** The current role and the state that is specific to it. */
 export type Role =
   | { readonly kind: "follower" }
-  | { readonly kind: "pre-candidate"; readonly votes: Votes }
+  | { readonly kind: "pre-candidate"; readonly votes: Votes; repeatDueMs: number }
   | { readonly kind: "candidate"; readonly votes: Votes }
   | { readonly kind: "leader"; readonly lead: LeaderState };
 
@@ -98,6 +100,8 @@ export interface RaftCore {
   readonly records: MatchRecords;
   /** The nodes whose latest vote or vote request was ignored because they lost acknowledged entries. */
   readonly amnesiacs: Set<NodeId>;
+  /** The rivals for which this node has postponed its campaign in the current election. See split-votes.ts. */
+  readonly deferredTo: Set<NodeId>;
   readonly outbox: Outbox;
 
   /** The nodes in the order in which they campaign when the leader disconnects. See failover-rank.ts. */
@@ -107,6 +111,8 @@ export interface RaftCore {
   vote: NodeId | 0;
   incarnation: Incarnation;
   leader: NodeId | 0;
+  /** The last leader if its connection closed and no leader has been known since, and otherwise 0. */
+  disconnectedLeader: NodeId | 0;
   role: Role;
   commit: number;
   /** The applied index, as reported by the driver. */
@@ -196,6 +202,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     memberships,
     records,
     amnesiacs: new Set(),
+    deferredTo: new Set(),
     outbox: new Outbox(),
     failoverOrder: [],
     nowMs: initial.nowMs,
@@ -203,6 +210,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     vote: ownTerm === hardState.term ? hardState.vote : 0,
     incarnation: ownIncarnation,
     leader: 0,
+    disconnectedLeader: 0,
     role: { kind: "follower" },
     commit,
     applied: initial.applied,
@@ -268,6 +276,8 @@ export function resetElectionTimer(core: RaftCore): void {
 /** Restarts the election timer after hearing from the leader. */
 export function recordLeaderContact(core: RaftCore): void {
   core.leaderHeardMs = core.nowMs;
+  core.disconnectedLeader = 0;
+  if (core.deferredTo.size > 0) core.deferredTo.clear();
   core.electionDueMs = core.nowMs + core.electionTimeoutMs;
 }
 

@@ -55,6 +55,17 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
+  /** stall n1 [n2 …] ms=2000: like `tick`, but the named nodes know that they did not run in that time. */
+  stall(env, command) {
+    const stallMs = Number(command.values.get("ms"));
+    env.nowMs += stallMs;
+    for (const node of nodesOf(env, command)) {
+      node.raft?.stalled(env.clockOf(node), stallMs);
+      tickNode(env, node);
+    }
+    return undefined;
+  },
+
   /** campaign n1 [alone]: advances the shared clock, or only n1's if `alone`, past an election timeout and ticks n1. */
   campaign(env, command) {
     const node = nodeOf(env, command);

@@ -17,7 +17,7 @@ campaign n1
 campaign n2
 ----
 
-deliver kind=pre-vote-request
+deliver kind=pre-vote-request to=3
 ----
 
 deliver kind=pre-vote-response
