@@ -19,6 +19,7 @@ const ROUTINE_FRAMES: ReadonlySet<Frame["kind"]> = new Set([
   "features",
   "conditions",
   "groups",
+  "health",
 ]);
 
 /** What {@link IdleDetector} reads from the engine. */

@@ -21,14 +21,16 @@ import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { Channel, EnginePorts } from "./api/ports.ts";
 import { BackupCoordinator } from "./backup/backup-coordinator.ts";
 import { FatalErrors } from "./fatal-errors.ts";
+import { ClusterHealth } from "./health/cluster-health.ts";
 import { NodeReadiness } from "./health/node-readiness.ts";
 import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog } from "./health/readiness.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
 import { IdleDetector, TICK_EVERY_MS } from "./idle-detector.ts";
-import { AddressBook, withoutAddresses } from "./membership/address-book.ts";
+import type { AddressBook } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
+import { createAddressBook } from "./membership/node-address-book.ts";
 import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
 import type { Layout } from "./placement/layout.ts";
 import { METADATA_GROUP } from "./placement/layout.ts";
@@ -62,6 +64,8 @@ export class NodeEngine {
   readonly backups: BackupCoordinator;
   /** Serves the calls to partitioned queues, and holds their long polls. */
   readonly partitions: PartitionRouter;
+  /** Which nodes reach each other, and how loaded they are. */
+  readonly health: ClusterHealth;
   readonly #config: NodeConfig;
   readonly #ports: EnginePorts;
   readonly #events: NodeEvents;
@@ -112,6 +116,11 @@ export class NodeEngine {
       }),
     );
     this.#features.record(config.id, config.features ?? FEATURES);
+    this.health = new ClusterHealth(config, {
+      net: ports.net,
+      others: () => this.#addressBook.others,
+      understands: (peer, feature) => this.understands(peer, feature),
+    });
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
       {
@@ -198,6 +207,7 @@ export class NodeEngine {
       this.#lineage.forget(peer);
       this.#peers.onDown(peer);
       this.groups.forget(peer);
+      this.health.forget(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
       this.backups.peerDown(peer);
@@ -279,6 +289,8 @@ export class NodeEngine {
     this.#wallMs = wallMs;
     this.#router.beginRun(nowMs);
     this.#replicas.setTime(nowMs, wallMs);
+    const stallMs = this.health.stalls.recordRun(nowMs);
+    if (stallMs > 0) for (const { raft } of this.replicas()) raft.stalled(nowMs, stallMs);
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
@@ -420,11 +432,13 @@ export class NodeEngine {
     this.#startup.followLayout(this.layout);
     this.#replicas.tick(this.#nowMs, this.#wallMs);
     if (this.#config.electsEarly === true) this.#firstElection.tick();
+    this.health.tick();
     this.#placement.tick(this.#nowMs);
     this.#groupReporter.tick();
     if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
     this.#statusReporter.sendTo(this.#addressBook.others);
+    this.health.sendTo(this.#addressBook.others);
     this.#reportReadiness();
     this.#startup.repeatGreeting();
   }
@@ -540,6 +554,7 @@ export class NodeEngine {
   #createDispatcher(): FrameDispatcher {
     return new FrameDispatcher({
       router: this.#router,
+      health: this.health,
       features: this.#features,
       peers: this.#peers,
       addressBook: this.#addressBook,
@@ -566,17 +581,10 @@ export class NodeEngine {
   }
 
   #createAddressBook(): AddressBook {
-    const { id, initialMembers, addresses = withoutAddresses(initialMembers) } = this.#config;
-    const group = METADATA_GROUP;
-    return new AddressBook(id, addresses, {
-      membership: () => this.#replicas.get(group)?.raft.membership,
-      isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
+    return createAddressBook(this.#config, this.#events, {
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      storage: () => this.#startup.storage,
       isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
-      // Index 0 denotes the initial members, so members that this node learns of before its log lists them are stored
-      // with index 1.
-      persist: (members, index) =>
-        this.#startup.storage?.updateMembers(members, Math.max(1, index)),
-      changed: () => this.#events.members?.(this.#addressBook.members),
     });
   }
 

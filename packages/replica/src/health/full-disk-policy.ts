@@ -14,9 +14,9 @@ import {
 import type { GroupStore } from "@kqueuey/storage";
 
 /** The minimum interval between leadership transfers. A transfer blocks proposals, so retries must be spaced out. */
-const TRANSFER_INTERVAL_MS = 5_000;
+export const TRANSFER_INTERVAL_MS = 5_000;
 /** A follower that lags by more entries might not catch up before the transfer times out. */
-const SUCCESSOR_LAG_MAX = 256;
+export const SUCCESSOR_LAG_MAX = 256;
 /** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
 const IGNORE_APPENDS_MS = 2_000;
 /** An upper bound of the WAL's overhead per entry. */

@@ -4,6 +4,7 @@ import { type StoredLayout, validateCommand } from "@kqueuey/queue";
 import type { Member, MemberRole, PeerStatus, RaftStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import { settledModel } from "../../test/placement-model.ts";
+import type { NodeLoad } from "../wire/health-report.ts";
 import { GroupLeaderDuties, type LedReplica } from "./group-leader.ts";
 import { encodePlacement, type GroupPlacement } from "./layout.ts";
 
@@ -21,6 +22,8 @@ class Leader {
   };
   roles: Record<number, MemberRole> = { 1: "voter", 2: "voter", 3: "voter" };
   peers: Record<number, Partial<PeerStatus>> = {};
+  reachAdvantage = 0;
+  load: NodeLoad = "steady";
   #nowMs = 0;
   readonly #actions: string[] = [];
   readonly #duties = new GroupLeaderDuties(
@@ -45,6 +48,7 @@ class Leader {
       },
     },
     HAND_OVER_AFTER_MS,
+    { reachAdvantage: () => this.reachAdvantage, loadOf: () => this.load },
   );
 
   placement(nodes: readonly number[], epoch = 5): GroupPlacement {
@@ -154,6 +158,26 @@ describe("a data group's leader", () => {
       expect([...leader.run(), ...leader.run(HAND_OVER_AFTER_MS)]).toEqual([]);
     },
   );
+
+  test("hands over to a preferred node only after its links have worked for 30 seconds", () => {
+    const leader = new Leader();
+    leader.machine.layout = leader.stored([2, 1, 3]);
+    leader.reachAdvantage = -1;
+    expect([...leader.run(), ...leader.run(HAND_OVER_AFTER_MS)]).toEqual([]);
+    leader.reachAdvantage = 0;
+    expect(leader.run(HAND_OVER_AFTER_MS)).toEqual([]);
+    expect(leader.run()).toEqual(["transfer 2"]);
+  });
+
+  test("hands over from a drained node to an overloaded one, but not to one with a cut link", () => {
+    const leader = new Leader();
+    leader.model.set(1, { isDrained: true });
+    leader.load = "overloaded";
+    leader.reachAdvantage = -1;
+    expect(leader.run()).toEqual([]);
+    leader.reachAdvantage = 0;
+    expect(leader.run()).toEqual(["transfer 2"]);
+  });
 
   test("hands over at once when its node is drained", () => {
     const leader = new Leader();

@@ -16,7 +16,7 @@ import type { Replica } from "../replica.ts";
 import { type ClusterView, isVoter } from "./cluster-view.ts";
 import { decodePlacement, encodePlacement, type GroupPlacement } from "./layout.ts";
 import { LocalProposer } from "./local-proposer.ts";
-import { PreferredLeader } from "./preferred-leader.ts";
+import { type PeerHealth, PreferredLeader } from "./preferred-leader.ts";
 
 /** A leader accepts no commands during a transfer, so it pauses after one that failed. */
 const TRANSFER_EVERY_MS = 10_000;
@@ -45,8 +45,8 @@ export class GroupLeaderDuties {
   readonly #preferred: PreferredLeader;
   #nextTransferMs = 0;
 
-  constructor(replica: LedReplica, handOverAfterMs: number) {
-    this.#preferred = new PreferredLeader(handOverAfterMs);
+  constructor(replica: LedReplica, handOverAfterMs: number, health: PeerHealth) {
+    this.#preferred = new PreferredLeader(handOverAfterMs, health);
     this.#replica = replica;
     this.#inheritedIndex = replica.raft.lastIndex;
   }

@@ -1,6 +1,6 @@
 /**
  * Runs a node's part in placement: the planner while the node leads group 0, and a leader's duties for each data group
- * that it leads. It does nothing below feature level 3.
+ * that it leads. Below feature level 3, it only moves leadership to healthier nodes.
  */
 import type { GroupId, MonotonicMs, Term } from "@kqueuey/base";
 import { encodeSetLayout, GROUPS_LEVEL } from "@kqueuey/queue";
@@ -11,6 +11,7 @@ import { ClusterObserver, type ClusterObserverDeps } from "./cluster-observer.ts
 import type { ClusterView } from "./cluster-view.ts";
 import { GroupLeaderDuties } from "./group-leader.ts";
 import { encodeLayout, type Layout, METADATA_GROUP } from "./layout.ts";
+import { LeaderHealthPolicy, type LeaderHealthPolicyDeps } from "./leader-health-policy.ts";
 import { LocalProposer } from "./local-proposer.ts";
 import { nextVoterStep } from "./metadata-voters.ts";
 import { describePlan, type Plan } from "./plan.ts";
@@ -28,7 +29,10 @@ const RUN_EVERY_MS = 200;
 const STEPS_MAX = 64;
 
 /** The part of the node engine that {@link PlacementController} uses. */
-export interface PlacementControllerDeps extends ClusterObserverDeps, PlannerSettingsDeps {
+export interface PlacementControllerDeps
+  extends ClusterObserverDeps,
+    PlannerSettingsDeps,
+    LeaderHealthPolicyDeps {
   replica(group: GroupId): Replica | undefined;
 }
 
@@ -40,6 +44,7 @@ export class PlacementController {
   readonly #events: Pick<NodeEvents, "log">;
   readonly #handOverAfterMs: number;
   readonly #observer: ClusterObserver;
+  readonly #healthPolicy: LeaderHealthPolicy;
   readonly #proposer = new LocalProposer();
   readonly #duties = new WeakMap<Replica, { term: Term; duties: GroupLeaderDuties }>();
   #view: ClusterView | undefined;
@@ -57,6 +62,7 @@ export class PlacementController {
     const { deadAfterMs = DEAD_AFTER_MS, handOverAfterMs } = config.placement ?? {};
     this.#handOverAfterMs =
       handOverAfterMs ?? Math.min(HAND_OVER_AFTER_MS, deadAfterMs * HAND_OVER_FRACTION_MAX);
+    this.#healthPolicy = new LeaderHealthPolicy(deps, events);
     this.#observer = new ClusterObserver(deadAfterMs, deps);
   }
 
@@ -64,6 +70,7 @@ export class PlacementController {
   tick(nowMs: MonotonicMs): void {
     this.settings.tick(nowMs);
     this.recovery.tick(nowMs);
+    this.#healthPolicy.tick(nowMs);
     if (nowMs < this.#nextRunMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
     if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;
@@ -97,7 +104,7 @@ export class PlacementController {
     const { term } = replica.role;
     const current = this.#duties.get(replica);
     if (current?.term === term) return current.duties;
-    const duties = new GroupLeaderDuties(replica, this.#handOverAfterMs);
+    const duties = new GroupLeaderDuties(replica, this.#handOverAfterMs, this.#deps.health);
     this.#duties.set(replica, { term, duties });
     return duties;
   }

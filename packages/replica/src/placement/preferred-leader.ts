@@ -1,7 +1,11 @@
 /** Decides when the leader of a data group hands over to a node that comes earlier in the placement. */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
+import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { ClusterView } from "./cluster-view.ts";
+
+/** The connectivity and the load of the followers. A handover must not undo a transfer of leader-health-policy.ts. */
+export type PeerHealth = Pick<ClusterHealth, "reachAdvantage" | "loadOf">;
 
 /** A follower is caught up if it has the entries that were committed one or two of these intervals ago. */
 const SAMPLE_EVERY_MS = 500;
@@ -23,10 +27,14 @@ function isFitToLead(view: ClusterView, id: NodeId): boolean {
 export class PreferredLeader {
   readonly #handOverAfterMs: number;
   readonly #caughtUpSinceMs = new Map<NodeId, number>();
+  readonly #health: PeerHealth;
+  /** When each follower last reached fewer nodes than this leader. */
+  readonly #worseConnectedAtMs = new Map<NodeId, number>();
   #sample: { readonly commit: number; readonly atMs: number } | undefined;
   #requiredIndex = 0;
 
-  constructor(handOverAfterMs: number) {
+  constructor(handOverAfterMs: number, health: PeerHealth) {
+    this.#health = health;
     this.#handOverAfterMs = handOverAfterMs;
   }
 
@@ -44,6 +52,8 @@ export class PreferredLeader {
     for (const node of since.keys())
       if (!caughtUp.some(({ id }) => id === node)) since.delete(node);
     for (const { id } of caughtUp) if (!since.has(id)) since.set(id, nowMs);
+    for (const { id } of caughtUp)
+      if (this.#health.reachAdvantage(id) < 0) this.#worseConnectedAtMs.set(id, nowMs);
   }
 
   /** Returns the most preferred follower that is caught up, for a leader that must leave the group. */
@@ -57,9 +67,12 @@ export class PreferredLeader {
     { self, nodes }: { readonly self: NodeId; readonly nodes: readonly NodeId[] },
     nowMs: MonotonicMs,
   ): NodeId | undefined {
-    const waitMs = view.nodes.get(self)?.isDrained === true ? 0 : this.#handOverAfterMs;
+    const isDrained = view.nodes.get(self)?.isDrained === true;
+    const waitMs = isDrained ? 0 : this.#handOverAfterMs;
     for (const node of leadershipOrder(view, nodes)) {
       if (node === self || !isFitToLead(view, node)) return undefined;
+      if (nowMs - (this.#worseConnectedAtMs.get(node) ?? -Infinity) <= waitMs) continue;
+      if (!isDrained && this.#health.loadOf(node) === "overloaded") continue;
       const sinceMs = this.#caughtUpSinceMs.get(node);
       if (sinceMs !== undefined && nowMs - sinceMs >= waitMs) return node;
     }

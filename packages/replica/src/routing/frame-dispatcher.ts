@@ -1,6 +1,7 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
+import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
@@ -24,6 +25,7 @@ export interface FrameDispatcherDeps {
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
+  readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
@@ -53,7 +55,8 @@ export class FrameDispatcher {
     nowMs: MonotonicMs,
   ): void {
     const { from } = source;
-    const { peers, replica, router } = this.#deps;
+    const { health, peers, replica, router } = this.#deps;
+    if (source.channel === "main") health.recordFrame(from);
     if (isBetweenReplicas(frame) && this.#deps.isOfOtherEra?.(from, frame.group) === true) return;
     switch (frame.kind) {
       case "raft":
@@ -102,6 +105,9 @@ export class FrameDispatcher {
         return;
       case "conditions":
         peers.onConditions(from, frame.names);
+        return;
+      case "health":
+        health.onReport(from, frame.report);
         return;
       case "groups":
         this.#deps.groupsReported(from, frame);

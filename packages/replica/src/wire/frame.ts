@@ -22,6 +22,7 @@
  *     groups      u8 14 · u8 is current · u32 probe · u53 echoed boot · u32 echoed probe · report
  *                   needs the feature `level-3`; see group-report.ts and routing/metadata-lag.ts
  *     backup      u8 15 · u16 group · backup message     needs the feature `level-3`; on the bulk channel
+ *     health      u8 16 · report                         needs the feature `level-6`; see health-report.ts
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -41,6 +42,7 @@ import {
 import type { MemberAddress } from "@kqueuey/storage";
 import { FEATURES_MAX } from "./features.ts";
 import { type GroupsReport, readGroupsReport, writeGroupsReport } from "./group-report.ts";
+import { type HealthReport, readHealthReport, writeHealthReport } from "./health-report.ts";
 
 /** One group's Raft message within a frame. Messages of several groups can share a frame. */
 export interface RaftPacket {
@@ -108,6 +110,7 @@ export type Frame =
       /** The lineage of the sender's data. Absent if the data was never restored or the sender is an older version. */
       readonly lineage?: string;
     }
+  | { readonly kind: "health"; readonly report: HealthReport }
   | { readonly kind: "conditions"; readonly names: readonly string[] }
   | {
       readonly kind: "groups";
@@ -138,6 +141,7 @@ const DEDUP = 12;
 const TRACED_REQUEST = 13;
 const GROUPS = 14;
 const BACKUP = 15;
+const HEALTH = 16;
 const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP, backup: BACKUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
@@ -235,6 +239,10 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.u8(CONDITIONS);
       head.text(frame.names.join(","));
       return [head.take()];
+    case "health":
+      head.u8(HEALTH);
+      writeHealthReport(head, frame.report);
+      return [head.take()];
     case "groups":
       writeGroups(frame);
       return [head.take()];
@@ -321,6 +329,8 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
     }
     case GROUPS:
       return decodeGroups(reader);
+    case HEALTH:
+      return decodeHealth(reader);
     default:
       return undefined;
   }
@@ -340,7 +350,7 @@ export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
-  return kind > BACKUP ? kind : undefined;
+  return kind > HEALTH ? kind : undefined;
 }
 
 function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined {
@@ -359,6 +369,11 @@ function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame |
   const group = reader.u16();
   const message = reader.raw(reader.remaining);
   return reader.ok ? { kind, group: groupId(group), message } : undefined;
+}
+
+function decodeHealth(reader: ByteReader): Frame | undefined {
+  const report = readHealthReport(reader);
+  return report && { kind: "health", report };
 }
 
 function decodeGroups(reader: ByteReader): Frame | undefined {

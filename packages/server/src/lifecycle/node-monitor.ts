@@ -88,11 +88,10 @@ export class NodeMonitor {
   }
 
   #checkLoopDelay(): void {
-    const { driver, electionTimeoutMs, engine, logger } = this.#deps;
+    const { driver, electionTimeoutMs, logger } = this.#deps;
     const delayMs = driver.takeLoopDelayMs();
     if (delayMs <= electionTimeoutMs / 2) return;
     logger.warn("loop.delayed", { delayMs: Math.round(delayMs) });
-    engine.stepDown("loop-delay");
   }
 
   #checkClock(): void {

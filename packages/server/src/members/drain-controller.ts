@@ -14,13 +14,13 @@ export function isServing({ healthy, role, conditions = [] }: NodeReport): boole
 /** Watches this node's drain setting. */
 export class DrainController {
   readonly #nodeId: number;
-  readonly #engine: Pick<NodeEngine, "schedule" | "replica">;
+  readonly #engine: Pick<NodeEngine, "schedule" | "replica" | "health">;
   readonly #settings: ClusterSettings;
 
   constructor(
     nodeId: number,
     deps: {
-      readonly engine: Pick<NodeEngine, "schedule" | "replica">;
+      readonly engine: Pick<NodeEngine, "schedule" | "replica" | "health">;
       readonly settings: ClusterSettings;
     },
   ) {
@@ -40,8 +40,9 @@ export class DrainController {
   }
 
   /**
-   * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained. (A drained
-   * voter would transfer it away again.) The node stays leader while there is no such voter. Call it periodically.
+   * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained. The voter
+   * must reach as many nodes as this one, or it would transfer leadership back. The node stays leader while there is no
+   * such voter. Call it periodically.
    */
   check(): void {
     if (!this.#isNodeDrained(this.#nodeId)) return;
@@ -51,7 +52,9 @@ export class DrainController {
       const candidates = (raft?.status().peers ?? []).filter(
         ({ id, active, role }) => active && role === "voter" && !this.#isNodeDrained(id),
       );
-      const [best] = candidates.sort((one, other) => other.match - one.match);
+      const [best] = candidates
+        .filter(({ id }) => this.#engine.health.reachAdvantage(id) >= 0)
+        .sort((one, other) => other.match - one.match);
       if (best !== undefined) raft?.transferLeadership(best.id);
     });
   }
