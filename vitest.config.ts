@@ -17,6 +17,7 @@ const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["
  * These files mock modules, so they need Vite's module runner and a process of their own.
  */
 const LOADED_BY_VITE = [
+  "packages/queue/test/hard-limits.test.ts",
   "packages/raft/test/planted-older-term.test.ts",
   "packages/sim/test/upgrades/newer-format.test.ts",
 ];

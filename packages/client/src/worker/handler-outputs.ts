@@ -1,6 +1,7 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
 import { isRecord, JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
+import type { Timers } from "../api/transport.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { warnProgressUnsupported } from "../consumer/receipt-options.ts";
 import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.ts";
@@ -11,9 +12,13 @@ import type { Tracing } from "../tracing.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import { truncateFailure } from "./failure-text.ts";
 
+/** The pause before an acknowledgement is repeated that the cluster had no room for. */
+const NO_ROOM_PAUSE_MS = 1_000;
+
 /** The collaborators of `HandlerOutputs`. */
 export interface HandlerOutputsDeps {
   readonly calls: JobCalls;
+  readonly timers: Timers;
   readonly tracing: Tracing | undefined;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
@@ -26,6 +31,10 @@ interface HandlerRun {
   followUps: FollowUps | undefined;
   /** Whether the handler has returned or thrown. */
   readonly hasEnded: boolean;
+  /** Why the handler was aborted, if it was. */
+  readonly abortReason: KQueueyError | undefined;
+  /** Cancels the timer of the run when the worker ends. */
+  cancelTimeout: (() => void) | undefined;
 }
 
 /** Implements `context.send`, `context.progress` and the `Complete` call for one worker. */
@@ -67,14 +76,25 @@ export class HandlerOutputs {
     warnProgressUnsupported();
   }
 
-  /** Acknowledges the message of a handler that returned `value`, together with its outputs. */
-  complete({ message, followUps }: HandlerRun, value: unknown): Promise<CompletionOutcome> {
+  /**
+   * Acknowledges the message of a handler that returned `value`, together with its outputs. While too many follow-up
+   * messages are in transit, it keeps trying until the run is aborted, so that the finished work does not run again.
+   */
+  async complete(run: HandlerRun, value: unknown): Promise<CompletionOutcome> {
+    const { message, followUps } = run;
     const result = message.keepsResult ? value : undefined;
-    return complete(
-      this.#deps.calls,
-      { receiptHandle: message.receiptHandle, result, followUps },
-      {},
-    );
+    const request = { receiptHandle: message.receiptHandle, result, followUps };
+    for (;;) {
+      try {
+        return await complete(this.#deps.calls, request, {});
+      } catch (error) {
+        const hasNoRoom = error instanceof KQueueyError && error.code === "LIMIT_REACHED";
+        if (!hasNoRoom || run.abortReason !== undefined) throw error;
+      }
+      await new Promise<void>((resolve) => {
+        run.cancelTimeout = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);
+      });
+    }
   }
 }
 

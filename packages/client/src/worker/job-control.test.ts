@@ -6,6 +6,7 @@ import {
   createClient,
   type JobContext,
   type JobHandler,
+  KQueueyError,
   RetryLater,
   type WorkOptions,
 } from "../index.ts";
@@ -53,6 +54,28 @@ describe("follow-up messages and results", () => {
     while ((await textsIn(client, "q")).length > 0) await kq.advance("2s");
     await kq.advance("5s");
     expect((await textsIn(client, "other")).toSorted()).toEqual(bodies.toSorted());
+  });
+
+  test("a job does not run again while too many follow-up messages are in transit", async () => {
+    let hasRoom = false;
+    const cluster = createTestCluster({
+      time: "manual",
+      intercept: ({ method }) =>
+        method === "complete" && !hasRoom ? new KQueueyError("LIMIT_REACHED", "no room") : "answer",
+    });
+    const client = createClient(cluster);
+    onTestFinished(() => client.close());
+    await client.createQueue("q", { attributes: { visibilityTimeoutMs: 2_000 } });
+    await client.createQueue("other");
+    await client.queue("q").send("a");
+    const worker = client
+      .queue("q")
+      .work(({ receiveCount }, { send }) => send("other", `run ${receiveCount}`));
+    await cluster.advance(15_000);
+    hasRoom = true;
+    await cluster.advance(2_000);
+    expect(await textsIn(client, "other")).toEqual(["run 1"]);
+    expect(worker.stats()).toMatchObject({ completed: 1, failed: 0 });
   });
 
   const tooMany: JobHandler = (_, { send }) => {
