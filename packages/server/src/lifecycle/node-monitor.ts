@@ -12,6 +12,7 @@ import type { ZoneRegistrar } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import { ExpiryLog } from "../observe/expiry-log.ts";
 import type { Logger } from "../observe/log.ts";
+import { findMessagesInTransit } from "../observe/messages-in-transit.ts";
 import type { Driver } from "./driver.ts";
 import type { NodeTls } from "./node-tls.ts";
 
@@ -21,6 +22,9 @@ const CHECK_INTERVAL_MS = 1_000;
  */
 const WALL_MIN_MS = Date.UTC(2025, 0);
 const WALL_MAX_MS = Date.UTC(2100, 0);
+
+/** Messages that have been in transit for longer than this are reported as stuck. */
+const STUCK_AFTER_MS = 60_000;
 
 const LOST_MESSAGES_ADVICE =
   "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
@@ -74,7 +78,7 @@ export class NodeMonitor {
     void startReserve.ensure(nodeClock.monotonicMs());
   }
 
-  /** Reports the expired and the lost messages of every replica. */
+  /** Reports the expired, lost and stuck messages of every replica. */
   #checkMessages(): void {
     const { conditions, engine, logger } = this.#deps;
     let count = 0;
@@ -85,6 +89,8 @@ export class NodeMonitor {
       count += replica.lost.count;
     }
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
+    const [oldest] = findMessagesInTransit(engine, nodeClock.monotonicMs());
+    conditions.set("messages.stuck", (oldest?.oldestAgeMs ?? 0) > STUCK_AFTER_MS, { ...oldest });
   }
 
   #checkLoopDelay(): void {
