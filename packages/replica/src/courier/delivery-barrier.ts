@@ -17,7 +17,7 @@ export const STALLED_AFTER_MS = 2_000;
 export const WAIT_MS_MAX = 5_000;
 /** The limit on the message bodies in waiting replies. A reply that would exceed it does not wait. */
 export const WAITING_BYTES_MAX: number = 32 * 1_048_576;
-/** The lanes are checked after each shipment, and otherwise this often. */
+/** The lanes are checked after each log entry while replies wait, and otherwise this often. */
 const CHECK_EVERY_MS = 20;
 
 /** The reply after a step-down, which makes the router repeat the request. */
@@ -40,7 +40,7 @@ export type WaitEnd = "delivered" | "undelivered" | "stepped-down";
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
-  machine(): Pick<QueueMachine, "transfers" | "transit">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "transit">;
   /** Returns the monotonic time. */
   nowMs(): number;
 }
@@ -63,7 +63,7 @@ export class DeliveryBarrier {
   #waits: Wait[] = [];
   #bytes = 0;
   #isStopped = false;
-  #seenChanges = -1;
+  #seenIndex = -1;
   #nextCheckMs = 0;
 
   constructor(deps: DeliveryBarrierDeps) {
@@ -105,11 +105,12 @@ export class DeliveryBarrier {
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    const { transit, transfers } = this.#deps.machine();
+    const { transit, appliedIndex } = this.#deps.machine();
     if (transit.lanes.size === 0 && this.#heads.size === 0) return;
     const nowMs = this.#deps.nowMs();
-    if (transfers.changes === this.#seenChanges && nowMs < this.#nextCheckMs) return;
-    this.#seenChanges = transfers.changes;
+    const mayHaveEnded = this.#waits.length > 0 && appliedIndex !== this.#seenIndex;
+    if (!mayHaveEnded && nowMs < this.#nextCheckMs) return;
+    this.#seenIndex = appliedIndex;
     this.#nextCheckMs = nowMs + CHECK_EVERY_MS;
     for (const lane of this.#heads.keys()) if (!transit.lanes.has(lane)) this.#heads.delete(lane);
     for (const lane of transit.lanes) this.#recordHead(lane, nowMs);
