@@ -116,13 +116,16 @@ export class Administrator {
     const { name } = catalogued;
     const label = labelOf(catalogued);
     const kind = this.#drawKind();
-    const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind) };
+    const dead = this.#deadLetterQueueFor(kind);
+    const deadLetter = dead && { queueId: dead.id, group: dead.group, maximumReceives: 1 };
+    const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind), deadLetter };
     const countMax = context.plan.partitions?.countMax;
     const placement = context.drawPlacement(
       countMax && this.#client.random.between(1, countMax),
       kind.fifo,
     );
-    createQueue(context, this.#client, { name, label, attributes, ...placement }, (created) => {
+    const queue = { name, label, attributes, deadLetterQueue: dead?.name, ...placement };
+    createQueue(context, this.#client, queue, (created) => {
       if (created !== undefined)
         context.temporary.push({
           name: label,
@@ -133,6 +136,17 @@ export class Administrator {
         });
       done();
     });
+  }
+
+  /**
+   * With data groups, a temporary standard queue uses a dead-letter queue of the plan, so that it can be deleted while
+   * its dead letters are in transit.
+   */
+  #deadLetterQueueFor({ fifo }: Pick<KnownQueue, "fifo">): KnownQueue | undefined {
+    const { plan, queues, cluster } = this.#context;
+    if (fifo !== undefined || cluster.activeGroups.length === 1) return undefined;
+    const source = plan.queues.find((each) => each.maximumReceives > 0 && each.fifo === undefined);
+    return queues[source?.deadLetterQueue ?? -1];
   }
 
   /** Returns a new name, or the name of a queue that has certainly been deleted. */

@@ -163,12 +163,15 @@ export class Workload {
     const seen = this.#seen;
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
-    const isEmpty = [...queues, ...temporary].every((queue) => {
-      if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)
-        return false;
-      if (queue.isRouted === true) return viewsOf(queue.id, machine).every(hasNoMessages);
-      return queue.group !== group || hasNoMessages(machine.describe(queue.id));
-    });
+    const hasRemnants = machine.transfers.remnants().length > 0;
+    const isEmpty =
+      !hasRemnants &&
+      [...queues, ...temporary].every((queue) => {
+        if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)
+          return false;
+        if (queue.isRouted === true) return viewsOf(queue.id, machine).every(hasNoMessages);
+        return queue.group !== group || hasNoMessages(machine.describe(queue.id));
+      });
     this.#seen = { machine, index: machine.appliedIndex, isEmpty };
     return isEmpty;
   }

@@ -24,13 +24,17 @@ export const followUps: JobCheck = {
       if (!effective.has(body)) {
         if (stored > 0) yield `${body} was stored although its acknowledgement had no effect`;
       } else if (stored > 1 + retries) yield `${body} was stored ${stored - retries} times`;
-      else if (stored === 0 && !own.some(isUnobservable))
+      else if (stored === 0 && !own.some((each) => isUnobservable(each, target)))
         yield `${body} was never stored although its acknowledgement took effect`;
     }
   },
 };
 
-/** Whether the message is still in the outbox, or was removed by the entry that stored it. */
-function isUnobservable({ state, arrivedAt, leftAt }: Message): boolean {
+/** Whether the message is still in the outbox, was purged by its target, or was removed by the entry that stored it. */
+function isUnobservable(
+  { state, arrivedAt, leftAt, fate, queue }: Message,
+  target: number,
+): boolean {
+  if (fate === "purged" && queue.publicId === target) return true;
   return state === "outbox" || arrivedAt === leftAt;
 }

@@ -1,6 +1,6 @@
 /**
- * Checks that every retry of a dead letter brings it back to its source exactly once, and that nothing else does. The
- * job workload has no move tasks and deletes no queues.
+ * Checks that every retry or redrive of a dead letter brings it back to its source exactly once, and that nothing else
+ * does. The job workload deletes no queues.
  */
 import type { Message } from "../../auditor/model.ts";
 import { countBy, type JobCheck } from "./job-facts.ts";
@@ -17,6 +17,15 @@ export const retriedDeadLetters: JobCheck = {
       retried.filter(({ fate }) => fate !== undefined),
       ({ id }) => id,
     );
+    // No snapshot shows a message that was purged by the entry that stored it.
+    const unseen = countBy(
+      queues
+        .flatMap(({ records }) => records)
+        .filter(
+          (each) => each.source === 0 && each.fate === "purged" && each.arrivedAt === each.leftAt,
+        ),
+      ({ id }) => id,
+    );
     const stays = queues.flatMap(({ model, arrivals }) =>
       arrivals.map(({ id, view }) => ({ id, view, key: `${model.id} ${view.sequence}` })),
     );
@@ -27,7 +36,7 @@ export const retriedDeadLetters: JobCheck = {
     );
     for (const { id, body } of deadLetters) {
       // The first appearance is not a return. The message cannot have become a dead letter in the entry that stored it.
-      const returns = (appearances.get(id) ?? 1) - 1;
+      const returns = (appearances.get(id) ?? 1) + (unseen.get(id) ?? 0) - 1;
       if (returns > (started.get(id) ?? 0) || returns < (finished.get(id) ?? 0))
         yield `${body} was retried ${started.get(id) ?? 0} times, but returned ${returns} times`;
     }
@@ -35,5 +44,9 @@ export const retriedDeadLetters: JobCheck = {
 };
 
 function isRetried({ fate, departures }: Message): boolean {
-  return fate === "moved" || departures.some(({ purpose }) => purpose === "retry");
+  // A redriven message can be purged in the dead-letter queue after its source has stored it.
+  return (
+    fate === "moved" ||
+    departures.some(({ purpose, state }) => purpose === "retry" || state === "stored")
+  );
 }

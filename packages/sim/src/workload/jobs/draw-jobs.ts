@@ -77,6 +77,8 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan): WorkloadPl
         followUp: rate(4_000),
         hold: rate(3_000),
         settings: rate(1_500),
+        purge: rate(600),
+        redrive: rate(2_000),
       },
     },
     ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),

@@ -1,8 +1,18 @@
 /**
- * A simulated client that cancels, reschedules and retries single messages, and changes the job attributes of queues.
- * It finds its messages by peeking at the leaders, so a message may have changed by the time the command arrives.
+ * A simulated client that cancels, reschedules and retries single messages, redrives dead letters, purges queues and
+ * changes their job attributes. It finds its messages by peeking at the leaders, so a message may have changed by the
+ * time the command arrives.
  */
-import { type KnownQueue, partitionOf, type Request, setRequest } from "../commands.ts";
+import { TASK_ID_BYTES } from "@kqueuey/queue";
+import {
+  cancelMoveRequest,
+  type KnownQueue,
+  partitionOf,
+  purgeRequest,
+  type Request,
+  setRequest,
+  startMoveRequest,
+} from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { drawSettings } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";
@@ -21,6 +31,7 @@ interface Found {
 export class JobOperator {
   readonly #context: WorkloadContext;
   readonly #client: Client;
+  #started: { readonly source: KnownQueue; readonly taskId: Uint8Array } | undefined;
 
   constructor(context: WorkloadContext, client: Client) {
     this.#context = context;
@@ -44,6 +55,10 @@ export class JobOperator {
       const settings = drawSettings(random, { isFifo: queue.fifo !== undefined, isPartitionable });
       return setRequest(queue, { jobs: attributesOf(settings) }, ids.next());
     }
+    const { purge = 0, redrive = 0 } = plan.jobs?.rates ?? {};
+    if (purge > 0 && random.chance(purge, 10_000))
+      return purgeRequest(queue, ids.next(), undefined);
+    if (redrive > 0 && random.chance(redrive, 10_000)) return this.#redrive(queue);
     const delayMs = random.pick(DELAYS_MS);
     const action = random.pick(["cancel", "cancel", "reschedule", "reschedule", "retry"] as const);
     if (queue.fifo === undefined && !isPartitionable && random.chance(1, 6))
@@ -54,6 +69,23 @@ export class JobOperator {
     const retries = isDeadLetter && random.chance(3, 4);
     const change = { action: retries ? "retry" : action, delayMs, message } as const;
     return changeRequest(partition, change, ids.next());
+  }
+
+  /** Cancels the last redrive, or starts one in a partition of the queue that has a dead letter. */
+  #redrive(queue: KnownQueue): Request | undefined {
+    const { random, ids } = this.#client;
+    if (this.#started !== undefined && random.chance(1, 6))
+      return cancelMoveRequest(this.#started.source, this.#started.taskId, ids.next());
+    const source = this.#peek(queue).find(({ isDeadLetter }) => isDeadLetter)?.partition;
+    // The model does not predict which group a task takes while a limit has parked some groups of a FIFO queue.
+    if (source === undefined || queue.fifo !== undefined) return undefined;
+    const taskId = Uint8Array.from({ length: TASK_ID_BYTES }, () => random.between(0, 255));
+    this.#started = { source, taskId };
+    return startMoveRequest(
+      source,
+      { taskId, destination: undefined, perSecond: undefined },
+      ids.next(),
+    );
   }
 
   #peek(queue: KnownQueue): Found[] {

@@ -33,6 +33,10 @@ export interface JobRates {
   readonly hold: number;
   /** An operator's action is a change of a queue's job attributes. */
   readonly settings: number;
+  /** An operator's action is a purge. The default is 0. */
+  readonly purge?: number;
+  /** An operator's action starts or cancels a redrive of dead letters. The default is 0. */
+  readonly redrive?: number;
 }
 
 /** The clients that use job control. Their senders and workers take the place of the ordinary ones. */
