@@ -117,6 +117,7 @@ export class NodeEngine {
     );
     this.#features.record(config.id, config.features ?? FEATURES);
     this.health = new ClusterHealth(config, {
+      members: () => this.replica(METADATA_GROUP)?.raft.membership.membership.members ?? [],
       net: ports.net,
       others: () => this.#addressBook.others,
       understands: (peer, feature) => this.understands(peer, feature),
@@ -128,6 +129,7 @@ export class NodeEngine {
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
         isMetadataCurrent: () => this.isMetadataCurrent,
+        isCutOffFrom: (group) => this.health.isolation.isCutOffFrom(this.leaderOf(group)),
         reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
         understands: (peer, feature) => this.#peerSupports(peer, feature),

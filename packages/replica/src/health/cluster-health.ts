@@ -11,6 +11,7 @@ import type { Net } from "../api/ports.ts";
 import { LEVEL_6 } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import type { HealthReport, NodeLoad } from "../wire/health-report.ts";
+import { Isolation, type IsolationDeps } from "./isolation.ts";
 import { STATUS_EVERY_MS } from "./peer-status.ts";
 import { StallDetector } from "./stall-detector.ts";
 
@@ -19,7 +20,7 @@ const SILENCE = { statuses: 3, electionTimeouts: 2.5 };
 const CHECK_EVERY_MS = 100;
 
 /** The collaborators of {@link ClusterHealth}. */
-export interface ClusterHealthDeps {
+export interface ClusterHealthDeps extends Pick<IsolationDeps, "members"> {
   readonly net: Net;
   others(): readonly NodeId[];
   understands(peer: NodeId, feature: string): boolean;
@@ -29,6 +30,11 @@ export interface ClusterHealthDeps {
 export class ClusterHealth {
   /** The stalls of this process. All times in this class are readings of its running clock. */
   readonly stalls: StallDetector;
+  /** Whether this node has lost the majority of the cluster. */
+  readonly isolation: Isolation = new Isolation({
+    members: () => this.#deps.members(),
+    reaches: (node) => this.reaches(node),
+  });
   readonly #id: NodeId;
   readonly #deps: ClusterHealthDeps;
   readonly #silenceMs: number;
@@ -72,6 +78,7 @@ export class ClusterHealth {
     const { runningMs } = this.stalls;
     if (runningMs < this.#nextCheckMs) return;
     this.#nextCheckMs = runningMs + CHECK_EVERY_MS;
+    this.isolation.tick(runningMs);
     const others = this.#deps.others();
     const heardCount = this.#heardPeers().length;
     if (heardCount !== this.#heardCount) this.sendTo(others);

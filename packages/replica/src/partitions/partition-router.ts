@@ -13,6 +13,7 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { NodeConfig } from "../api/node-config.ts";
+import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
 import type { RequestHandle } from "../routing/router.ts";
@@ -48,6 +49,7 @@ export interface PartitionRouterLimits {
 export function createPartitionRouter(
   config: Pick<NodeConfig, "id" | "requestTimeoutMs" | "callsMax" | "limits">,
   node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
+    readonly health: Pick<ClusterHealth, "isolation">;
     replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
   },
   budgets: PartitionRouterLimits["budgets"],
@@ -62,6 +64,7 @@ export function createPartitionRouter(
       call: (group, request, done) => node.call(group, request, done),
       cancel: (handle) => node.cancel(handle),
       leaderOf: (group) => node.leaderOf(group),
+      isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
       wake: () => ports.wake(),
     },

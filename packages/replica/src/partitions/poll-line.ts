@@ -8,6 +8,7 @@
  */
 import { attemptKeyBytes, commandForPartition, type QueueId } from "@kqueuey/queue";
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
+import { CUT_OFF } from "../health/isolation.ts";
 import { emptyGrant } from "../receives/empty-grant.ts";
 import {
   isRejected,
@@ -132,6 +133,9 @@ export class PollLine {
   run(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#sources.update(nowMs);
+    if (this.#sources.areAllCutOff) {
+      for (const poll of this.#all()) poll.call.end(failure("UNAVAILABLE", CUT_OFF));
+    }
     if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
     for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
     this.#dispatch();

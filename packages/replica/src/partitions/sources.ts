@@ -85,6 +85,15 @@ export class Sources {
     return this.#isRefreshing;
   }
 
+  /** True if this node is isolated from the leaders of all partitions. */
+  get areAllCutOff(): boolean {
+    const { all } = this;
+    return (
+      all.length > 0 &&
+      all.every(({ partition }) => this.#deps.isCutOffFrom?.(partition.group) === true)
+    );
+  }
+
   get hasWatches(): boolean {
     return this.all.some(({ watchedAt }) => watchedAt !== 0);
   }

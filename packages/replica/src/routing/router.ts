@@ -9,6 +9,7 @@ import type { EngineReply, ServedCall, TracedRequest } from "../api/engine-reque
 import { failure } from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
 import { isUndoGrant, undoGrantCommand } from "../receives/undo-grant.ts";
 import type { Replica } from "../replica.ts";
@@ -23,6 +24,9 @@ const RETRY_DELAY_MS = { from: 5, to: 25 };
 
 /** A peer reports its features within this time after connecting. */
 const FEATURES_WITHIN_MS = 1_000;
+
+/** A call to group 0 waits this long even at an isolated node, because the outage may be brief. */
+const CUT_OFF_WAIT_MS = 2_000;
 
 /** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
 const URGENT_BYTES_MAX = 64 * 1_024;
@@ -45,6 +49,8 @@ export interface RouterDeps {
   reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
   isMetadataCurrent?(): boolean;
+  /** Returns true if calls to the group should leave this node. See isolation.ts. */
+  isCutOffFrom?(group: GroupId): boolean;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
   understands(peer: NodeId, feature: string): boolean | undefined;
@@ -221,6 +227,7 @@ export class Router {
     this.#nextExpiryMs = nowMs + 50;
     for (const call of this.#calls.values()) {
       if (call.deadlineMs <= nowMs) this.#expire(call);
+      else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
     }
     for (const call of this.#abandoned.values()) {
@@ -434,6 +441,13 @@ export class Router {
     if (state.kind !== "forwarded") return false;
     const leader = this.leaderOf(group);
     return leader !== 0 && leader !== state.node;
+  }
+
+  /** An undo has no client that could retry it at another node, so it keeps waiting. */
+  #isCutOff({ group, request, deadlineMs }: Call): boolean {
+    if (this.#deps.isCutOffFrom?.(group) !== true || isUndo(request)) return false;
+    const startedMs = deadlineMs - this.#timeoutMs - ("waitMs" in request ? request.waitMs : 0);
+    return group !== METADATA_GROUP || this.#nowMs - startedMs >= CUT_OFF_WAIT_MS;
   }
 
   /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */
