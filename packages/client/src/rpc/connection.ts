@@ -21,7 +21,6 @@ import {
   StreamGoAwaySchema,
   StreamHelloSchema,
   StreamWelcomeSchema,
-  UNIFORM_LEVEL,
   WireWriter,
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
@@ -34,6 +33,8 @@ const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
+/** The first protocol version whose nodes show that they are alive while a large request arrives. */
+const UPLOAD_HEARTBEAT_VERSION = 17;
 /** A process that was paused for this long, as a serverless function is, has often lost its connections. */
 const LONG_PAUSE_MS = 10_000;
 /** How long a node that announced its shutdown may take to finish the calls in flight. */
@@ -145,7 +146,9 @@ export class Connection {
       timers: transport.timers,
       // A node of an earlier release sends nothing while it receives a large request, so its silence proves less.
       isNeeded: () =>
-        !this.#isIdle && this.featureLevel >= UNIFORM_LEVEL && events.hasAlternative(),
+        !this.#isIdle &&
+        this.protocolVersion >= UPLOAD_HEARTBEAT_VERSION &&
+        events.hasAlternative(),
       progress: () => this.#arrivals + (this.#socket.receivedBytes?.() ?? 0),
       ping: () => this.probe(undefined),
       suspected: () => events.suspected(this),
@@ -339,7 +342,6 @@ export class Connection {
     this.memberUrls = welcome.memberUrls;
     if (this.#state !== "connecting") {
       this.#events.updated(this);
-      this.#silence.start();
       return;
     }
     const expected = this.#config.clusterId;
