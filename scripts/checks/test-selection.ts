@@ -24,6 +24,7 @@ export const EXTENDED_TESTS: readonly string[] = [
 export const CAMPAIGN_TESTS: readonly string[] = [
   // These run many simulations or random programs.
   "packages/client/src/chaos.property.test.ts",
+  "packages/client/test/partial-failures/",
   "packages/queue/test/checkpoint.property.test.ts",
   "packages/queue/test/model/",
   "packages/server/src/api/sqs/sqs-api.property.test.ts",
