@@ -29,5 +29,9 @@ export type ScenarioName =
   | "restored-node"
   | "repeated-restores"
   | "outdated-metadata"
+  | "cut-link"
+  | "killed-leader"
+  | "harmless-delays"
+  | "overloaded-leader"
   | "old-layout"
   | "grant-without-replica";

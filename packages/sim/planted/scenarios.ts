@@ -11,6 +11,7 @@ import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
 import { grantWithoutReplica } from "./scenarios/grant-without-replica.ts";
 import { crashThenPowerLoss, slowDiskThenPowerLoss } from "./scenarios/intact-disk.ts";
+import { cutLink, harmlessDelays, killedLeader, overloadedLeader } from "./scenarios/leadership.ts";
 import { longOutage } from "./scenarios/long-outage.ts";
 import {
   halfOfAJointChange,
@@ -57,5 +58,9 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "repeated-restores": repeatedRestores,
   "outdated-metadata": outdatedMetadata,
   "old-layout": oldLayout,
+  "cut-link": cutLink,
+  "killed-leader": killedLeader,
+  "harmless-delays": harmlessDelays,
+  "overloaded-leader": overloadedLeader,
   "grant-without-replica": grantWithoutReplica,
 };
