@@ -4,11 +4,13 @@ import { EXPIRED_RUNS_MAX, ExpiryRecord } from "./expiry-record.ts";
 
 test("consecutive messages share a run, and only the oldest run is dropped at the limit", () => {
   const record = new ExpiryRecord();
+  const has = (queue: number, sequence: number): boolean =>
+    record.has((origin) => (origin === queue ? sequence : undefined));
   for (let sequence = 1; sequence <= 1_000; sequence++) record.add(1, sequence, 5);
   for (let run = 1; run < EXPIRED_RUNS_MAX; run++) record.add(2, 2 * run, 6);
-  expect([record.has(1, 1), record.has(1, 1_001), record.has(2, 3)]).toEqual([true, false, false]);
+  expect([has(1, 1), has(1, 1_001), has(2, 3)]).toEqual([true, false, false]);
   expect(record.isComplete).toBe(true);
   record.add(3, 1, 7);
-  expect([record.has(1, 1), record.has(2, 2), record.has(3, 1)]).toEqual([false, true, true]);
+  expect([has(1, 1), has(2, 2), has(3, 1)]).toEqual([false, true, true]);
   expect(record).toMatchObject({ count: 1_000 + EXPIRED_RUNS_MAX, lastAtMs: 7, isComplete: false });
 });

@@ -38,10 +38,14 @@ export class ExpiryRecord {
     this.isComplete = false;
   }
 
-  /** Whether the message is in one of the runs that are still kept. */
-  has(origin: number, sequence: number): boolean {
-    return this.#runs.some(
-      (run) => run.origin === origin && run.first <= sequence && sequence <= run.last,
-    );
+  /**
+   * Whether a message is in one of the runs that are still kept. `sequenceNear` returns the sequence number that the
+   * message would have in the queue `origin`, in the neighbourhood of `near`.
+   */
+  has(sequenceNear: (origin: number, near: number) => number | undefined): boolean {
+    return this.#runs.some(({ origin, first, last }) => {
+      const sequence = sequenceNear(origin, first) ?? sequenceNear(origin, last);
+      return sequence !== undefined && first <= sequence && sequence <= last;
+    });
   }
 }

@@ -5,7 +5,7 @@ import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { type Restriction, restrictionOf } from "../jobs/delivery-limits.ts";
-import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
+import { FIFO_IN_FLIGHT_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { noisyTenants, priorityOf } from "../order/fair.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
@@ -61,6 +61,15 @@ export interface Found {
   readonly slot: number;
 }
 
+/** A 16-byte message id, and its sequence number if the message was sent to the queue that is being searched. */
+interface Sought {
+  readonly id: Uint8Array;
+  readonly own: Sequence | undefined;
+}
+
+/** Returns the sequence number that an id has in the queue `origin`, within the block that contains `near`. */
+type SequenceNear = (origin: number, near: number) => Sequence | undefined;
+
 const NOT_FOUND: ExplainView = {
   message: undefined,
   deadLetterQueue: undefined,
@@ -82,9 +91,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   const deadLetter =
     deadLetterQueue &&
     findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
-  if (deadLetter === undefined) {
-    return own === undefined ? NOT_FOUND : explainGone(core, own, queue, deadLetterQueue);
-  }
+  if (deadLetter === undefined) return explainGone(core, { id, own }, queue, deadLetterQueue);
   const message = viewMessage(deadLetter.page, deadLetter.slot);
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
@@ -102,61 +109,54 @@ export function ownSequence(
 
 /** Expiry can be ruled out only for a message whose whole life this replica has observed and still has on record. */
 function explainGone(
-  { group }: Core,
-  own: Sequence,
+  core: Core,
+  { id, own }: Sought,
   queue: QueueState,
   deadLetterQueue: QueueState | undefined,
 ): ExplainView {
-  if (queue.ttlExpiries?.has(queue.id, own)) return { ...NOT_FOUND, fate: "ttl-expired" };
+  const sequenceNear = inverterOf(core, id);
+  if (queue.ttlExpiries?.has(sequenceNear)) return { ...NOT_FOUND, fate: "ttl-expired" };
   const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];
-  if (records.some((record) => record?.has(queue.id, own)))
-    return { ...NOT_FOUND, fate: "expired" };
-  // The message may have expired in a dead-letter queue in another Raft group.
-  if ((queue.attributes.deadLetter?.group ?? group) !== group) return NOT_FOUND;
-  if (deadLetterQueue?.partition !== undefined) return NOT_FOUND;
+  if (records.some((record) => record?.has(sequenceNear))) return { ...NOT_FOUND, fate: "expired" };
+  const hasRemoteDeadLetters =
+    (queue.attributes.deadLetter?.group ?? core.group) !== core.group ||
+    deadLetterQueue?.partition !== undefined;
+  // The brokers of earlier releases do not search a dead-letter queue in another Raft group once they have a fate.
+  if (own === undefined || (hasRemoteDeadLetters && core.level < UNIFORM_LEVEL)) return NOT_FOUND;
   const isKnown =
     own >= queue.observedFrom && records.every((record) => record?.isComplete ?? true);
   return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;
 }
 
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
-export function findById(
-  core: Core,
-  queue: QueueState,
-  { id, own }: { readonly id: Uint8Array; readonly own: Sequence | undefined },
-): Found | undefined {
-  const { secret } = core;
-  if (secret === undefined) return undefined;
+export function findById(core: Core, queue: QueueState, { id, own }: Sought): Found | undefined {
   const page = own === undefined ? undefined : queue.find(own);
   if (own !== undefined && page !== undefined) {
     const slot = own - page.firstSequence;
     if (page.state(slot) !== STATE.dead && page.originQueue(slot) === 0) return { page, slot };
   }
-  return findMoved(queue, (origin, from) =>
-    sequenceOfId(secret, id, { queue: origin, from, end: from + BLOCK }),
-  );
+  return findMoved(queue, inverterOf(core, id));
 }
 
-/**
- * Searches the moved messages. `invert` returns the sequence number that the id has in `origin` within the block at
- * `from`.
- */
-function findMoved(
-  queue: QueueState,
-  invert: (origin: QueueId, from: number) => Sequence | undefined,
-): Found | undefined {
+/** Inverts an id at most once per block, and for at most `INVERSIONS_MAX` blocks. */
+function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
   // The caller already used one inversion for the queue itself.
   let inversions = 1;
-  const sequenceNear = (origin: number, near: number): Sequence | undefined => {
+  return (origin, near) => {
     const from = near - (near % BLOCK);
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
     if (!known.has(from) && inversions < INVERSIONS_MAX) {
       inversions += 1;
-      blocks.set(origin, known.set(from, invert(origin as QueueId, from)));
+      const range = { queue: origin as QueueId, from, end: from + BLOCK };
+      blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));
     }
     return known.get(from);
   };
+}
+
+/** Searches the moved messages. */
+function findMoved(queue: QueueState, sequenceNear: SequenceNear): Found | undefined {
   let left = SCAN_MAX;
   for (let at = 0; left > 0; at++) {
     const page = queue.pages.at(at);

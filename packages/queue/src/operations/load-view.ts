@@ -71,17 +71,22 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
 }
 
 /**
- * Returns the cluster second in which the queue's first remaining message was enqueued, or undefined if it is empty.
+ * Returns the cluster second in which the queue's oldest message was enqueued, or undefined if it is empty. A dead
+ * letter keeps its age, so it can be older than the messages before it. Only the first pages are searched for one.
  */
 export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined {
   const pages = core.queues.get(queueId)?.pages;
-  for (let position = 0; ; position++) {
+  let oldest: number | undefined;
+  for (let position = 0; oldest === undefined || position < PAGES_READ_MAX; position++) {
     const page = pages?.at(position);
-    if (page === undefined) return undefined;
+    if (page === undefined) break;
     for (let slot = 0; slot < page.used; slot++) {
-      if (page.state(slot) !== STATE.dead) return page.enqueuedSecond(slot);
+      if (oldest !== undefined && (page.origin === undefined || page.oldestSecond >= oldest)) break;
+      if (page.state(slot) === STATE.dead) continue;
+      oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, page.enqueuedSecond(slot));
     }
   }
+  return oldest;
 }
 
 /** The state of a queue's backlog, beyond its message counts. */

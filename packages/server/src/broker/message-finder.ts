@@ -44,7 +44,7 @@ export async function findMessage(
   if (location.partitions !== undefined) await calls.confirmLocation(context, queue, location);
   const here = await search(calls, call, id);
   const { response } = here;
-  const isSettled = response.message !== undefined || response.why.fate !== undefined;
+  const isSettled = response.message !== undefined || hasExpired(here);
   if (isSettled || calls.engine.layout === undefined) return here;
   const target = await locateDeadLetterQueue(calls, call);
   if (target === undefined) return here;
@@ -53,6 +53,7 @@ export async function findMessage(
     ignoreNotFound,
   );
   const { message, why: whyThere } = there?.response ?? {};
+  if (there !== undefined && hasExpired(there)) return there;
   // The message may have moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
   if (there === undefined || message === undefined || whyThere?.deadLetterQueue !== undefined)
     return here;
@@ -88,8 +89,15 @@ async function search(
   if (withMessage !== undefined) return withMessage;
   const all = await Promise.all(responses);
   return (
-    all.find(({ response }) => response.why.fate !== undefined) ?? must(all.at(-1), "a partition")
+    all.find(hasExpired) ??
+    all.find(({ response }) => response.why.fate !== undefined) ??
+    must(all.at(-1), "a partition")
   );
+}
+
+/** An expiry is final, whereas a message that was removed from one queue or partition may be in another. */
+function hasExpired({ response: { why } }: FoundMessage): boolean {
+  return why.fate === "expired" || why.fate === "ttl-expired";
 }
 
 /** Sends a read-only query to the leader of a group. */

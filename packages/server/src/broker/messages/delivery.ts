@@ -236,7 +236,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
       ...groupingOf(record, {
         sequence: valueAt(grant.sequences, i),
         id,
-        isMoved: valueAt(grant.originQueues, i) !== 0,
+        isDeadLetter: source !== 0,
         isFifo: context.isFifo,
       }),
       sender: record.sender,
@@ -261,15 +261,15 @@ function originOf(grant: GrantedOutcome, i: number): [QueueId, Sequence] {
 }
 
 /**
- * Returns the FIFO fields of a message. A moved message uses its message id as deduplication id, so it is never a
- * duplicate. So does a message that a schedule or an acknowledgement has sent without a deduplication id.
+ * Returns the FIFO fields of a message. A dead letter uses its message id as deduplication id, as in Amazon SQS.
+ * So does a message that a schedule or an acknowledgement has sent without a deduplication id.
  */
 function groupingOf(
   record: BodyRecord,
   of: {
     readonly sequence: number;
     readonly id: string;
-    readonly isMoved: boolean;
+    readonly isDeadLetter: boolean;
     readonly isFifo: boolean;
   },
 ): Pick<ReceivedMessage, "groupId" | "deduplicationId" | "sequenceNumber"> {
@@ -277,7 +277,7 @@ function groupingOf(
   if (deduplicationId === undefined && !of.isFifo) return { groupId };
   return {
     groupId,
-    deduplicationId: of.isMoved ? of.id : (deduplicationId ?? of.id),
+    deduplicationId: of.isDeadLetter ? of.id : (deduplicationId ?? of.id),
     sequenceNumber: sequenceNumberOf(of.sequence),
   };
 }
