@@ -1,4 +1,4 @@
-/** Bundles the simulator into one file, with or without a planted bug. */
+/** Bundles the simulator or another test program into one file, with or without a planted bug. */
 import { readFile } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,18 +8,26 @@ import { applyPatches, StalePatch } from "./patch.ts";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const PACKAGES = join(HERE, "..", "..");
+/** The CommonJS dependencies of the client and the server load Node's modules with `require`. */
+const DEFINE_REQUIRE =
+  'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);';
 
 /** Writes the bundle to `outfile`. Throws `StalePatch` if a patch does not apply. */
-export async function bundle(patches: readonly Patch[], outfile: string): Promise<void> {
+export async function bundle(
+  patches: readonly Patch[],
+  outfile: string,
+  entry: string = join(HERE, "trial-worker.ts"),
+): Promise<void> {
   const applied = new Set<string>();
   await build({
-    entryPoints: [join(HERE, "trial-worker.ts")],
+    entryPoints: [entry],
     outfile,
     bundle: true,
     format: "esm",
     platform: "node",
     target: "node20",
     conditions: ["dev"],
+    banner: { js: DEFINE_REQUIRE },
     logLevel: "silent",
     plugins: [patching(patches, applied)],
   }).catch((error: unknown) => {
