@@ -201,7 +201,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
   groupLimit: {
     type: "compound",
     within: "jobs",
-    feature: "limits",
+    feature: "groupLimits",
     sqs: "KQueuey.GroupLimit",
     yaml: "groupLimit",
     flags: ["--group-rate", "--group-burst", "--group-max-in-flight"],
@@ -211,7 +211,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
   groupOverrides: {
     type: "compound",
     within: "jobs",
-    feature: "limits",
+    feature: "groupLimits",
     sqs: "KQueuey.GroupOverrides",
     yaml: "groupOverrides",
     flags: ["--for-group"],

@@ -2,11 +2,12 @@
  * The features that only some kinds of queue have. The broker enforces this table. YAML files, `kqueuey apply` and the
  * console read it to report a conflict before they make a call.
  */
-import { JOBS_LEVEL } from "./feature-levels.ts";
+import { JOBS_LEVEL, UNIFORM_LEVEL } from "./feature-levels.ts";
 
 /** What decides which features a queue has. */
 export interface QueueKind {
   readonly isFifo: boolean;
+  /** Whether it has more than one partition or, below `UNIFORM_LEVEL`, has ever been partitioned. */
   readonly isPartitioned: boolean;
 }
 
@@ -17,6 +18,8 @@ export type QueueFeature =
   | "priority"
   | "slots"
   | "limits"
+  | "groupLimits"
+  | "holds"
   | "maxLength"
   | "schedules";
 
@@ -56,13 +59,25 @@ export const QUEUE_FEATURES: Readonly<Record<QueueFeature, FeatureRow>> = {
     noun: "slots",
     standard: JOBS_LEVEL,
     fifo: { never: "replacing a message would change the order of its group" },
-    partitioned: { never: "the messages of a slot could be in different partitions" },
+    partitioned: UNIFORM_LEVEL,
   },
   limits: {
-    noun: "rate and concurrency limits",
+    noun: "a queue-wide rate or concurrency limit",
     standard: JOBS_LEVEL,
     fifo: JOBS_LEVEL,
     partitioned: COUNTS_SEPARATELY,
+  },
+  groupLimits: {
+    noun: "limits per message group",
+    standard: JOBS_LEVEL,
+    fifo: JOBS_LEVEL,
+    partitioned: UNIFORM_LEVEL,
+  },
+  holds: {
+    noun: "holding a message group",
+    standard: JOBS_LEVEL,
+    fifo: JOBS_LEVEL,
+    partitioned: UNIFORM_LEVEL,
   },
   maxLength: {
     noun: "a maximum number of messages",

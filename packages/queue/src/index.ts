@@ -119,11 +119,13 @@ export {
   holdCommand,
   readHold,
 } from "./commands/hold-commands.ts";
+export { encodeHoldGroups } from "./commands/hold-groups-command.ts";
 export {
   changeJobAttributes,
   decodeJobAttributes,
   encodeJobAttributes,
   type GroupOverride,
+  hasGroupLimits,
   hasLimits,
   type JobAttributes,
   type Limit,
@@ -262,15 +264,18 @@ export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { QueueView } from "./operations/queue-view.ts";
 export type { MemoryView } from "./pages/memory.ts";
 export {
+  changedSlotOf,
   commandForPartition,
-  type FifoPart,
-  fifoSendForPartition,
   hashAtPartition,
   queueIdOf,
   requestIdAtPartition,
-  routeOfKey,
-  splitFifoSend,
+  type SendPart,
+  sendForPartition,
+  splitSend,
 } from "./partitions/addressing.ts";
+export { type GroupHold, type GroupSelection, isSeal } from "./partitions/group-holds.ts";
+export { claimedFingerprint, type KeyClaim, keyClaimOf } from "./partitions/key-claim.ts";
+export { keyRouteIn, routeOfKey, routeOfSlot } from "./partitions/key-routes.ts";
 export {
   decodePartitions,
   encodePartitions,

@@ -36,7 +36,7 @@ const SYNCED_VERSIONS = 4;
 /** Added to any of those versions if the unit ends with the fields of feature level 4. */
 const PARTITION_VERSIONS = 8;
 /** The flags that say which of those fields follow. */
-const HAS = { partition: 1, sealedAt: 2, keyedAt: 4 } as const;
+const HAS = { partition: 1, sealedAt: 2, keyedAt: 4, keepsGroups: 8 } as const;
 /** Added to any of those versions if the unit ends with the fields of job control. */
 const JOB_VERSIONS = 16;
 /** Marks the unit of a remnant, from feature level 6. The other bits of its field are reserved. */
@@ -73,8 +73,13 @@ export class QueueState implements Unit {
   synced: Synced | undefined = undefined;
   /** Set if this is a partition of a queue. */
   partition: PartitionRole | undefined = undefined;
-  /** The cluster time at which a newer generation took the place of this partition. */
+  /**
+   * Set once a newer generation has taken the place of this partition. It is the cluster time of the seal, or of the
+   * last command since then whose retries the partition must recognise.
+   */
   sealedAtMs: number | undefined = undefined;
+  /** Whether this sealed partition keeps each message group that has messages, a token bucket or a hold. */
+  keepsGroups = false;
   /**
    * The cluster time of the last message with a deduplication key. For a FIFO queue, it is that of the last message
    * since the seal. It determines how long a sealed partition is kept.
@@ -273,7 +278,8 @@ function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {
   writer.u8(
     (partition === undefined ? 0 : HAS.partition) |
       (sealedAtMs === undefined ? 0 : HAS.sealedAt) |
-      (keyedAtMs === undefined ? 0 : HAS.keyedAt),
+      (keyedAtMs === undefined ? 0 : HAS.keyedAt) |
+      (queue.keepsGroups ? HAS.keepsGroups : 0),
   );
   if (partition !== undefined) encodeRole(writer, partition);
   if (sealedAtMs !== undefined) writer.u48(sealedAtMs);
@@ -282,7 +288,9 @@ function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {
 
 function decodePartitionFields(reader: ByteReader, queue: QueueState): void {
   const flags = reader.u8();
-  if (flags === 0 || flags > HAS.partition + HAS.sealedAt + HAS.keyedAt) reader.fail();
+  if (flags === 0 || flags >= 2 * HAS.keepsGroups) reader.fail();
+  queue.keepsGroups = (flags & HAS.keepsGroups) !== 0;
+  if (queue.keepsGroups && (flags & HAS.sealedAt) === 0) reader.fail();
   if ((flags & HAS.partition) !== 0) queue.partition = decodeRole(reader);
   if ((flags & HAS.sealedAt) !== 0) queue.sealedAtMs = reader.u48();
   if ((flags & HAS.keyedAt) !== 0) queue.keyedAtMs = reader.u48();

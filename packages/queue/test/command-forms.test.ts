@@ -109,6 +109,8 @@ complete, no follow-ups         26     2e61a57e  6              1           []  
 changeMessage, by sequence      24     05b81ede  6              1           []            5
 fireSchedule, advance           33     5ed650ac  6              1           []            5
 fireSchedule, manual            133    3959c7ea  6              1           [65]          5
+claimKey                        32     03d88387  7              1           []            3
+holdGroups                      32     93171efd  7              1           []            3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */
@@ -156,6 +158,8 @@ changeMessage     42             job                 yes
 putSchedule       43             job                 yes
 changeSchedule    44             job                 yes
 fireSchedule      45             job                 yes
+claimKey          1              sent                yes
+holdGroups        52             done                yes
 `;
 
 const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));

@@ -7,6 +7,7 @@ import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
+  encodeHoldGroups,
   encodeRecoverGroup,
   encodeReserveQueue,
   encodeSetQueue,
@@ -14,6 +15,7 @@ import {
   encodeSyncQueue,
   endHoldCommand,
   holdCommand,
+  keyClaimOf,
   NO_REQUEST_ID,
   queueId,
   type ReserveQueueCommand,
@@ -134,6 +136,13 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   }),
   "fireSchedule, advance": encodeJobCommand({ mode: "advance", ...tick }),
   "fireSchedule, manual": encodeJobCommand({ mode: "manual", id: "a", ...tick }),
+  claimKey: keyClaimOf(command({ op: "send", queue, messages }), keyOf("a")).claim,
+  holdGroups: encoded((writer) =>
+    encodeHoldGroups(writer, {
+      queueId: queueId(queue),
+      holds: [{ groupKey: keyOf("a"), ms: 250 }],
+    }),
+  ),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -53,6 +53,7 @@ export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage, VerifiedQueue } from "./offline/salvage.ts";
 export { DirectoryVerifier, type VerifyResult } from "./offline/verify.ts";
+export { mayHaveReturned } from "./partitions/find-result.ts";
 export type { GroupPlacement, Layout } from "./placement/layout.ts";
 export { METADATA_GROUP } from "./placement/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";

@@ -73,6 +73,7 @@ export class AdmissionBench {
           peakReceives: () => 0,
           lastReceiveMs: () => undefined,
         },
+        holdCopier: { delays: () => false, watch: (_command, pending) => pending },
         reconciler: {
           reply: (ticket, _queue, reply) => {
             this.reconciled += 1;

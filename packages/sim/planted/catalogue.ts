@@ -8,6 +8,7 @@ import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
+import { PARTITIONED_JOB_BUGS } from "./catalogue/partitioned-jobs.ts";
 import { PARTITION_BUGS } from "./catalogue/partitions.ts";
 import { QUEUE_BUGS } from "./catalogue/queue.ts";
 import { RARE_BUGS } from "./catalogue/rare.ts";
@@ -32,4 +33,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_GROUP_BUGS,
   ...PARTITION_BUGS,
   ...JOB_BUGS,
+  ...PARTITIONED_JOB_BUGS,
 ];

@@ -14,7 +14,7 @@ import { useCluster } from "../api/cluster.ts";
 
 /** The features that the console words differently from the errors of the API. */
 const NOUNS: Partial<Record<QueueFeature, string>> = {
-  limits: "rate or concurrency limits",
+  limits: "a queue-wide limit",
   maxLength: "a maximum length",
 };
 
@@ -36,7 +36,7 @@ export function whyUnavailable(
 ): string | undefined {
   const kind = excludedBy(feature, {
     isFifo: isFifoQueueName(queue),
-    isPartitioned: partitions.length > 0,
+    isPartitioned: partitions.filter(({ isDraining }) => !isDraining).length > 1,
   });
   if (kind === undefined) return undefined;
   const noun = NOUNS[feature] ?? QUEUE_FEATURES[feature].noun;

@@ -23,11 +23,7 @@ export function JobAttributeFields({
   return (
     <>
       <RetryFields retry={jobs?.retry} />
-      {limits === undefined ? (
-        <LimitsFields jobs={jobs} />
-      ) : (
-        <FieldGroup legend="Limits" hint={limits} />
-      )}
+      <LimitsFields jobs={jobs} whyNoQueueLimit={limits} />
       {JOB_SCALARS.map((row) => {
         const whyNot = row.feature && whyUnavailable(row.feature, description);
         const lacksTarget = row.name === "deadLetterExpired" && deadLetter === undefined;
@@ -78,11 +74,19 @@ function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): Rea
   );
 }
 
-function LimitsFields({ jobs }: { readonly jobs: JobAttributes | undefined }): ReactNode {
+interface LimitsFieldsProps {
+  readonly jobs: JobAttributes | undefined;
+  readonly whyNoQueueLimit: string | undefined;
+}
+
+function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
   return (
     <>
-      <FieldGroup legend="Queue limit" hint="For all workers together. Write a rate as 10/s.">
-        <LimitFields name="limit" limit={jobs?.limit} />
+      <FieldGroup
+        legend="Queue limit"
+        hint={whyNoQueueLimit ?? "For all workers together. Write a rate as 10/s."}
+      >
+        {whyNoQueueLimit === undefined && <LimitFields name="limit" limit={jobs?.limit} />}
       </FieldGroup>
       <FieldGroup legend="Limit per group" hint="For each message group separately.">
         <LimitFields name="groupLimit" limit={jobs?.groupLimit} />

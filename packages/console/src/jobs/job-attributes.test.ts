@@ -66,10 +66,11 @@ test.each([
   expect(changesOf(PLAIN, typed)).toContain(reason);
 });
 
-test("the settings of a partitioned queue say why it has no limits and no maximum length", () => {
+test("the settings of a partitioned queue say why it has no queue limit and no maximum length", () => {
   const description = create(DescribeQueueResponseSchema, { queue: "wide", partitions: [{}, {}] });
   const page = markupOf(JobAttributeFields, { description });
-  expect(page).toContain("A partitioned queue cannot have rate or concurrency limits.");
+  expect(page).toContain("A partitioned queue cannot have a queue-wide limit.");
+  expect(page).toContain("Limit per group");
   expect(page).toContain("A partitioned queue cannot have a maximum length.");
   expect(changesOf(description)).toEqual({});
 });

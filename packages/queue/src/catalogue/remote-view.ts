@@ -85,6 +85,10 @@ export class RemoteQueuesView {
     if (stage === "finished") return { queue: undefined, isRetirement: true, ...sync };
     const role = { parent: record.queueId, firstNumber, numberOffset: numberOffset(partition) };
     const isSealed = stage !== "creating" && stage !== "open";
-    return { queue: { partition: { role, isSealed }, ...queue }, ...sync };
+    const keepsGroups = isSealed && partition.isByGroup === true;
+    return {
+      queue: { partition: { role, isSealed, ...(keepsGroups && { keepsGroups }) }, ...queue },
+      ...sync,
+    };
   }
 }

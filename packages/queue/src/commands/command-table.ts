@@ -40,6 +40,7 @@ import {
   createVersion,
   deliverVersion,
   extendVersion,
+  partitionVersion,
   purgeVersion,
   raiseLevelVersion,
   receiveVersion,
@@ -50,6 +51,7 @@ import {
   updateVersion,
 } from "./form-versions.ts";
 import { END_HOLD_BYTES, HOLD_BYTES } from "./hold-commands.ts";
+import { readHoldGroups } from "./hold-groups-command.ts";
 import {
   readChangeMessage,
   readComplete,
@@ -211,7 +213,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     replay: "done",
   },
   partitionQueue: {
-    version: 5,
+    version: partitionVersion,
     target: "catalogue",
     walk: one(readPartitionQueue),
     bodies: "none",
@@ -338,6 +340,21 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: "none",
     replay: "job",
     ...RAISES_TO_JOBS,
+  },
+  claimKey: {
+    version: 7,
+    target: "queue",
+    walk: one((reader) => reader.u32()),
+    bodies: "none",
+    replay: "sent",
+    recordedAs: "send",
+  },
+  holdGroups: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readHoldGroups(reader).length,
+    bodies: "none",
+    replay: "done",
   },
   putSchedule: {
     version: 6,

@@ -60,6 +60,8 @@ export const COMMAND = {
   putSchedule: 43,
   changeSchedule: 44,
   fireSchedule: 45,
+  holdGroups: 52,
+  claimKey: 53,
 } as const;
 
 /** The name of a command. */

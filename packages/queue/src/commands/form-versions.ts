@@ -4,6 +4,7 @@
  */
 
 import { ByteReader } from "@kqueuey/base";
+import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
@@ -51,11 +52,17 @@ export function updateVersion(command: Uint8Array, fields: number): number {
   return Math.max(version, reader.remaining > 0 ? 4 : 2);
 }
 
-/** A `syncQueue` needs the version of its attributes, and at least 4, or 5 if it concerns a partition. */
+/** A `syncQueue` needs the version of its attributes, and at least 4, 5 for a partition, or 7 if that keeps groups. */
 export function syncVersion(command: Uint8Array, fields: number): number {
   const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
+  if (queue?.partition?.keepsGroups === true) return 7;
   const isPartition = isRetirement === true || queue?.partition !== undefined;
   return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
+}
+
+/** A `partitionQueue` needs version 7 if it divides the queue by message group. */
+export function partitionVersion(command: Uint8Array, fields: number): number {
+  return readPartitionQueue(new ByteReader(command, fields)).isByGroup === true ? 7 : 5;
 }
 
 /** A `purgeQueue` needs version 2 if it has a minimum interval. */

@@ -98,6 +98,11 @@ export function hasLimits(jobs: JobAttributes | undefined): boolean {
   return (jobs?.limit ?? jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
 }
 
+/** Whether the attributes limit any message group. */
+export function hasGroupLimits(jobs: JobAttributes | undefined): boolean {
+  return (jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
+}
+
 /** Appends job attributes. Ranges are checked only when they are decoded. */
 export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): void {
   writer.u8(

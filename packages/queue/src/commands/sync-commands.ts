@@ -18,6 +18,8 @@ import { begin, end } from "./command-encoders.ts";
 
 /** What a `syncQueue` asks for. The last two need feature level 4. */
 const FORM = { deletion: 0, queue: 1, partition: 2, retirement: 3 } as const;
+/** Whether a partition is sealed. The last value needs feature level 6. */
+const SEAL = { open: 0, sealed: 1, keepsGroups: 2 } as const;
 
 /** For group 0: records that the queue's data group has applied `version`. */
 export interface ConfirmSyncCommand {
@@ -36,7 +38,12 @@ export interface SyncQueueCommand extends ConfirmSyncCommand {
         readonly placement: number;
         readonly definition: QueueDefinition;
         /** Present if the queue is a partition. */
-        readonly partition?: { readonly role: PartitionRole; readonly isSealed: boolean };
+        readonly partition?: {
+          readonly role: PartitionRole;
+          readonly isSealed: boolean;
+          /** Set for a sealed partition whose generation is divided by message group. */
+          readonly keepsGroups?: true;
+        };
       }
     | undefined;
   /** Set if a drained partition is deleted while its queue lives on. */
@@ -59,7 +66,8 @@ export function encodeSyncQueue(writer: ByteWriter, command: SyncQueueCommand): 
   }
   if (queue?.partition !== undefined) {
     encodeRole(writer, queue.partition.role);
-    writer.u8(queue.partition.isSealed ? 1 : 0);
+    const seal = queue.partition.keepsGroups ? SEAL.keepsGroups : SEAL.sealed;
+    writer.u8(queue.partition.isSealed ? seal : SEAL.open);
   }
   end(writer, start);
 }
@@ -80,11 +88,15 @@ export function decodeSyncQueue(reader: ByteReader): Omit<SyncQueueCommand, "que
   if (form === FORM.queue) return { version, createdBelow, queue };
   const role = decodeRole(reader);
   const sealed = reader.u8();
-  if (sealed > 1) reader.fail();
+  if (sealed > SEAL.keepsGroups) reader.fail();
+  const keepsGroups = sealed === SEAL.keepsGroups;
   return {
     version,
     createdBelow,
-    queue: { partition: { role, isSealed: sealed === 1 }, ...queue },
+    queue: {
+      partition: { role, isSealed: sealed !== SEAL.open, ...(keepsGroups && { keepsGroups }) },
+      ...queue,
+    },
   };
 }
 

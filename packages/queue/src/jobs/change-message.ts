@@ -2,10 +2,12 @@
 import { type MessageChange, readChangeMessage } from "../commands/job-commands.ts";
 import type { JobResult } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
-import { type Call, finishJob, queueOf } from "../operations/call.ts";
+import { type Call, finishJob, queueOf, reject } from "../operations/call.ts";
 import { STATE } from "../pages/page.ts";
 import { detach, putDue } from "../pages/state-transitions.ts";
+import { restartRetryWindow } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
@@ -17,8 +19,14 @@ import { removeWaiting } from "./store-message.ts";
 /** Applies `changeMessage`. */
 export function applyChangeMessage(core: Core, call: Call): void {
   const queue = queueOf(core, call);
-  if (queue !== undefined)
-    finishJob(core, call, change(core, queue, readChangeMessage(call.reader())));
+  if (queue === undefined) return;
+  const wanted = readChangeMessage(call.reader());
+  const result = change(core, queue, wanted);
+  const isSealed = queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL;
+  const hasLeft =
+    typeof wanted.message === "string" && queue.jobs?.slots.has(wanted.message) !== true;
+  if (result === "gone" && isSealed && hasLeft) reject(core, call, "moved");
+  else finishJob(core, call, result);
 }
 
 function change(
@@ -33,6 +41,7 @@ function change(
   if (state === STATE.leased) return "in-flight";
   if (state === STATE.outbox) return "moving";
   core.touch(queue);
+  restartRetryWindow(core, queue);
   core.chain.number(found.page.firstSequence + found.slot);
   switch (action) {
     case "cancel":

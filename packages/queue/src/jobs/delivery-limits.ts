@@ -9,6 +9,7 @@
 import { must } from "@kqueuey/base";
 import type { Limit } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
 import { BUCKETS_MAX } from "../limits.ts";
 import { joinRoundIfReady } from "../order/fifo.ts";
 import type { GroupTable } from "../order/group-table.ts";
@@ -161,13 +162,19 @@ export function chargeGroup(core: Core, queue: QueueState, group: number): void 
 
 /** Suspends the leases of a message group until `time`. A longer hold stays in force. */
 export function holdGroup(core: Core, queue: QueueState, group: number, time: number): void {
+  holdKey(core, queue, groupsOf(queue).keyOf(group).slice(), time);
+}
+
+/** Like `holdGroup`, for a message group that may have no messages in the queue. */
+export function holdKey(core: Core, queue: QueueState, key: Key, time: number): void {
   const jobs = jobsOf(core, queue);
-  const bucket = openBucket(jobs, keyOf(queue, group));
+  const bucket = openBucket(jobs, keyText(key));
   if (bucket === undefined) return;
   bucket.heldUntil = Math.max(bucket.heldUntil, time);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
   // The timer of a parked group must be the one that a replica would derive from a checkpoint.
-  const wakeup = jobs.wakeupOf.get(group);
+  const group = (queue.fifo?.groups ?? queue.fair?.tenants)?.find(key) ?? 0;
+  const wakeup = group === 0 ? undefined : jobs.wakeupOf.get(group);
   if (wakeup !== undefined) jobs.wakeups.set(wakeup, Math.max(wakeup.dueAt, time));
 }
 

@@ -2,14 +2,21 @@
  * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots, and its
  * result. It changes no message's state, so pages/state-transitions.ts can call it.
  */
-import { must } from "@kqueuey/base";
+import { must, toHex } from "@kqueuey/base";
+import { messageIdRun } from "../commands/message-id.ts";
 import type { Core } from "../core.ts";
-import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX, RESULTS_BYTES_MAX } from "../limits.ts";
+import { sequence as asSequence, queueId } from "../ids.ts";
+import {
+  ATTEMPT_HISTORIES_MAX,
+  ATTEMPTS_MAX,
+  RESULTS_BYTES_MAX,
+  UNIFORM_LEVEL,
+} from "../limits.ts";
 import { FairState } from "../order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../queue.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "./job.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
-import { type Ending, ResultRecord } from "./records.ts";
+import { type Ending, type ResultKey, ResultRecord } from "./records.ts";
 import { NOT_SET } from "./timer-heap.ts";
 
 const NO_VALUE = new Uint8Array(0);
@@ -78,7 +85,7 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
   if (job.attempts.length > 0) jobs.histories -= 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
   if (job.keepResultMs > 0)
-    core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(page, slot) });
+    core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, slot) });
   if (expiryTimers?.[slot] !== undefined) {
     jobs.expiries.remove(expiryTimers[slot]);
     expiryTimers[slot] = undefined;
@@ -108,11 +115,27 @@ export function isSuccessor(page: QueuePage, slot: number): boolean {
   return slotMates(page, slot)?.[1] === page.firstSequence + slot;
 }
 
-/** Returns the sequence number with which a message was sent to this queue, or 0 if it was sent to another. */
-function firstSequenceOf(page: QueuePage, slot: number): number {
+/** Whether the queue is a partition to which a dead letter of an older partition can return. */
+export function takesReturnedMessages(core: Core, queue: QueueState): boolean {
+  return core.level >= UNIFORM_LEVEL && queue.id !== queue.publicId;
+}
+
+/** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
+export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
   const origin = page.originQueue(slot);
   if (origin === 0) return page.firstSequence + slot;
-  return origin === page.queue.id ? page.originSequence(slot) : 0;
+  const hasReturned = takesReturnedMessages(core, page.queue) && page.sourceQueue(slot) === 0;
+  return origin === page.queue.id || hasReturned ? page.originSequence(slot) : 0;
+}
+
+/** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */
+function resultKeyOf(core: Core, { page, slot }: Located): ResultKey | undefined {
+  const first = firstSequenceOf(core, page, slot);
+  if (first === 0) return undefined;
+  const origin = page.originQueue(slot);
+  if (origin === 0 || origin === page.queue.id) return first;
+  const run = { first: asSequence(first), count: 1 };
+  return core.secret && toHex(messageIdRun(core.secret, queueId(origin), run));
 }
 
 /** Adds a failed attempt to the record of a message whose page the caller has touched. */
@@ -137,15 +160,15 @@ export function storeResult(
 ): void {
   const job = page.job(slot);
   if (job === undefined || job.keepResultMs === 0) return;
-  const sequence = firstSequenceOf(page, slot);
-  if (sequence === 0) return;
+  const key = resultKeyOf(core, { page, slot });
+  if (key === undefined) return;
   const jobs = jobsOf(core, page.queue);
   // A dead letter that was retried has a result already.
-  const earlier = jobs.results.get(sequence);
+  const earlier = jobs.results.get(key);
   if (earlier !== undefined) dropResult(jobs, earlier);
   const failure = status === "done" ? "" : page.failure(slot);
   const result = { status, value: new Uint8Array(value), progress: job.progress, failure };
-  const record = new ResultRecord(sequence, result);
+  const record = new ResultRecord(key, result);
   while (core.jobs.results.bytes + record.bytes > RESULTS_BYTES_MAX && jobs.results.size > 0)
     dropResult(jobs, must(jobs.resultTimers.first, "a result"));
   jobs.results.add(record);

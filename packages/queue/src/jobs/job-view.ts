@@ -1,4 +1,5 @@
 /** The read-only views of job control: counts, results and schedules. */
+import { toHex } from "@kqueuey/base";
 import { hasLimits } from "../commands/job-attributes.ts";
 import { definitionOf, type ScheduleDefinition } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
@@ -9,6 +10,7 @@ import { NO_REFERENCE } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
+import { firstSequenceOf, takesReturnedMessages } from "./job-index.ts";
 import type { EndedMessage } from "./queue-jobs.ts";
 import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
 
@@ -23,7 +25,7 @@ export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...type
 /** The state or the result of one message. */
 export interface ResultView {
   readonly status: (typeof RESULT_STATUSES)[number];
-  /** The sequence number under which `drainEnded` reports the message, or 0 if it was not sent to this queue. */
+  /** The sequence number under which `drainEnded` reports the message, or 0 if it is not needed or not known. */
   readonly sequence: number;
   /** False if the message's end will not be reported, because it was sent without the option to keep its result. */
   readonly keepsResult: boolean;
@@ -119,18 +121,20 @@ export class JobsView {
     const queue = core.queues.get(queueId);
     if (queue === undefined) return undefined;
     const own = ownSequence(core, queue, id);
-    if (own === undefined) return UNKNOWN;
-    const record = queue.jobs?.results.get(own);
-    const kept = record && { sequence: own, keepsResult: true, ...record.result };
+    if (own === undefined && !takesReturnedMessages(core, queue)) return UNKNOWN;
+    const record = queue.jobs?.results.get(own ?? toHex(id));
+    const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
     // A message with any other result may have become a dead letter, which can come back.
     if (kept?.status === "done" || kept?.status === "cancelled") return kept;
     const found = findById(core, queue, { id, own });
     const state = found?.page.state(found.slot);
-    if (found === undefined || state === STATE.outbox) return kept ?? { ...UNKNOWN, sequence: own };
+    const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
+    if (found === undefined || sequence === 0 || state === STATE.outbox)
+      return kept ?? { ...UNKNOWN, sequence: own ?? 0 };
     const job = found.page.job(found.slot);
     return {
       status: state === STATE.leased ? "running" : "waiting",
-      sequence: own,
+      sequence,
       keepsResult: (job?.keepResultMs ?? 0) > 0,
       value: UNKNOWN.value,
       progress: job?.progress ?? "",

@@ -12,6 +12,7 @@ import {
   decodeScheduleRecord,
   type GroupBucket,
   keyText,
+  type ResultKey,
   type ResultRecord,
   type ScheduleRecord,
 } from "./records.ts";
@@ -55,7 +56,7 @@ export class QueueJobs {
   histories = 0;
   readonly buckets: RecordTable<string, GroupBucket>;
   readonly bucketTimers: TimerHeap<GroupBucket>;
-  readonly results: RecordTable<number, ResultRecord>;
+  readonly results: RecordTable<ResultKey, ResultRecord>;
   readonly resultTimers: TimerHeap<ResultRecord>;
   readonly schedules: RecordTable<string, ScheduleRecord>;
   /** The schedules that are not paused, by next tick. */
@@ -158,5 +159,5 @@ export class QueueJobs {
 }
 
 function hasLowerKey<Key extends number | string>(a: { key: Key }, b: { key: Key }): boolean {
-  return a.key < b.key;
+  return typeof a.key === typeof b.key ? a.key < b.key : typeof a.key === "number";
 }

@@ -78,22 +78,29 @@ export interface Result {
   readonly failure: string;
 }
 
-/** The result of the message that was sent to this queue with the sequence number `key`. It is kept until `dueAt`. */
-export class ResultRecord extends TimedRecord implements TableRecord<number> {
-  readonly key: number;
+/** A message's sequence number, or its id in hex if it was sent to another partition of the queue. */
+export type ResultKey = number | string;
+
+/** Takes the place of the sequence number in a record whose key is an id, which then follows. */
+const KEY_IS_ID = 0;
+
+/** The result of a message. It is kept until `dueAt`. */
+export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> {
+  readonly key: ResultKey;
   readonly bytes: number;
   readonly result: Result;
 
-  constructor(sequence: number, result: Result) {
+  constructor(key: ResultKey, result: Result) {
     super();
-    this.key = sequence;
+    this.key = key;
     this.result = result;
     const texts = encodeUtf8(result.progress + result.failure).length;
     this.bytes = RECORD_BYTES + result.value.length + texts;
   }
 
   encode(writer: ByteWriter): void {
-    writer.u48(this.key);
+    writer.u48(typeof this.key === "number" ? this.key : KEY_IS_ID);
+    if (typeof this.key === "string") writer.text(this.key);
     writer.u8(ENDINGS.indexOf(this.result.status));
     writer.blob(this.result.value);
     writer.text(this.result.progress);
@@ -104,7 +111,8 @@ export class ResultRecord extends TimedRecord implements TableRecord<number> {
 
 /** Reads a `ResultRecord`. */
 export function decodeResultRecord(reader: ByteReader): ResultRecord {
-  const record = new ResultRecord(reader.u48(), {
+  const sequence = reader.u48();
+  const record = new ResultRecord(sequence === KEY_IS_ID ? reader.text() : sequence, {
     status: decodeChoice(reader, ENDINGS),
     value: new Uint8Array(reader.blob()),
     progress: decodeShortText(reader),

@@ -1,13 +1,15 @@
 /** Applies sends of messages with job options. */
-import { readSendJobs } from "../commands/job-commands.ts";
+
 import { type Core, STEP } from "../core.ts";
 import { isKeyHash } from "../dedup/request-hash.ts";
 import { sequence } from "../ids.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../operations/call.ts";
 import { completeSend } from "../operations/send-fifo.ts";
+import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
+import { readSendMessages } from "../partitions/send-messages.ts";
 import { exceedsHardLimits, exceedsLength, storeMessage } from "./store-message.ts";
 
-/** Applies `sendJobs` or `sendFifoJobs`. */
+/** Applies `sendJobs` or `sendFifoJobs`, or any standard send to a sealed partition. */
 export function applySendJobs(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -16,11 +18,20 @@ export function applySendJobs(core: Core, call: Call): void {
     reject(core, call, "wrong-kind");
     return;
   }
-  if (!isFifo && queue.sealedAtMs !== undefined) {
+  const messages = readSendMessages(call.kind, call.data, call.reader());
+  // A FIFO partition looks for a duplicate first, so `storeMessage` decides which of its messages move on.
+  const isSelective = !isFifo && queue.sealedAtMs !== undefined;
+  // The tag precedes the hash.
+  const isKeyed = call.requestId !== undefined && isKeyHash(call.requestId, 1);
+  // A newer generation may know a deduplication key that the sender has not claimed (see key-claim.ts).
+  const isUnclaimed = isKeyed && messages[0]?.options.deduplicationKey === undefined;
+  if (
+    isSelective &&
+    (isUnclaimed || messages.every(({ options }) => turnsMessageAway(core, queue, options)))
+  ) {
     reject(core, call, "moved");
     return;
   }
-  const messages = readSendJobs(call.reader(), isFifo);
   if (exceedsHardLimits(queue, messages)) {
     reject(core, call, "limit-reached");
     return;
@@ -30,14 +41,18 @@ export function applySendJobs(core: Core, call: Call): void {
     return;
   }
   core.touch(queue);
-  // The tag precedes the hash.
-  if (call.requestId !== undefined && isKeyHash(call.requestId, 1)) queue.keyedAtMs = core.now;
+  if (isSelective) restartRetryWindow(core, queue);
+  if (isKeyed) queue.keyedAtMs = core.now;
   const first = queue.nextSequence;
   core.chain.mix(STEP.send);
   core.chain.number(queue.id);
   const sequences = new Float64Array(messages.length);
-  for (const [i, message] of messages.entries())
-    sequences[i] = storeMessage(core, queue, message, messages.length - i);
+  for (const [i, message] of messages.entries()) {
+    const isMoved = isSelective && turnsMessageAway(core, queue, message.options);
+    sequences[i] = isMoved
+      ? MOVED_SEQUENCE
+      : storeMessage(core, queue, message, messages.length - i);
+  }
   const hasDuplicates = isFifo && queue.nextSequence - first < messages.length;
   completeSend(call, queue, sequences, hasDuplicates ? sequence(first) : undefined);
 }

@@ -8,6 +8,8 @@ import { applySendJobs } from "../jobs/send-jobs.ts";
 import { applyExtendJobs, applyReleaseJobs } from "../jobs/settle-jobs.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
+import { applyHoldGroups } from "../partitions/group-holds.ts";
+import { applyClaimKey } from "../partitions/key-claim.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
@@ -76,6 +78,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   releaseJobs: applyReleaseJobs,
   complete: applyComplete,
   changeMessage: applyChangeMessage,
+  claimKey: applyClaimKey,
+  holdGroups: applyHoldGroups,
   putSchedule: applyPutSchedule,
   changeSchedule: applyChangeSchedule,
   fireSchedule: applyFireSchedule,

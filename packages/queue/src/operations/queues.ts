@@ -29,7 +29,7 @@ import { JOBS_LEVEL } from "../limits.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
-import { newGeneration } from "../partitions/new-generation.ts";
+import { needsDivisionByGroup, newGeneration } from "../partitions/new-generation.ts";
 import { readCandidates, readPartitionCount } from "../partitions/partition-commands.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
 import { jobsOf, QueueState } from "../queue.ts";
@@ -284,7 +284,14 @@ export function applyReserve(core: Core, call: Call): void {
   const existing = core.catalogue.byName(name);
   const record = existing ?? core.catalogue.reserve({ name, group, creation });
   if (existing === undefined && count !== undefined) {
-    const partitions = newGeneration(core, { before: [], count, candidates, version: 1 });
+    const isByGroup = needsDivisionByGroup(core, creation.attributes);
+    const partitions = newGeneration(core, {
+      before: [],
+      count,
+      candidates,
+      version: 1,
+      isByGroup,
+    });
     core.catalogue.nextQueueId += count;
     core.catalogue.setRemote(record, undefined, partitions);
   }

@@ -10,7 +10,7 @@ import { PAUSE_FLAG } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { GROUPS_LEVEL } from "../limits.ts";
-import { confirmPartition } from "../partitions/generations.ts";
+import { confirmPartition, divideByGroupIfNeeded } from "../partitions/generations.ts";
 import { type Call, finish, reject } from "./call.ts";
 import { hashQueueCommand, readCreation, readUpdate } from "./queues.ts";
 
@@ -94,7 +94,10 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
       ? { modifiedAtMs: core.wall }
       : { pausedAtMs: isPaused ? core.wall : undefined };
   const definition = { ...before, attributes, extra, tags, ...time };
-  store(core, call, record, { ...remote, definition, version: remote.version + 1 });
+  const next = { ...remote, definition, version: remote.version + 1 };
+  const reason = changes.attributes.jobs && divideByGroupIfNeeded(core, record, next);
+  if (reason === undefined) store(core, call, record, next);
+  else reject(core, call, reason);
 }
 
 function purge(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {

@@ -7,6 +7,7 @@ import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { isKeyHash } from "../dedup/request-hash.ts";
 import type { Sequence } from "../ids.ts";
+import { applySendJobs } from "../jobs/send-jobs.ts";
 import { PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { appendRun } from "../pages/runs.ts";
@@ -27,7 +28,7 @@ export function applySend(core: Core, call: Call): void {
     return;
   }
   if (queue.sealedAtMs !== undefined) {
-    reject(core, call, "moved");
+    applySendJobs(core, call);
     return;
   }
   const count = call.u16();

@@ -102,6 +102,7 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   queue.partition = partition?.role;
   if (partition?.isSealed !== true || queue.sealedAtMs !== undefined) return;
   queue.sealedAtMs = core.now;
+  queue.keepsGroups = partition.keepsGroups === true;
   // The long polls that wait here must go on to the newer partitions.
   core.wake(queue);
 }

@@ -3,8 +3,7 @@
  * computed here find messages and retry records that earlier processes stored, so they must never change.
  */
 
-import { ByteReader, ByteWriter, must } from "@kqueuey/base";
-import { bodyRecordLength } from "../commands/body-record.ts";
+import { ByteReader, ByteWriter } from "@kqueuey/base";
 import {
   COMMAND,
   COMMAND_HEADER_BYTES,
@@ -12,29 +11,23 @@ import {
   type RequestId,
   requestIdBytes,
 } from "../commands/command.ts";
-import { readSendJobs } from "../commands/job-commands.ts";
-import { KEY_BYTES } from "../dedup/key-index.ts";
+import { commandSpec } from "../commands/command-spec.ts";
+import { readChangeMessage } from "../commands/job-commands.ts";
+import type { MessageOptions } from "../commands/message-options.ts";
 import { withContent } from "../dedup/request-hash.ts";
 import type { QueueId } from "../ids.ts";
+import { readSendMessages } from "./send-messages.ts";
 
 const QUEUE_ID_BYTES = 6;
 
-/** One message of a `sendFifo`. */
-export interface FifoPart {
+/** One message of a send. */
+export interface SendPart {
   /** The message's position in the command. */
   readonly position: number;
-  /** The route of its message group. */
-  readonly route: number;
-  /** These and the bytes share memory with the command. */
-  readonly groupKey: Uint8Array;
-  readonly deduplicationKey: Uint8Array;
+  /** The keys in the options, and the bytes, share memory with the command. */
+  readonly options: MessageOptions;
   /** The whole message, as the command encodes it. */
   readonly bytes: Uint8Array;
-}
-
-/** Returns the route of a 16-byte hash: a message group's key, or the request id of a deduplication key. */
-export function routeOfKey(key: Uint8Array): number {
-  return new ByteReader(key).u32();
 }
 
 /** Returns the id of the queue that a well-formed command addresses. */
@@ -72,36 +65,37 @@ export function commandForPartition(command: Uint8Array, partition: QueueId): Ui
   return writer.view();
 }
 
-/** Returns the messages of a valid `sendFifo` or `sendFifoJobs`. */
-export function splitFifoSend(command: Uint8Array): readonly FifoPart[] {
-  const fields = queueIdOffset(command) + QUEUE_ID_BYTES;
-  let at = fields + 2;
-  if (command[0] === COMMAND.sendFifoJobs) {
-    return readSendJobs(new ByteReader(command, fields), true).map((message, position) => {
-      const groupKey = must(message.options.groupKey, "the group key of a FIFO message");
-      const deduplicationKey = must(message.options.deduplicationKey, "a deduplication key");
-      const bytes = command.subarray(at, message.offset + message.length);
-      at += bytes.length;
-      return { position, route: routeOfKey(groupKey), groupKey, deduplicationKey, bytes };
-    });
-  }
-  return Array.from({ length: new ByteReader(command, fields).u16() }, (_, position) => {
-    const record = at + 2 * KEY_BYTES;
-    const bytes = command.subarray(at, record + (bodyRecordLength(command, record) ?? 0));
+/** Returns a reader of the fields of a well-formed command. */
+export function fieldsOf(command: Uint8Array): ByteReader {
+  return new ByteReader(command, queueIdOffset(command) + QUEUE_ID_BYTES);
+}
+
+/** Returns the slot that a valid command cancels or reschedules, or undefined if it is any other command. */
+export function changedSlotOf(command: Uint8Array): string | undefined {
+  if (command[0] !== COMMAND.changeMessage) return undefined;
+  const { message } = readChangeMessage(fieldsOf(command));
+  return typeof message === "string" ? message : undefined;
+}
+
+/** Returns the messages of a valid send. */
+export function splitSend(command: Uint8Array): readonly SendPart[] {
+  const reader = fieldsOf(command);
+  // The first message follows the count.
+  let at = reader.position + 2;
+  return readSendMessages(commandSpec(command).kind, command, reader).map((message, position) => {
+    const bytes = command.subarray(at, message.offset + message.length);
     at += bytes.length;
-    const groupKey = bytes.subarray(0, KEY_BYTES);
-    const deduplicationKey = bytes.subarray(KEY_BYTES, 2 * KEY_BYTES);
-    return { position, route: routeOfKey(groupKey), groupKey, deduplicationKey, bytes };
+    return { position, options: message.options, bytes };
   });
 }
 
 /**
- * Returns a `sendFifo` for a partition with some messages of `command`. `content` must be 0 if they are all messages
+ * Returns a send for a partition with some messages of `command`. `content` must be 0 if they are all messages
  * whose route leads there, and otherwise a checksum of their positions, because a retry record fits only one selection.
  */
-export function fifoSendForPartition(
+export function sendForPartition(
   command: Uint8Array,
-  parts: readonly FifoPart[],
+  parts: readonly SendPart[],
   { partition, content }: { readonly partition: QueueId; readonly content: number },
 ): Uint8Array {
   const capacity = parts.reduce((sum, { bytes }) => sum + bytes.length, 32);

@@ -11,18 +11,19 @@ import { findSetting, PAUSE_SETTING_PREFIX } from "../catalogue/settings-view.ts
 import type { RejectionReason } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { GENERATION_MAX, GENERATIONS_MAX } from "../limits.ts";
+import { GENERATION_MAX, GENERATIONS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
 import { COUNTER_MAX } from "../operations/counter-clock.ts";
 import { hashQueueCommand } from "../operations/queues.ts";
 import type { QueueState } from "../queue.ts";
-import { newGeneration } from "./new-generation.ts";
+import { needsDivisionByGroup, newGeneration } from "./new-generation.ts";
 import { generationsOf, PARTITION_STAGES, type Partition } from "./partition.ts";
 import { readDrainStep, readPartitionQueue } from "./partition-commands.ts";
 
 /** Applies `partitionQueue`. */
 export function applyPartitionQueue(core: Core, call: Call): void {
-  const { count, narrowsDeduplication, candidates } = readPartitionQueue(call.reader());
+  const command = readPartitionQueue(call.reader());
+  const { count, narrowsDeduplication, candidates } = command;
   const record = core.catalogue.byId(call.queueId as QueueId);
   const local = record?.remote === undefined ? core.queues.get(call.queueId) : undefined;
   const remote = record?.remote ?? (local && remoteOf(core, local));
@@ -39,7 +40,9 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   const { fifo } = remote.definition.attributes;
   const isWide = fifo?.deduplicationScope === "queue" && !narrowsDeduplication;
   const version = remote.version + 1;
-  const added = newGeneration(core, { before, count, candidates, version });
+  const isByGroup =
+    command.isByGroup === true || needsDivisionByGroup(core, remote.definition.attributes);
+  const added = newGeneration(core, { before, count, candidates, version, isByGroup });
   const reason = isWide ? "wrong-kind" : whyNotAdded(record, before, added);
   if (reason !== undefined) {
     reject(core, call, reason);
@@ -57,6 +60,29 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   core.catalogue.nextQueueId += count;
   core.catalogue.setRemote(record, { ...remote, definition, version }, [...before, ...added]);
   changed(core, call);
+}
+
+/**
+ * Prepares a queue for its next version. If that version limits message groups that the newest generation spreads over
+ * several partitions, this function adds a generation that is divided by group, or returns why it cannot.
+ */
+export function divideByGroupIfNeeded(
+  core: Core,
+  record: CatalogueRecord,
+  next: RemoteQueue,
+): RejectionReason | undefined {
+  const before = record.partitions ?? [];
+  const { count = 1, isByGroup = false } = before.at(-1) ?? {};
+  const { version, definition } = next;
+  if (count === 1 || isByGroup || !needsDivisionByGroup(core, definition.attributes))
+    return undefined;
+  const candidates = before.slice(-count).map(({ group }) => group);
+  const added = newGeneration(core, { before, count, candidates, version, isByGroup: true });
+  const reason = whyNotAdded(record, before, added);
+  if (reason !== undefined) return reason;
+  core.catalogue.nextQueueId += count;
+  core.catalogue.setRemote(record, next, [...before, ...added]);
+  return undefined;
 }
 
 /** Applies `confirmSync` for a partition. Returns true if the queue's deletion is complete with it. */
@@ -79,7 +105,11 @@ export function confirmPartition(
   // A new partition must not describe the queue as it was before a change that an older one has already shown.
   if (created.length > 0 && created.every(({ confirmed }) => confirmed === remote.version)) {
     if (created.length < partitions.length) next = { ...remote, version: remote.version + 1 };
-    partitions = partitions.map((each) => opened(each, next.version));
+    const { attributes } = remote.definition;
+    const isLimited = created[0]?.isByGroup === true || needsDivisionByGroup(core, attributes);
+    const keepsGroups = ({ count }: Partition): boolean =>
+      attributes.fifo === undefined ? isLimited && count === 1 : core.level >= UNIFORM_LEVEL;
+    partitions = partitions.map((each) => opened(each, next.version, keepsGroups(each)));
     if (record.state === "reserved") core.catalogue.setState(record, "active");
   }
   core.catalogue.setRemote(record, withConfirmed(next, partitions), partitions);
@@ -126,10 +156,15 @@ function isBetween(
 }
 
 /** Returns a partition's state once the generation that was being created opens. */
-function opened(partition: Partition, version: number): Partition {
+function opened(partition: Partition, version: number, keepsGroups: boolean): Partition {
   if (partition.stage === "creating") return { ...partition, stage: "open" };
   if (partition.stage !== "open") return partition;
-  return { ...partition, stage: "sealing", awaited: version };
+  return {
+    ...partition,
+    stage: "sealing",
+    awaited: version,
+    ...(keepsGroups && { isByGroup: true }),
+  };
 }
 
 /**

@@ -1,7 +1,10 @@
 /** Chooses the ids, groups and first numbers of a new generation of partitions. */
 import { type GroupId, must } from "@kqueuey/base";
+import type { QueueAttributeChanges } from "../commands/attributes.ts";
+import { changeJobAttributes, hasGroupLimits } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { firstNumberOf } from "./numbering.ts";
 import type { Partition } from "./partition.ts";
 
@@ -13,6 +16,13 @@ export interface GenerationRequest {
   readonly candidates: readonly GroupId[];
   /** The version of the queue's definition that creates the partitions. */
   readonly version: number;
+  readonly isByGroup: boolean;
+}
+
+/** Whether a standard queue with these attributes must have each message group in one partition. */
+export function needsDivisionByGroup(core: Core, { fifo, jobs }: QueueAttributeChanges): boolean {
+  if (core.level < UNIFORM_LEVEL || fifo !== undefined) return false;
+  return hasGroupLimits(changeJobAttributes(undefined, jobs));
 }
 
 /**
@@ -36,5 +46,6 @@ export function newGeneration(core: Core, request: GenerationRequest): readonly 
     firstNumber: firstNumberOf({ generation, index }, previous, core.wall),
     awaited: version,
     confirmed: 0,
+    ...(request.isByGroup && { isByGroup: true }),
   }));
 }

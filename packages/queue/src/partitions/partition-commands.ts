@@ -1,7 +1,7 @@
 /**
  * The commands with which group 0 changes the partitions of a queue.
  *
- *     partitionQueue    u8 count · u8 narrows deduplication · u16 count of candidates · u16 each
+ *     partitionQueue    u8 count · u8 flags · u16 count of candidates · u16 each
  *     advancePartition  u8 step
  */
 import { type ByteReader, type ByteWriter, type GroupId, groupId } from "@kqueuey/base";
@@ -11,12 +11,16 @@ import type { QueueId } from "../ids.ts";
 import { COMMAND_OPERATIONS_MAX, PARTITIONS_MAX } from "../limits.ts";
 import { PARTITIONED } from "./partition.ts";
 
+const FLAG = { narrowsDeduplication: 1, isByGroup: 2 } as const;
+
 /** Begins a new generation of partitions, unless the newest one already has this size and is not in group 0. */
 export interface PartitionQueueCommand extends QueueCommand {
   /** 1 to 64. */
   readonly count: number;
   /** Changes the deduplication scope of a FIFO queue to the message group, which partitions require. */
   readonly narrowsDeduplication: boolean;
+  /** Divides the generation by message group, because the caller is about to set a group limit. Needs level 6. */
+  readonly isByGroup?: boolean;
   /** The data groups that may hold the partitions. There must be at least one. */
   readonly candidates: readonly GroupId[];
 }
@@ -30,7 +34,10 @@ export type DrainStep = (typeof DRAIN_STEPS)[number];
 export function encodePartitionQueue(writer: ByteWriter, command: PartitionQueueCommand): void {
   const start = begin(writer, COMMAND.partitionQueue, command.requestId, command.queueId);
   writer.u8(command.count);
-  writer.u8(command.narrowsDeduplication ? 1 : 0);
+  writer.u8(
+    (command.narrowsDeduplication ? FLAG.narrowsDeduplication : 0) |
+      (command.isByGroup === true ? FLAG.isByGroup : 0),
+  );
   writer.u16(command.candidates.length);
   for (const group of command.candidates) writer.u16(group);
   end(writer, start);
@@ -41,9 +48,14 @@ export function readPartitionQueue(
   reader: ByteReader,
 ): Omit<PartitionQueueCommand, keyof QueueCommand> {
   const count = readPartitionCount(reader);
-  const narrows = reader.u8();
-  if (narrows > 1) reader.fail();
-  return { count, narrowsDeduplication: narrows === 1, candidates: readCandidates(reader) };
+  const flags = reader.u8();
+  if (flags > FLAG.narrowsDeduplication + FLAG.isByGroup) reader.fail();
+  return {
+    count,
+    narrowsDeduplication: (flags & FLAG.narrowsDeduplication) !== 0,
+    isByGroup: (flags & FLAG.isByGroup) !== 0,
+    candidates: readCandidates(reader),
+  };
 }
 
 /** Reads a number of partitions. A number that is out of range fails the reader. */

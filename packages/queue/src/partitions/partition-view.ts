@@ -1,10 +1,19 @@
 /** The read-only view of the partitions that one Raft group holds. */
+
+import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import { lookUpDuplicate } from "../operations/send-fifo.ts";
-import { splitFifoSend } from "./addressing.ts";
-import { type DrainWindows, drainStageOf, turnsAway } from "./sealed.ts";
+import { splitSend } from "./addressing.ts";
+import { type GroupHold, type GroupSelection, groupsToHold, holdsOf } from "./group-holds.ts";
+import {
+  type DrainWindows,
+  drainStageOf,
+  keepsAnyKey,
+  turnsAway,
+  turnsMessageAway,
+} from "./sealed.ts";
 
 /** The partitions of one state machine. */
 export class PartitionView {
@@ -19,6 +28,11 @@ export class PartitionView {
     return this.#core.queues.get(queueId)?.partition?.parent;
   }
 
+  /** Whether a queue or partition exists here and has not been sealed. */
+  isOpen(queueId: QueueId): boolean {
+    return this.#core.queues.has(queueId) && !this.isSealed(queueId);
+  }
+
   /** Whether a newer generation has taken the place of this partition. */
   isSealed(queueId: QueueId): boolean {
     return this.#core.queues.get(queueId)?.sealedAtMs !== undefined;
@@ -28,15 +42,34 @@ export class PartitionView {
   turnsAway(queueId: QueueId, command: Uint8Array, isFifoSend: boolean): boolean {
     const queue = this.#core.queues.get(queueId);
     if (queue?.sealedAtMs === undefined || isFifoSend !== (queue.fifo !== undefined)) return false;
-    if (!isFifoSend) return true;
+    if (!isFifoSend) {
+      if (!keepsAnyKey(this.#core, queue)) return true;
+      return splitSend(command).every(({ options }) =>
+        turnsMessageAway(this.#core, queue, options),
+      );
+    }
     const group: Key = new Uint32Array(KEY_WORDS);
     const deduplication: Key = new Uint32Array(KEY_WORDS);
-    return splitFifoSend(command).every(({ groupKey, deduplicationKey }) => {
-      readKey(groupKey, 0, group);
-      readKey(deduplicationKey, 0, deduplication);
+    return splitSend(command).every(({ options }) => {
+      readKey(must(options.groupKey, "the group key of a FIFO message"), 0, group);
+      readKey(must(options.deduplicationKey, "a deduplication key"), 0, deduplication);
       const original = lookUpDuplicate(this.#core, queue, { group, deduplication });
       return original === undefined && turnsAway(queue, group);
     });
+  }
+
+  /** Returns the message groups of a standard queue that a valid `releaseJobs` would hold if it were applied now. */
+  groupsToHold(queueId: QueueId, command: Uint8Array): GroupSelection {
+    const queue = this.#core.queues.get(queueId);
+    return queue === undefined ? [] : groupsToHold(queue, command);
+  }
+
+  /** Returns the holds that other partitions need. A FIFO queue has none, because each group is in one partition. */
+  sharedHolds(queueId: QueueId, groups: GroupSelection): readonly GroupHold[] {
+    const queue = this.#core.queues.get(queueId);
+    return queue === undefined || queue.fifo !== undefined
+      ? []
+      : holdsOf(this.#core, queue, groups);
   }
 
   /** Returns how far a partition has drained at the cluster time `nowMs`, or undefined if it does not exist. */

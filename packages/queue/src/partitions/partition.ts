@@ -22,7 +22,7 @@ export const PARTITION_STAGES = [
   "open",
   /** A newer generation is open, but this partition may still store sends. */
   "sealing",
-  /** It stores only the messages of the FIFO message groups that it still holds, and recognises retries. */
+  /** It stores only the messages of the message groups and slots that it still holds, and recognises retries. */
   "sealed",
   /** It is too old to know the retry of a send, unless that has a deduplication key. */
   "quiet",
@@ -50,7 +50,16 @@ export interface Partition {
   readonly awaited: number;
   /** The highest version that the group is known to have applied, or 0. */
   readonly confirmed: number;
+  /**
+   * Set if the generation is divided by message group, and keeps each group after the seal until the group has no
+   * messages, token bucket or hold. It never changes, except that a generation which has every group in one partition
+   * anyway may gain it when it is sealed.
+   */
+  readonly isByGroup?: true;
 }
+
+/** Added to the encoded stage of a partition with `isByGroup`, from feature level 6. */
+const BY_GROUP = 0x80;
 
 /** Returns the partitions that calls may use, oldest generation first. */
 export function usablePartitions(partitions: readonly Partition[]): readonly Partition[] {
@@ -82,7 +91,7 @@ export function encodePartitions(writer: ByteWriter, partitions: readonly Partit
     writer.u16(partition.generation);
     writer.u8(partition.index);
     writer.u8(partition.count);
-    writer.u8(PARTITION_STAGES.indexOf(partition.stage));
+    writer.u8(PARTITION_STAGES.indexOf(partition.stage) + (partition.isByGroup ? BY_GROUP : 0));
     writer.u48(partition.firstNumber);
     writer.u48(partition.awaited);
     writer.u48(partition.confirmed);
@@ -107,12 +116,18 @@ function decodePartition(reader: ByteReader): Partition {
   const queueId = reader.u48() as QueueId;
   const group = groupId(reader.u16());
   const [generation, index, count] = [reader.u16(), reader.u8(), reader.u8()];
-  const stage = PARTITION_STAGES[reader.u8()];
+  const stageByte = reader.u8();
+  const stage = PARTITION_STAGES[stageByte % BY_GROUP];
   const [firstNumber, awaited, confirmed] = [reader.u48(), reader.u48(), reader.u48()];
   const isInRange = index < count && count <= PARTITIONS_MAX && generation <= GENERATION_MAX;
   if (queueId === 0 || firstNumber === 0 || group === PARTITIONED) reader.fail();
   if (!isInRange || stage === undefined) reader.fail();
-  const position = { generation, index, count };
+  const position = {
+    generation,
+    index,
+    count,
+    ...(stageByte >= BY_GROUP && { isByGroup: true as const }),
+  };
   return { queueId, group, stage: stage ?? "open", firstNumber, awaited, confirmed, ...position };
 }
 

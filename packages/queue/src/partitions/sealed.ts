@@ -1,15 +1,18 @@
 /**
- * The rules of a sealed partition. It stores a message only if it still holds others of the same FIFO message group,
- * and turns every other message away to a newer generation. A message group that has left can therefore never return,
- * so each of its answers stays true: any replica that has applied the seal may give them.
+ * The rules of a sealed partition. It stores a message only if it still has state for the message's routing key (see
+ * key-routes.ts), and turns every other message away to a newer generation. Only a message with that routing key can
+ * create such state. A key that has left can therefore never return, so each refusal stays true: any replica that has
+ * applied the seal may give it, and a retry is never stored in an older generation than its first attempt.
  */
 import type { Core } from "../core.ts";
-import type { Key } from "../dedup/key-index.ts";
+import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { ID_END } from "../ids.ts";
-import { PARTITIONS_LEVEL } from "../limits.ts";
+import { keyText } from "../jobs/records.ts";
+import { PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import type { QueueState } from "../queue.ts";
+import type { RoutingKeys } from "./key-routes.ts";
 
-/** Takes the place of the sequence number of a FIFO message that was turned away. No message ever has it. */
+/** Takes the place of the sequence number of a message that was turned away. No message ever has it. */
 export const MOVED_SEQUENCE: number = ID_END - 1;
 
 /** How long a sealed partition must go on recognising repeated sends, in ms. */
@@ -20,10 +23,49 @@ export interface DrainWindows {
   readonly keyMs: number;
 }
 
-/** Whether the queue turns away a new message with this group key. */
+const key: Key = new Uint32Array(KEY_WORDS);
+
+/** Whether the queue turns away a new message that has this group key and no slot. */
 export function turnsAway(queue: QueueState, groupKey: Key): boolean {
   if (queue.sealedAtMs === undefined) return false;
+  if (queue.keepsGroups) {
+    if (queue.jobs?.buckets.get(keyText(groupKey)) !== undefined) return false;
+    if ((queue.fair?.tenants.find(groupKey) ?? 0) > 0) return false;
+  }
   return (queue.fifo?.groups.find(groupKey) ?? 0) === 0;
+}
+
+/** Whether a queue of either type turns away a new message with these options. */
+export function turnsMessageAway(
+  core: Core,
+  queue: QueueState,
+  { groupKey, slot }: RoutingKeys,
+): boolean {
+  if (queue.sealedAtMs === undefined) return false;
+  if (queue.fifo === undefined && !(queue.keepsGroups && groupKey !== undefined))
+    return slot === undefined || core.level < UNIFORM_LEVEL || !keepsSlot(queue, slot);
+  if (groupKey === undefined) key.fill(0);
+  else readKey(groupKey, 0, key);
+  return turnsAway(queue, key);
+}
+
+/** A message that is kept for its group does not count, because it could bring back a slot that has left. */
+function keepsSlot(queue: QueueState, slot: string): boolean {
+  return (queue.jobs?.slots.get(slot) ?? []).some((sequence) => {
+    const page = queue.find(sequence);
+    return !queue.keepsGroups || page?.group(sequence - page.firstSequence) === 0;
+  });
+}
+
+/** Whether a sealed partition may keep a routing key, apart from the FIFO message groups that have messages. */
+export function keepsAnyKey(core: Core, { keepsGroups, fair, jobs }: QueueState): boolean {
+  if (keepsGroups && (fair?.tenants.count ?? 0) + (jobs?.buckets.size ?? 0) > 0) return true;
+  return core.level >= UNIFORM_LEVEL && (jobs?.slots.size ?? 0) > 0;
+}
+
+/** Keeps a sealed partition for as long as the current command can be retried. The caller must have touched it. */
+export function restartRetryWindow(core: Core, queue: QueueState): void {
+  if (queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL) queue.sealedAtMs = core.now;
 }
 
 /** Raises the feature level. The level never decreases. */
@@ -40,15 +82,19 @@ export function raiseLevel(core: Core, level: number): void {
   }
 }
 
-/** Returns how far a sealed partition has drained at the cluster time `nowMs`. The result never goes back. */
+/** Returns how far a sealed partition has drained at the cluster time `nowMs`. A stage that it has reached stays valid. */
 export function drainStageOf(
   core: Core,
   queue: QueueState,
   { nowMs, retryMs, keyMs }: DrainWindows & { readonly nowMs: number },
 ): "sealed" | "quiet" | "finished" {
   const { sealedAtMs, keyedAtMs = Number.NEGATIVE_INFINITY, partition } = queue;
-  if (sealedAtMs === undefined) return "sealed";
-  if (queue.nextSequence === partition?.firstNumber && !queue.jobs?.schedules.size)
+  if (sealedAtMs === undefined || keepsAnyKey(core, queue)) return "sealed";
+  if (
+    queue.nextSequence === partition?.firstNumber &&
+    queue.keyedAtMs === undefined &&
+    !queue.jobs?.schedules.size
+  )
     return "finished";
   const isFifo = queue.fifo !== undefined;
   if (nowMs < sealedAtMs + retryMs) return "sealed";

@@ -17,7 +17,7 @@ import { FIFO_GROUPS_MAX, JOBS_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
-import { raiseLevel, turnsAway } from "../partitions/sealed.ts";
+import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
 export function applyDeliver(core: Core, call: Call): void {
@@ -43,10 +43,14 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   const queue = core.queues.get(envelope.target);
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
-  if (turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
+  const followUp = envelope.job?.followUp;
+  const hasMoved =
+    followUp === undefined
+      ? turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)
+      : turnsMessageAway(core, queue, followUp.options);
+  if (hasMoved) return DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
-  const followUp = envelope.job?.followUp;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;

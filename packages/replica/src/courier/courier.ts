@@ -133,8 +133,7 @@ export class Courier {
   }
 
   #groupsFor({ target }: Lane): readonly GroupId[] {
-    const { partitions = [], isFifo = false } = this.#target(target) ?? {};
-    return this.#destinations.groupsFor(partitions, isFifo);
+    return this.#destinations.groupsFor(this.#target(target)?.partitions ?? []);
   }
 
   #target(queue: number): TransferTarget | undefined {

@@ -1,29 +1,29 @@
 /**
- * Chooses the partitions for the outbox messages of partitioned queues. A message for a standard queue goes to the
- * oldest partition on its route that is not known to be sealed. A FIFO message is offered to each generation in turn,
- * like a send. The courier remembers which generations have turned its message group away. Those answers stay true, and
- * a courier that has forgotten them only asks again.
+ * Chooses the partitions for the outbox messages of partitioned queues. A message with a routing key, which is its
+ * message group or its slot, is offered to each generation in turn, like a send. The courier remembers which partitions
+ * have turned each key away. Those answers stay true, and a courier that has forgotten them only asks again. Any other
+ * message goes to the oldest partition on its route that is not known to be sealed.
  */
 import type { GroupId } from "@kqueuey/base";
-import {
-  type OutboxMessage,
-  type Partition,
-  partitionsOnRoute,
-  usablePartitions,
-} from "@kqueuey/queue";
+import { type OutboxMessage, type Partition, routeOfSlot, usablePartitions } from "@kqueuey/queue";
 
-/** The maximum number of message groups whose progress is remembered. */
+/** A message group or a slot. */
+interface RoutingKey {
+  readonly name: string;
+  readonly route: number;
+}
+
+/** The maximum number of refusals that are remembered. */
 const REMEMBERED_MAX = 100_000;
 
 /** The choices of one period of leadership. */
 export class Destinations {
-  /** The newest generation that has turned each message group away, by target queue and group key. */
-  readonly #passed = new Map<string, number>();
+  /** The routing keys that partitions have turned away. */
+  readonly #refusals = new Set<string>();
 
   /** Returns the groups to which the next shipment of a lane may go. */
-  groupsFor(partitions: readonly Partition[], isFifo: boolean): readonly GroupId[] {
-    const candidates = isFifo ? usablePartitions(partitions) : partitions.filter(mayStore);
-    return [...new Set(candidates.map(({ group }) => group))];
+  groupsFor(partitions: readonly Partition[]): readonly GroupId[] {
+    return [...new Set(usablePartitions(partitions).map(({ group }) => group))];
   }
 
   /** Returns the partition in `group` that a message must be offered to, or undefined if it must go elsewhere. */
@@ -32,53 +32,48 @@ export class Destinations {
     partitions: readonly Partition[],
     message: OutboxMessage,
   ): Partition | undefined {
-    const next = message.envelope.isFifo
-      ? this.#fifoPartition(partitions, message)
-      : standardPartition(partitions, message);
+    const next = this.#nextPartition(partitions, message);
     return next?.group === group ? next : undefined;
   }
 
-  #fifoPartition(partitions: readonly Partition[], message: OutboxMessage): Partition | undefined {
-    const passed = this.#passed.get(keyOf(message)) ?? -1;
-    return partitionsOnRoute(partitions, routeOf(message)).find(
-      ({ generation }) => generation > passed,
-    );
+  /**
+   * A message may have been in the queue before, and its fencing tokens must not decrease. Without a routing key, it
+   * therefore has one partition in each generation and never goes to an older generation. That is the partition to
+   * which it was sent, or else the one that its id selects.
+   */
+  #nextPartition(partitions: readonly Partition[], message: OutboxMessage): Partition | undefined {
+    const { isFifo, originQueue, originSequence } = message.envelope;
+    const origin = partitions.find(({ queueId }) => queueId === originQueue);
+    if (!isFifo && origin?.stage === "creating") return undefined;
+    return usablePartitions(partitions).find((each) => {
+      const { generation, count, index } = each;
+      const key = routingKeyIn(each, message);
+      if (key !== undefined)
+        return key.route % count === index && !this.#refusals.has(refusalOf(each, key));
+      if (!mayStore(each)) return false;
+      if (origin !== undefined && generation <= origin.generation) return each === origin;
+      return originSequence % count === index;
+    });
   }
 
-  /** Records that a partition did not take a FIFO message. Returns false if the list has no newer partition. */
+  /** Records that a partition did not take a message. Returns false unless it can go on to a newer one at once. */
   recordRefusal(
     partitions: readonly Partition[],
     message: OutboxMessage,
-    { generation }: Partition,
+    partition: Partition,
   ): boolean {
     const newest = usablePartitions(partitions).at(-1)?.generation ?? 0;
-    if (!message.envelope.isFifo || newest <= generation) return false;
-    if (this.#passed.size >= REMEMBERED_MAX) this.#passed.clear();
-    this.#passed.set(keyOf(message), generation);
+    const key = routingKeyIn(partition, message);
+    if (key === undefined || newest <= partition.generation) return false;
+    if (this.#refusals.size >= REMEMBERED_MAX) this.#refusals.clear();
+    this.#refusals.add(refusalOf(partition, key));
     return true;
   }
 
   /** Frees the memory. Call it when the outboxes are empty. */
   forget(): void {
-    if (this.#passed.size > 0) this.#passed.clear();
+    if (this.#refusals.size > 0) this.#refusals.clear();
   }
-}
-
-/**
- * Returns the partition for a message of a standard queue. The message may have been in the queue before, and its
- * fencing tokens must not decrease, so it has one partition in each generation and never goes to an older generation.
- * That is the partition to which it was sent, or else the one that its id selects.
- */
-function standardPartition(
-  partitions: readonly Partition[],
-  { envelope }: OutboxMessage,
-): Partition | undefined {
-  const origin = partitions.find(({ queueId }) => queueId === envelope.originQueue);
-  if (origin?.stage === "creating") return undefined;
-  if (origin !== undefined && mayStore(origin)) return origin;
-  return partitionsOnRoute(partitions, envelope.originSequence).find(
-    (each) => mayStore(each) && each.generation > (origin?.generation ?? -1),
-  );
 }
 
 /**
@@ -89,11 +84,19 @@ function mayStore({ stage }: Partition): boolean {
   return stage === "open" || stage === "sealing";
 }
 
-function keyOf({ target, envelope }: OutboxMessage): string {
-  return `${target}/${envelope.groupKey?.join() ?? ""}`;
+/** Chooses the key as `keyRouteIn` does for a send. The first word of a group key is what `routeOfKey` reads. */
+function routingKeyIn(
+  { isByGroup }: Partition,
+  { envelope }: OutboxMessage,
+): RoutingKey | undefined {
+  const { isFifo, groupKey, job } = envelope;
+  if (isFifo || (isByGroup === true && groupKey !== undefined))
+    return { name: `group ${groupKey?.join() ?? ""}`, route: groupKey?.[0] ?? 0 };
+  const slot = job?.followUp?.options.slot;
+  return slot === undefined ? undefined : { name: `slot ${slot}`, route: routeOfSlot(slot) };
 }
 
-/** The first word of the key is what `routeOfKey` reads from a send. */
-function routeOf({ envelope }: OutboxMessage): number {
-  return envelope.groupKey?.[0] ?? 0;
+/** A refusal under a list that did not show `isByGroup` yet may have concerned the group, and not the slot. */
+function refusalOf({ queueId, isByGroup }: Partition, { name }: RoutingKey): string {
+  return `${queueId} ${isByGroup === true} ${name}`;
 }

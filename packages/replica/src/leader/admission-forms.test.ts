@@ -96,6 +96,8 @@ complete, no follow-ups         5        3           admitted         direct
 changeMessage, by sequence      5        3           admitted         direct
 fireSchedule, advance           5        3           admitted         direct
 fireSchedule, manual            5        3           STORAGE_FULL     direct
+claimKey                        6        6           admitted         direct
+holdGroups                      6        6           admitted         direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

@@ -36,6 +36,7 @@ import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { ResultWaits } from "../jobs/result-waits.ts";
 import { readSchedules } from "../jobs/schedule-page.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
+import type { HoldCopier } from "../partitions/hold-copier.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { PendingReads } from "./pending-reads.ts";
@@ -52,6 +53,7 @@ export interface RequestAdmissionDeps {
   readonly history: InspectorDeps["history"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
+  readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isReady(): boolean;
@@ -250,7 +252,11 @@ export class RequestAdmission {
     const { operations, queueId } = valid;
     const spec = commandSpec(command);
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
-    if (isRejected || !this.#isSupportedByAll(spec, command)) {
+    if (
+      isRejected ||
+      !this.#isSupportedByAll(spec, command) ||
+      this.#deps.holdCopier.delays(command)
+    ) {
       ticket.reply(WRONG_STATE);
       return;
     }
@@ -295,7 +301,9 @@ export class RequestAdmission {
     this.#deps.propose(
       command,
       operations,
-      isAwaited ? this.#deps.receives.expectSend(queueId, command, pending) : pending,
+      isAwaited
+        ? this.#deps.receives.expectSend(queueId, command, pending)
+        : this.#deps.holdCopier.watch(command, pending),
     );
   }
 

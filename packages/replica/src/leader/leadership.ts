@@ -20,6 +20,7 @@ import { ResultWaits } from "../jobs/result-waits.ts";
 import { ScheduleRunner } from "../jobs/schedule-runner.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
+import { HoldCopier } from "../partitions/hold-copier.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { highestLevel } from "../wire/features.ts";
@@ -95,6 +96,12 @@ export class Leadership {
     },
     nowMs: () => this.#deps.nowMs(),
   });
+  readonly #holdCopier = new HoldCopier({
+    machine: () => this.#deps.applier.machine,
+    localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
+    call: (group, request, done) => this.#deps.node.call(group, request, done),
+    later: (task) => this.#deps.node.later(task),
+  });
   readonly #courier: Courier;
   readonly #schedules: ScheduleRunner;
   readonly #usage: LeaderUsage = {
@@ -154,6 +161,7 @@ export class Leadership {
       history: deps.history,
       reads: this.reads,
       reconciler: this.#reconciler,
+      holdCopier: this.#holdCopier,
       role: () => deps.role(),
       isReady: () => this.#isReady,
       clusterNow: () => clock.now(deps.nowMs()),
@@ -201,6 +209,7 @@ export class Leadership {
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
+    this.#holdCopier.run(clusterNow);
     this.#courier.run(nowMs);
     this.#schedules.run(nowMs, this.#deps.wallMs());
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
@@ -232,6 +241,7 @@ export class Leadership {
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
     this.#hold.loseAll();
+    this.#holdCopier.loseAll();
     this.reads.loseAll();
     this.admission.loseAll(leader);
     this.#reconciler.loseAll(leader);

@@ -1,6 +1,7 @@
 /**
  * Looks up the result of a message in a partitioned queue. The id does not reveal its partition, so all are asked. Only
- * the one to which the message was sent recognises the id and holds the long poll. The others reply at once.
+ * the one that has the message holds the long poll, and the others reply at once. A dead letter can return to a newer
+ * generation than the one that it left, so the newest partition that recognises the id has the answer.
  */
 import type { ResultView } from "@kqueuey/queue";
 import type { EngineReply, ResultRequest } from "../api/engine-request.ts";
@@ -23,6 +24,18 @@ const UNKNOWN: ResultView = {
   failure: "",
 };
 
+/** What a lookup has learnt so far. */
+interface Progress {
+  /** The newest generation that has recognised the id, or -1. */
+  readonly generation: number;
+  readonly result: ResultView;
+}
+
+/** Whether a message with this status may have become a dead letter, and have returned to a newer partition since. */
+export function mayHaveReturned({ status }: Pick<ResultView, "status">): boolean {
+  return status === "dead" || status === "expired" || status === "unknown";
+}
+
 /** Ends `call` with the result from the message's partition. Other partitions need not be available for that. */
 export function findResult(
   deps: PartitionDeps,
@@ -31,33 +44,53 @@ export function findResult(
 ): void {
   const { queueId } = request;
   findNewerList({ deps, calls: call.inner }, { queueId, known: undefined }, (found) => {
-    if ("list" in found) ask(call, request, found.list);
+    if ("list" in found) ask(call, request, found.list, { generation: -1, result: UNKNOWN });
     else call.end(isRejected(found.reply, "queue-not-found") ? NO_QUEUE : found.reply);
   });
 }
 
-function ask(call: PartitionedCall, request: ResultRequest, list: PartitionList): void {
-  let left = list.partitions.length;
+function ask(
+  call: PartitionedCall,
+  request: ResultRequest,
+  list: PartitionList,
+  progress: Progress,
+): void {
+  const partitions = list.partitions.filter(({ generation }) => generation > progress.generation);
+  let left = partitions.length;
   let failed: EngineReply | undefined;
-  for (const partition of list.partitions) {
-    if (call.isEnded) return;
+  let isRecognised = false;
+  if (left === 0) askNewer(call, request, list, progress);
+  for (const partition of partitions) {
+    if (isRecognised) return;
     call.inner.call(partition.group, { ...request, queueId: partition.queueId }, (reply) => {
       left -= 1;
       if (reply.kind !== "result") failed ??= naming(partition, reply);
-      if (reply.kind === "result" && (reply.result?.sequence ?? 0) > 0) call.end(reply);
-      else if (left === 0 && failed !== undefined) call.end(failed);
-      else if (left === 0) askNewer(call, request, list);
+      const result = (reply.kind === "result" ? reply.result : undefined) ?? UNKNOWN;
+      if (result.sequence > 0 || result.status !== "unknown") {
+        isRecognised = true;
+        // The newer generations are asked again, because the message may have arrived after their replies.
+        call.inner.cancelAll();
+        if (mayHaveReturned(result))
+          ask(call, request, list, { generation: partition.generation, result });
+        else call.end(reply);
+      } else if (left === 0 && failed !== undefined) call.end(failed);
+      else if (left === 0) askNewer(call, request, list, progress);
     });
   }
 }
 
-/** No partition in the list knows the message. That is final only if group 0 has no newer list. */
-function askNewer(call: PartitionedCall, request: ResultRequest, known: PartitionList): void {
+/** No further partition in the list knows the message. That is final only if group 0 has no newer list. */
+function askNewer(
+  call: PartitionedCall,
+  request: ResultRequest,
+  known: PartitionList,
+  progress: Progress,
+): void {
   call.inner.call(METADATA_GROUP, { kind: "locate", queueId: request.queueId }, (reply) => {
     const list = reply.kind === "found" ? listOf(reply.entry) : undefined;
     if (reply.kind !== "found") call.end(reply);
     else if (list === undefined) call.end(NO_QUEUE);
-    else if (list.placement > known.placement) ask(call, request, list);
-    else call.end({ kind: "result", result: UNKNOWN });
+    else if (list.placement > known.placement) ask(call, request, list, progress);
+    else call.end({ kind: "result", result: progress.result });
   });
 }

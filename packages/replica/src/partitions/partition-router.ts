@@ -1,10 +1,16 @@
 /**
- * Serves the sends, receives, descriptions and result lookups that name a partitioned queue, by calls to the groups of
- * its partitions. Calls that name a partition themselves, such as those with receipts, go to its group directly. See
- * docs/internals/groups/partitions.md.
+ * Serves the sends, receives, descriptions, result lookups and changes of slots that name a partitioned queue, by calls
+ * to the groups of its partitions. Calls that name a partition themselves, such as those with receipts, go to its group
+ * directly. See docs/internals/groups/partitions.md.
  */
 import type { GroupId } from "@kqueuey/base";
-import { commandSpec, type QueueId, type QueueMachine, validateCommand } from "@kqueuey/queue";
+import {
+  changedSlotOf,
+  commandSpec,
+  type QueueId,
+  type QueueMachine,
+  validateCommand,
+} from "@kqueuey/queue";
 import {
   type CommandRequest,
   type EngineReply,
@@ -18,10 +24,11 @@ import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
 import type { RequestHandle } from "../routing/router.ts";
 import { describePartitions } from "./describe.ts";
-import { FifoSend } from "./fifo-send.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
 import { Poll, PollLine } from "./poll-line.ts";
+import { SlotChange } from "./slot-change.ts";
+import { SplitSend } from "./split-send.ts";
 import { StandardSend } from "./standard-send.ts";
 
 const TICK_EVERY_MS = 10;
@@ -30,7 +37,7 @@ const LINE_KEPT_MS = 60_000;
 
 const MALFORMED = failure(
   "MALFORMED_REQUEST",
-  "only a valid send, receive, description or result lookup can name a partitioned queue",
+  "only a valid send, receive, description, result lookup or change of a slot can name a partitioned queue",
 );
 const TOO_MANY = failure("THROTTLED", "this node has too many calls in flight: retry shortly");
 
@@ -163,7 +170,9 @@ export class PartitionRouter {
     const valid = validateCommand(request.command);
     const isValid = valid.ok && valid.length === request.command.length;
     const partitionBy = isValid ? commandSpec(request.command).partitionBy : undefined;
-    if (partitionBy === "messageGroup") new FifoSend(this.#deps, call, request).start();
+    const slot = isValid ? changedSlotOf(request.command) : undefined;
+    if (slot !== undefined) new SlotChange(this.#deps, call, request, slot).start();
+    else if (partitionBy === "messageGroup") new SplitSend(this.#deps, call, request).start();
     else if (partitionBy === "route") {
       this.#sends += 1;
       new StandardSend(this.#deps, call, request).start(this.#sends);

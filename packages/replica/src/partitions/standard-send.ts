@@ -1,18 +1,27 @@
 /**
  * Sends to a partitioned standard queue. The whole command is offered to the partition on its route in each generation,
  * oldest first, until one stores it or knows it. It never goes to another partition of a generation, because a retry
- * must reach the partition that may have stored the first attempt.
+ * must reach the partition that may have stored the first attempt. A batch with routing keys goes to `SplitSend`.
+ * If it also has a deduplication key, a claim of that key takes the route first (see key-claim.ts in the queue package).
  */
 import {
+  COMMAND,
+  claimedFingerprint,
   commandForPartition,
   isKeyHash,
+  type KeyClaim,
+  keyClaimOf,
+  keyRouteIn,
+  MOVED_SEQUENCE,
   type Partition,
   partitionsOnRoute,
   queueIdOf,
   requestIdBytes,
   routeOfKey,
+  splitSend,
 } from "@kqueuey/queue";
-import type { CommandRequest } from "../api/engine-request.ts";
+import type { CommandRequest, EngineReply } from "../api/engine-request.ts";
+import { replayClaimedSend } from "./claimed-send.ts";
 import { findNewerList, newestOf, type PartitionList } from "./partition-list.ts";
 import {
   isRejected,
@@ -20,13 +29,17 @@ import {
   type PartitionDeps,
   type PartitionedCall,
 } from "./partitioned-call.ts";
+import { SplitSend } from "./split-send.ts";
 
 /** One send to a partitioned standard queue. */
 export class StandardSend {
   readonly #deps: PartitionDeps;
   readonly #call: PartitionedCall;
   readonly #request: CommandRequest;
-  readonly #isKeyed: boolean;
+  /** The request id of the send's deduplication key, if it has one. */
+  readonly #keyHash: Uint8Array | undefined;
+  /** Set once the send is known to need a claim. */
+  #claim: KeyClaim | undefined;
   #route: number | undefined;
   /** The newest generation that has turned the command away. */
   #passed = -1;
@@ -36,8 +49,8 @@ export class StandardSend {
     this.#call = call;
     this.#request = request;
     const hash = requestIdBytes(request.command)?.subarray(1);
-    this.#isKeyed = hash !== undefined && isKeyHash(hash);
-    this.#route = hash !== undefined && this.#isKeyed ? routeOfKey(hash) : request.route;
+    this.#keyHash = hash !== undefined && isKeyHash(hash) ? hash : undefined;
+    this.#route = this.#keyHash === undefined ? request.route : routeOfKey(this.#keyHash);
   }
 
   /** Starts the send. `turn` is a counter, which spreads the sends that have no route. */
@@ -53,8 +66,42 @@ export class StandardSend {
         return;
       }
       this.#route ??= this.#freeRoute(result.list, turn);
-      this.#offer(result.list, this.#route);
+      const hasKeys = this.#hasRoutingKeys(result.list);
+      if (hasKeys && this.#keyHash !== undefined)
+        this.#claim ??= keyClaimOf(this.#request.command, this.#keyHash);
+      if (hasKeys && this.#keyHash === undefined) this.#split(this.#route);
+      else this.#offer(result.list, this.#route);
     });
+  }
+
+  /** Whether a routing key can lead this send away from its route. */
+  #hasRoutingKeys({ partitions }: PartitionList): boolean {
+    if (partitions.length === 1) return false;
+    const { command } = this.#request;
+    const byGroup = partitions.find(({ isByGroup }) => isByGroup === true);
+    const mayHaveKeys =
+      byGroup === undefined ? command[0] === COMMAND.sendJobs : command[0] !== COMMAND.send;
+    return (
+      mayHaveKeys &&
+      splitSend(command).some(({ options }) => keyRouteIn(byGroup ?? {}, options) !== undefined)
+    );
+  }
+
+  /** Continues after the key's partition has reported a claim, which this send or an earlier one has made. */
+  #onClaimed(fingerprint: number, keyHash: Uint8Array): void {
+    const own = this.#claim ?? keyClaimOf(this.#request.command, keyHash);
+    if (own.fingerprint === fingerprint) this.#split(routeOfKey(keyHash), own.send);
+    else replayClaimedSend(this.#call, own);
+  }
+
+  #split(route: number, command = this.#request.command): void {
+    const mayKnow = (partition: Partition): boolean => this.#mayKnow(partition);
+    new SplitSend(
+      this.#deps,
+      this.#call,
+      { ...this.#request, command },
+      { route, mayKnow },
+    ).start();
   }
 
   #offer(list: PartitionList, route: number): void {
@@ -65,20 +112,27 @@ export class StandardSend {
       this.#refresh(list);
       return;
     }
-    const command = commandForPartition(this.#request.command, partition.queueId);
+    const command = commandForPartition(
+      this.#claim?.claim ?? this.#request.command,
+      partition.queueId,
+    );
     const request = { ...this.#request, command, route: undefined };
     this.#call.inner.call(partition.group, request, (reply) => {
-      if (isRejected(reply, "moved")) {
+      const fingerprint = reply.kind === "outcome" ? claimedFingerprint(reply.outcome) : undefined;
+      if (fingerprint !== undefined && this.#keyHash !== undefined)
+        this.#onClaimed(fingerprint, this.#keyHash);
+      else if (isRejected(reply, "moved")) {
         this.#passed = partition.generation;
         this.#offer(list, route);
       } else if (isRejected(reply, "queue-not-found")) this.#refresh(list);
+      else if (isPartlyStored(reply)) this.#split(route);
       else this.#call.end(naming(partition, reply));
     });
   }
 
   /** Returns false if a partition neither stores new sends nor can have stored this one. */
   #mayKnow({ stage }: Partition): boolean {
-    if (this.#isKeyed || stage === "open" || stage === "sealing") return true;
+    if (this.#keyHash !== undefined || stage === "open" || stage === "sealing") return true;
     const { route, isFirstTry } = this.#request;
     return stage === "sealed" && route !== undefined && isFirstTry !== true;
   }
@@ -88,4 +142,10 @@ export class StandardSend {
     const led = newestOf(list).filter(({ group }) => this.#deps.leaderOf(group) !== 0);
     return led[turn % Math.max(1, led.length)]?.index ?? turn;
   }
+}
+
+/** A list from before the seal does not show that a partition keeps message groups. */
+function isPartlyStored(reply: EngineReply): boolean {
+  if (reply.kind !== "outcome" || reply.outcome.kind !== "sent") return false;
+  return reply.outcome.sequences?.includes(MOVED_SEQUENCE) === true;
 }

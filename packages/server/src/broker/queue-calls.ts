@@ -13,6 +13,7 @@ import type {
 } from "@kqueuey/queue";
 import {
   COMMAND,
+  claimedFingerprint,
   hashAtPartition,
   isKeyHash,
   MOVED_SEQUENCE,
@@ -62,8 +63,8 @@ export interface PreconditionFailed {
 interface ConditionalSend {
   readonly command: Uint8Array;
   readonly precondition: number;
-  /** Partitions do not support slots, so such a command must be validated again if its queue was partitioned. */
-  readonly hasSlots?: boolean;
+  /** Set if the command must be validated again when its queue turns out to have been partitioned. */
+  readonly excludesPartitions?: boolean;
 }
 
 /** A queue's Raft group, and its name for error messages. */
@@ -180,11 +181,21 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   }
 
   /** Returns whether the group has applied an earlier attempt of a call. A retry then gets the original result. */
-  async isRetry(context: CallContext, location: QueueLocation, id: RequestId): Promise<boolean> {
+  async isRetry(
+    context: CallContext,
+    location: QueueLocation,
+    id: RequestId,
+    hasSlots = false,
+  ): Promise<boolean> {
     if (location.group === METADATA_GROUP) return this.ids.isRetry(id);
     const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
     if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
-    const answers = this.#mayKnow(context, location, id.hash).map(async ({ group, queueId }) => {
+    const mayHaveRoutingKey =
+      hasSlots || location.partitions?.some(({ isByGroup }) => isByGroup) === true;
+    const holders = mayHaveRoutingKey
+      ? holdersOf(location)
+      : this.#mayKnow(context, location, id.hash);
+    const answers = holders.map(async ({ group, queueId }) => {
       const hash = hashAtPartition(id.hash, location.queueId, queueId);
       const reply = await callEngine(this.engine, group, {
         kind: "isKnown",
@@ -205,8 +216,8 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   }
 
   /**
-   * Makes a send or a receive. If the queue has been partitioned without this node knowing yet, its former location
-   * turns the call away, and the same command goes on to the partitions.
+   * Makes a send, a receive or a change of a slot. If the queue has been partitioned without this node knowing yet, its
+   * former location turns the call away, and the same command goes on to the partitions.
    */
   callMessages(
     context: CallContext,
@@ -216,9 +227,10 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     if (group === PARTITIONED) return this.#callPartitions(context, request);
     return callEngine(this.engine, group, request).then((reply) => {
       if (!wasTurnedAway(reply)) return reply;
-      const rest = this.#callPartitions(context, request);
       const isPartial = reply.kind === "outcome" && reply.outcome.kind === "sent";
-      return isPartial ? rest.catch(throwAsPartial) : rest;
+      if (!isPartial) return this.#callPartitions(context, request);
+      // The former location now knows the request id, and must not take it for that of another caller.
+      return this.#callPartitions(context, { ...request, isFirstTry: false }).catch(throwAsPartial);
     });
   }
 
@@ -260,7 +272,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const isFirstTry = isFirstTryAt(group, context);
     const { signal: caller } = context;
     const request = { kind: "command", command, precondition, isFirstTry, caller } as const;
-    const staysHere = conditional.hasSlots === true && group !== PARTITIONED;
+    const staysHere = conditional.excludesPartitions === true && group !== PARTITIONED;
     const reply = await (staysHere
       ? callEngine(this.engine, group, request)
       : this.callMessages(context, group, request));
@@ -294,10 +306,11 @@ function isSameLocation(one: QueueLocation, other: QueueLocation): boolean {
   return one.queueId === other.queueId && (one.placement ?? 1) === (other.placement ?? 1);
 }
 
-/** Returns true if a sealed partition has turned away a call, or some messages of a FIFO send. */
+/** Returns true if a sealed partition has turned away a call, or some messages of a send. */
 function wasTurnedAway(reply: SuccessReply): boolean {
   if (reply.kind !== "outcome") return false;
   const { outcome } = reply;
   if (outcome.kind === "rejected") return outcome.reason === "moved";
+  if (claimedFingerprint(outcome) !== undefined) return true;
   return outcome.kind === "sent" && outcome.sequences?.includes(MOVED_SEQUENCE) === true;
 }

@@ -128,8 +128,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/courier/destinations.ts",
-        find: "({ generation }) => generation > passed",
-        replace: '({ stage }) => stage === "open"',
+        find: "!this.#refusals.has(refusalOf(each, key))",
+        replace: 'each.stage === "open"',
       },
     ],
     caughtBy: ["partition-order"],
@@ -143,7 +143,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/courier/destinations.ts",
-        find: "const origin = partitions.find(({ queueId }) => queueId === envelope.originQueue);",
+        find: "const origin = partitions.find(({ queueId }) => queueId === originQueue);",
         replace: "const origin = undefined;",
       },
     ],

@@ -323,8 +323,8 @@ export class Auditor {
       case "send":
       case "sendGrouped":
         if (fifo !== undefined) return rejected("wrong-kind");
-        if (queue.isSealed) return rejected("moved");
-        if (queue.jobs.isUsed) return this.#sendWithoutOptions(queue, command.messages, at);
+        if (queue.isSealed || queue.jobs.isUsed)
+          return this.#sendWithoutOptions(queue, command.messages, at);
         return { kind: "sent", messageIds: rules.send(queue, command.messages, at) };
       case "sendFifo":
         if (fifo === undefined) return rejected("wrong-kind");
@@ -429,6 +429,7 @@ export class Auditor {
     queue.synced = { version, purges };
     queue.isPaused = wanted.isPaused;
     queue.isSealed ||= partition?.isSealed === true;
+    queue.keepsGroups ||= partition?.keepsGroups === true;
     return done(true);
   }
 

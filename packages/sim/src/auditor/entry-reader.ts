@@ -93,6 +93,7 @@ interface Reservation {
   readonly partitions: number;
   /** True for a FIFO queue that deduplicates across its message groups. */
   readonly isWide: boolean;
+  readonly attributes: AttributeChanges;
 }
 
 interface AuditedReceive {
@@ -307,14 +308,15 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
 function readReservation(reader: ByteReader): Reservation {
   const group = reader.u16();
   const name = reader.text();
-  const isWide = readAttributes(reader).deduplicationScope === "queue";
+  const attributes = readAttributes(reader);
+  const isWide = attributes.deduplicationScope === "queue";
   readTexts(reader);
   readTexts(reader);
   // Group 0 chooses among the candidate groups. No rule depends on its choice.
   const candidates = reader.remaining > 0 ? reader.u16() : 0;
   reader.skip(2 * candidates);
   const partitions = reader.remaining > 0 ? reader.u8() : 0;
-  return { name, isRemote: group !== 0 || candidates > 0, partitions, isWide };
+  return { name, isRemote: group !== 0 || candidates > 0, partitions, isWide, attributes };
 }
 
 function readPlain(kind: number, common: Common, reader: ByteReader): AuditedCommand | string {

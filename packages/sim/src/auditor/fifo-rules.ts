@@ -19,7 +19,7 @@ import { type ReceiveParams, type Rules, roundedBytes } from "./rules.ts";
 /** How long deduplication ids and receive attempts are remembered. */
 const WINDOW_MS = 300_000;
 /** Takes the place of the id of a message that a sealed partition has turned away. */
-const MOVED: MessageId = "moved";
+export const MOVED: MessageId = "moved";
 
 /** Executes sends, receives and delay changes on FIFO queues. */
 export class FifoRules {
@@ -46,7 +46,7 @@ export class FifoRules {
       for (const known of [fifo.sends.get(deduplicationId), fifo.sends.get(inGroup)]) {
         if (known !== undefined && at.now < known.atMs + WINDOW_MS) return known.id;
       }
-      if (queue.turnsAway(group)) return MOVED;
+      if (queue.turnsAway(send, at)) return MOVED;
       const key = fifo.scope === "queue" && !queue.isSealed ? deduplicationId : inGroup;
       const id = send.id ?? messageIdOf(queue.id, queue.nextSequence);
       this.#store(queue, { id, ...send }, at);

@@ -24,6 +24,7 @@ export interface Definition {
     readonly parent: number;
     readonly firstNumber: number;
     readonly isSealed: boolean;
+    readonly keepsGroups: boolean;
   };
 }
 
@@ -202,6 +203,7 @@ function readSync(reader: ByteReader): GroupCommand {
   const [parent, firstNumber] = [reader.u48(), reader.u48()];
   // Skip the offset of the counters after a restore.
   reader.skip(6);
-  const partition = { parent, firstNumber, isSealed: reader.u8() === 1 };
+  const seal = reader.u8();
+  const partition = { parent, firstNumber, isSealed: seal > 0, keepsGroups: seal === 2 };
   return { kind: "syncQueue", version, wanted: { partition, ...wanted } };
 }

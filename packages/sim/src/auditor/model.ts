@@ -236,6 +236,8 @@ export class Queue {
   firstNumber = 1;
   /** True for a partition whose place a newer generation has taken. */
   isSealed = false;
+  /** True for a sealed partition that keeps the message groups which have messages, a token bucket or a hold. */
+  keepsGroups = false;
   isPaused = false;
   attributes: Attributes;
   isDeleted = false;
@@ -296,13 +298,22 @@ export class Queue {
       : this.fifo.groups.next() !== undefined;
   }
 
-  /** Whether a new message must go to a newer generation. A sealed partition keeps only the FIFO groups that it has. */
-  turnsAway(group: string): boolean {
+  /** Whether a new message must go to a newer generation. A sealed partition keeps only the keys that it has. */
+  turnsAway(
+    { group, slot = "" }: { readonly group: string; readonly slot?: string },
+    at: Moment,
+  ): boolean {
     if (!this.isSealed) return false;
-    const groups = [...this.live.values()].map(
-      (each) => each.departures[0]?.sourceGroup ?? each.group,
+    const isByGroup = (name: string): boolean => this.keepsGroups && name !== "";
+    if (this.fifo === undefined && !isByGroup(group)) {
+      const inSlot = [...this.live.values()].filter(({ job }) => slot !== "" && job?.slot === slot);
+      return inSlot.every((each) => isByGroup(each.group));
+    }
+    if (isByGroup(group) && this.jobs.remembers(group, at.now)) return false;
+    const groups = [...this.live.values()].map(({ departures: [first], group: own }) =>
+      this.fifo === undefined && first?.purpose === "follow-up" ? "" : (first?.sourceGroup ?? own),
     );
-    return this.fifo === undefined || !groups.includes(group);
+    return !groups.includes(group);
   }
 }
 

@@ -7,6 +7,7 @@ import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { Generations } from "./generations.ts";
 import type { PartitionQueue } from "./group-commands.ts";
+import { type JobAttributes, limitsGroups, NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
 import type { Moment, Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 
@@ -20,6 +21,10 @@ interface RemoteQueue {
   readonly texts: Map<string, string | undefined>;
   /** True for a FIFO queue that deduplicates across its message groups. */
   isWide: boolean;
+  isFifo: boolean;
+  jobs: JobAttributes;
+  /** True if the queue had group limits when its newest generation began. */
+  isByGroup: boolean;
   /** Undefined if the queue has never been partitioned. */
   generations: Generations | undefined;
 }
@@ -40,9 +45,14 @@ export class RemoteQueues {
   /** Records that a name was reserved for a queue in data groups. `partitions` is 0 if it has none. */
   reserve(
     id: number,
-    { partitions, isWide }: { readonly partitions: number; readonly isWide: boolean },
+    { partitions, isWide, attributes }: Extract<AuditedCommand, { readonly kind: "reserveQueue" }>,
   ): void {
-    const queue = newRemoteQueue(isWide);
+    const jobs = { ...NO_JOB_ATTRIBUTES, ...attributes.jobs };
+    const queue = newRemoteQueue({
+      isWide,
+      jobs,
+      isFifo: attributes.deduplicationScope !== undefined,
+    });
     this.#queues.set(id, queue);
     if (partitions === 0) return;
     queue.generations = new Generations();
@@ -66,8 +76,32 @@ export class RemoteQueues {
     if (obstacle !== undefined) return rejected(obstacle);
     if (known === undefined && local !== undefined) local.synced = { version: 1, purges: 0 };
     generations.add(this.#takeIds(id, count));
+    queue.isByGroup = limitsGroups(queue.jobs);
     this.#queues.set(id, { ...queue, generations, isWide: false, version: queue.version + 1 });
     return done(true);
+  }
+
+  /** The first group limit of a standard queue with several partitions begins a generation. Returns any obstacle. */
+  #setJobs(
+    id: number,
+    queue: RemoteQueue,
+    changes: Partial<JobAttributes> | undefined,
+  ): string | undefined {
+    const jobs = { ...queue.jobs, ...changes };
+    const { generations, isFifo, isByGroup } = queue;
+    if (
+      generations !== undefined &&
+      generations.count > 1 &&
+      !isFifo &&
+      !isByGroup &&
+      limitsGroups(jobs)
+    ) {
+      if (generations.obstacle !== undefined) return generations.obstacle;
+      generations.add(this.#takeIds(id, generations.count));
+      queue.isByGroup = true;
+    }
+    queue.jobs = jobs;
+    return undefined;
   }
 
   #takeIds(parent: number, count: number): number[] {
@@ -94,7 +128,9 @@ export class RemoteQueues {
     if (queue.version === 0 || queue.isDeleting) return rejected("queue-not-found");
     const isPaused = kind === "setQueue" ? command.isPaused : undefined;
     if (isPaused === queue.isPaused) return rejected("not-as-expected");
-    const rejection = rejectionOfChange(queue, command, at);
+    const rejection =
+      rejectionOfChange(queue, command, at) ??
+      (kind === "setQueue" ? this.#setJobs(id, queue, command.attributes.jobs) : undefined);
     if (rejection !== undefined) return rejected(rejection);
     queue.isPaused = isPaused ?? queue.isPaused;
     queue.version += 1;
@@ -149,15 +185,25 @@ export class RemoteQueues {
   }
 }
 
-function newRemoteQueue(isWide: boolean): RemoteQueue {
+function newRemoteQueue(settings: Pick<RemoteQueue, "isWide" | "isFifo" | "jobs">): RemoteQueue {
   const purgedAt = Number.NEGATIVE_INFINITY;
-  const flags = { isDeleting: false, isPaused: false, isWide };
+  const flags = {
+    isDeleting: false,
+    isPaused: false,
+    isByGroup: limitsGroups(settings.jobs),
+    ...settings,
+  };
   return { version: 0, confirmed: 0, purgedAt, texts: new Map(), generations: undefined, ...flags };
 }
 
 /** Returns the record that a queue of group 0 gets when it is partitioned. */
-function remoteOf({ fifo, purgedAt, texts }: Queue): RemoteQueue {
-  return { ...newRemoteQueue(fifo?.scope === "queue"), version: 1, confirmed: 1, purgedAt, texts };
+function remoteOf({ fifo, purgedAt, texts, attributes }: Queue): RemoteQueue {
+  const settings = {
+    isWide: fifo?.scope === "queue",
+    isFifo: fifo !== undefined,
+    jobs: attributes.jobs,
+  };
+  return { ...newRemoteQueue(settings), version: 1, confirmed: 1, purgedAt, texts };
 }
 
 /** Checks the precondition of an update or a purge. If it holds, records what later preconditions depend on. */

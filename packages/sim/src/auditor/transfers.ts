@@ -79,7 +79,7 @@ export class Transfers {
   #store(envelope: Envelope, at: Moment): void {
     const queue = this.#rules.queues.get(envelope.target);
     if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
-    if (queue.turnsAway(envelope.group)) return;
+    if (queue.turnsAway(envelope.job?.followUp ?? envelope, at)) return;
     const id = messageIdOf(envelope.originQueue, envelope.originSequence);
     const { body, bytes, offset, job } = envelope;
     if (job?.followUp !== undefined) {

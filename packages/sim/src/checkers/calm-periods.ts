@@ -69,6 +69,11 @@ export class CalmPeriods implements Checker {
     return first?.fromMs === period.fromMs && first.untilMs === period.untilMs;
   }
 
+  /** Like `covers`, for a promise that depends on the calls of any node. */
+  coversAllNodes(period: Period): boolean {
+    return this.#groups.cluster.ids.every((node) => this.covers(period, node));
+  }
+
   #isCalm(nowMs: number): boolean {
     const { cluster } = this.#groups;
     if (!this.#isFaultFree() || cluster.network.lastArrivalMs > nowMs + PROMPT_MS) return false;

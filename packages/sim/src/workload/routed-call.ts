@@ -50,10 +50,12 @@ export function callRouted(
   const { queueId, createdIn } = attempt;
   const handles: number[] = [];
   let isCancelled = false;
-  const callPartitions = (): void => {
+  const callPartitions = (isFirstTry = attempt.isFirstTry): void => {
     const end = (reply: EngineReply): void =>
       done(reply, (reply.kind === "granted" ? reply.group : undefined) ?? PARTITIONED);
-    handles.push(engine.call(PARTITIONED, requestFor(attempt, PARTITIONED), end));
+    handles.push(
+      engine.call(PARTITIONED, requestFor({ ...attempt, isFirstTry }, PARTITIONED), end),
+    );
   };
   const entry = attempt.isOutdated
     ? undefined
@@ -61,6 +63,8 @@ export function callRouted(
   const group = entry?.group ?? createdIn;
   const onPlainReply = (reply: EngineReply): void => {
     if (isCancelled || !(wasTurnedAway(reply) || isMissing(reply))) done(reply, group);
+    // The former location has stored a part of the send, and therefore knows its request id.
+    else if (reply.kind === "outcome" && reply.outcome.kind === "sent") callPartitions(false);
     else if (wasTurnedAway(reply)) callPartitions();
     else {
       const onFound = (found: EngineReply): void => {

@@ -19,7 +19,7 @@ const USED_IDS_MAX = 64;
 const LOUD_MS = 1_500;
 const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
 /** A send is not repeated in this last part of a drain window, which allows for the drift of clocks. */
-const WINDOW_MARGIN_MS = 50;
+export const WINDOW_MARGIN_MS = 50;
 /** Stands in for the window of deduplication keys in a run that does not shorten it. */
 const LONG_WINDOW_MS = 4_000;
 

@@ -136,7 +136,7 @@ function conflictsOf(queue: DeclaredQueue, description: QueueDescription): reado
     );
   }
   if (
-    description.partitions !== undefined &&
+    (queue.attributes.partitions ?? has.partitions ?? 1) > 1 &&
     preventsPartitions(effectiveJobAttributes(jobs), queue.schedules.length)
   ) {
     conflicts.push(`is partitioned, so it cannot have ${listUnpartitioned()}`);
@@ -165,11 +165,9 @@ function preventsPartitions(attributes: JobAttributes, scheduleCount: number): b
   return UNPARTITIONED.some(({ name }) => attributes[name] !== undefined);
 }
 
-/** Lists what a partitioned queue cannot have, such as "limits, maxMessages or schedules". */
+/** Lists what a partitioned queue cannot have, such as "limit or maxMessages". */
 function listUnpartitioned(): string {
-  const names = new Set(
-    UNPARTITIONED.map(({ feature, yaml }) => (feature === "limits" ? feature : yaml)),
-  );
+  const names = new Set(UNPARTITIONED.map(({ yaml }) => yaml));
   if (conflictsWithPartitions("schedules")) names.add("schedules");
   return [...names].join(", ").replace(/, (?=\w+$)/, " or ");
 }

@@ -137,12 +137,7 @@ describe("the job attributes of a queue", () => {
     expect(Object.keys(jobs?.groupOverrides?.groups ?? {})).toHaveLength(2);
   });
 
-  test.each<JobFields>([
-    { limit: { inFlight: 1 } },
-    { groupLimit: { inFlight: 1 } },
-    overrides(1),
-    { maxMessages: 1 },
-  ])(
+  test.each<JobFields>([{ limit: { inFlight: 1 } }, { maxMessages: 1 }])(
     "partitions exclude the limit of case %# in either order, and nothing changes",
     async (jobs) => {
       const bench = new JobBench();

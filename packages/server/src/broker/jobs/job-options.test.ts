@@ -112,7 +112,7 @@ describe("job options", () => {
     expect(delivery.packed()).toBeUndefined();
   });
 
-  test("an invalid or unsupported option fails only its own message", async () => {
+  test("an invalid option fails only its own message", async () => {
     const bench = await started({ partitions: 2 });
     const cases: readonly [JobOptions, string][] = [
       [{ priority: "HIGH" }, 'priority is "HIGH"'],
@@ -120,7 +120,6 @@ describe("job options", () => {
       [{ slot: "x".repeat(129) }, "1 to 128 printable"],
       [{ maxDelayMs: 5 }, "only to a message with a slot"],
       [{ keepResultMs: 86_400_001 }, "keep_result_ms is 86400001"],
-      [{ slot: "s" }, "partitioned queues do not support slots"],
     ];
     const messages = [message("valid"), ...cases.map(([job]) => message("invalid", { job }))];
     const results = await bench.run((broker) => broker.send(context(), "q", messages));
@@ -275,16 +274,8 @@ describe("limits", () => {
     expect(bodiesOf(await bench.receive("q", { waitMs: 15_000 }))).toEqual(["slow"]);
   });
 
-  test("a release can hold its group, except in a partitioned queue", async () => {
+  test("a release can hold its group", async () => {
     const bench = await started();
-    await bench.create("wide", { partitions: 2 });
-    await bench.sendOne("wide", "a", { groupId: "a" });
-    const refused = await bench.release("wide", await bench.receiveOne("wide"), {
-      holdGroupMs: 5_000,
-    });
-    expect(refused).toMatchObject({
-      error: { message: expect.stringContaining("partitioned queues do not support") },
-    });
     const id = await bench.sendOne("q", "a", { groupId: "a" });
     const held = await bench.receiveOne("q");
     expect(await bench.release("q", held, { holdGroupMs: 86_400_001 })).toMatchObject({

@@ -189,7 +189,7 @@ describe("changing one message", () => {
     await expect(bench.reschedule("q", id, -1)).rejects.toThrow("delay_ms is -1");
     await expect(bench.reschedule("q", id, 60_000)).rejects.toThrow("retention");
     await expect(bySlot("q", "a b")).rejects.toThrow("printable ASCII");
-    await expect(bySlot("wide", "a")).rejects.toThrow("partitioned queues do not support slots");
+    expect(await bySlot("wide", "a")).toBe("gone");
     expect(await bench.texts("q")).toEqual(["a"]);
   });
 

@@ -21,7 +21,7 @@ import {
   type RequestId,
 } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
-import { ifAppliedToDeletedQueue } from "../engine-call.ts";
+import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../engine-call.ts";
 import type { ChangeOutcome, JobApi, MessageTarget, QueueAccessCheck } from "../job-api.ts";
 import {
   type FoundMessage,
@@ -32,6 +32,7 @@ import {
 } from "../message-finder.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
+import { isFirstTryAt } from "../request-ids.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, kindOf } from "./job-options.ts";
@@ -209,7 +210,15 @@ export class MessageChanges {
       delayMs,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
-    return asJobOutcome(await this.#calls.command(context, { group, queue }, writer.view())).result;
+    const reply = await this.#calls.callMessages(context, group, {
+      kind: "command",
+      command: writer.view(),
+      isFirstTry: isFirstTryAt(group, context),
+      caller: context.signal,
+    });
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    if (reply.outcome.kind === "rejected") throw rejectionError(reply.outcome.reason, queue);
+    return asJobOutcome(reply.outcome).result;
   }
 
   /** Returns the request id of the call's next command for a queue or partition. */

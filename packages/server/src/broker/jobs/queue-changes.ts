@@ -9,13 +9,19 @@ import {
   excludedBy,
   KQueueyError,
   type QueueKind,
+  UNIFORM_LEVEL,
   whyUnsupported,
 } from "@kqueuey/contract";
-import { changeJobAttributes, type QueueAttributeChanges as StoredChanges } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import {
+  changeJobAttributes,
+  hasGroupLimits,
+  type QueueAttributeChanges as StoredChanges,
+} from "@kqueuey/queue";
+import { METADATA_GROUP, type PartitionDepth } from "@kqueuey/replica";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { queueNotFound } from "../engine-call.ts";
 import type { QueueCall } from "../message-finder.ts";
+import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
 import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
@@ -65,7 +71,16 @@ export async function jobChangesOf(
   const isPartitioned = getsPartitions || location.partitions !== undefined;
   const kind = { isFifo: fifo !== undefined, isPartitioned };
   const level = featureLevelOf(engine);
-  checkSupported(queue, after, kind, level);
+  const hasOnePartition = level >= UNIFORM_LEVEL && (count ?? partitionCountOf(location)) === 1;
+  const call = { context, queue, location };
+  checkSupported(queue, after, hasOnePartition ? { ...kind, isPartitioned: false } : kind, level);
+  const isReplaced = getsPartitions || partitionCountOf(location) > 1;
+  const isAdded = ({ name }: { readonly name: string }): boolean =>
+    name in (after ?? {}) && (isReplaced || !(name in (before ?? {})));
+  if (hasOnePartition && excludedAttributes(kind, level).some(isAdded))
+    await checkHasDrained(calls, call, isReplaced);
+  if (!kind.isFifo && hasGroupLimits(after) && !hasGroupLimits(before))
+    await checkGroupsAreNotSpread(calls, call);
   const losesSchedules =
     location.partitions === undefined && excludedBy("schedules", kind, level) === "partitioned";
   if (losesSchedules && hasJobsLevel(engine))
@@ -92,4 +107,48 @@ async function checkHasNoSchedules(calls: QueueCalls, call: QueueCall): Promise<
   if ((await readSchedules(calls, call, { limit: 1 })).schedules.length === 0) return;
   const text = `queue ${call.queue} has schedules, which partitioned queues do not support: delete them first`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+/**
+ * Throws INVALID_ATTRIBUTE unless all messages of a queue will be in its one open partition, which alone can enforce a
+ * queue-wide limit or a maximum length. `isReplaced` says that this call also replaces the partitions that are open now.
+ */
+async function checkHasDrained(
+  { directory }: QueueCalls,
+  { context, queue, location }: QueueCall,
+  isReplaced: boolean,
+): Promise<void> {
+  const { view, depths = [] } = await directory.describe(location, context.signal);
+  if (view === undefined) throw queueNotFound(queue);
+  const draining = isReplaced
+    ? [view]
+    : depths.filter(({ partition }) => partition.stage !== "open");
+  const left = countMessages(draining);
+  if (left === 0) return;
+  const text = `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty`;
+  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+/** Throws INVALID_ATTRIBUTE if a partition has messages whose groups can have others elsewhere, now or later. */
+async function checkGroupsAreNotSpread(
+  { directory }: QueueCalls,
+  { context, queue, location }: QueueCall,
+): Promise<void> {
+  if (location.partitions === undefined) return;
+  const { depths = [] } = await directory.describe(location, context.signal);
+  const spread = depths.filter(
+    ({ partition: { isByGroup, count, stage } }) =>
+      isByGroup !== true && (count > 1 || stage !== "open"),
+  );
+  const left = countMessages(spread);
+  if (left === 0) return;
+  const text = `queue ${queue} has messages (${left} now) that were spread over its partitions regardless of their groups, so a group limit could not count them together: set it when the queue is empty, or change to one partition, wait until kqueuey queue show reports that the earlier partitions are empty, and then set the limit together with the number of partitions`;
+  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+function countMessages(depths: readonly Omit<PartitionDepth, "partition">[]): number {
+  return depths.reduce(
+    (sum, { available, inFlight, delayed }) => sum + available + inFlight + delayed,
+    0,
+  );
 }

@@ -1,5 +1,6 @@
 /** Implements `getResult`, a long poll that waits at the leader of the message's Raft group. */
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import { mayHaveReturned } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { JobResult } from "../job-api.ts";
@@ -29,9 +30,9 @@ export async function readResult(
     });
     if (reply.kind !== "result") throw unexpectedReply(reply);
     if (reply.result === undefined) throw queueNotFound(queue);
-    const { status, sequence, value, progress, failure } = reply.result;
+    const { status, value, progress, failure } = reply.result;
     // The message may be in a partition that this node does not know yet.
-    if (sequence === 0 && location.partitions === undefined)
+    if (mayHaveReturned(reply.result) && location.partitions === undefined)
       await calls.confirmPartitions(context, queue, location);
     return {
       status,

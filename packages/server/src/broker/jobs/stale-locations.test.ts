@@ -40,14 +40,16 @@ describe("a node that does not know that a queue was partitioned", () => {
     ).toMatchObject({ status: "cancelled" });
   });
 
-  test("it still refuses a slot and a schedule", async () => {
+  test("it sends to a slot and cancels it in a new partition", async () => {
     const { bench, stale } = await started();
-    const sent = await bench.finish(
-      stale.send(context(), "q", [message("a", { job: { slot: "s" } })]),
+    await bench.finish(stale.send(context(), "q", [message("a", { job: { slot: "s" } })]));
+    expect(await bench.finish(stale.cancelMessage(context(), "q", { slot: "s" }))).toBe(
+      "cancelled",
     );
-    expect(sent).toMatchObject([
-      { error: { message: expect.stringContaining("do not support slots") } },
-    ]);
+  });
+
+  test("it still refuses a schedule", async () => {
+    const { bench, stale } = await started();
     const definition = { timing: { everyMs: 1_000 }, message: message("tick") };
     await expect(
       bench.finish(stale.putSchedule(context(), "q", { name: "s", definition })),

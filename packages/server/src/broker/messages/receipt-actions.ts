@@ -24,7 +24,7 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
-import { findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
+import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
 import type { Holder } from "../partitions.ts";
 import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
@@ -125,7 +125,8 @@ export class ReceiptActions {
   ): Promise<readonly ReceiptResult[]> {
     const action = "a release that holds a message group or has a delay of more than 15 minutes";
     const error = await findLevelError(this.#calls.engine, action);
-    if (error === undefined) return this.#settle(context, queue, jobRelease(entries));
+    if (error === undefined)
+      return this.#settle(context, queue, jobRelease(entries, featureLevelOf(this.#calls.engine)));
     const validate = (at: number): KQueueyError | undefined =>
       needsJobsLevel(must(entries[at], "an entry")) ? error : undefined;
     return this.#settle(context, queue, { validate, ...plainRelease(entries) });

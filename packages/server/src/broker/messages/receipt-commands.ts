@@ -1,6 +1,12 @@
 /** Chooses and encodes the commands that release leases or report progress. */
 import { type ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
-import { describeOutOfRange, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  describeOutOfRange,
+  JOB_LIMITS,
+  KQueueyError,
+  RELAXED_LIMITS,
+  whyUnsupported,
+} from "@kqueuey/contract";
 import type { LeaseReference, QueueId, RequestId } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
@@ -95,14 +101,14 @@ export function needsJobsLevel({ delayMs, holdGroupMs = 0 }: LeaseRelease): bool
 }
 
 /** Describes a release with long delays, the queue's retry policy or holds of message groups. */
-export function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
+export function jobRelease(entries: readonly LeaseRelease[], level?: number): ReceiptAction {
   const entryAt = (position: number | undefined): LeaseRelease =>
     must(entries[position ?? 0], "an entry");
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
     content: entries,
-    validate: (position, location) => validateJobRelease(entryAt(position), location),
+    validate: (position, location) => validateJobRelease(entryAt(position), location, level),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
         const {
@@ -128,14 +134,13 @@ export function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
 function validateJobRelease(
   { delayMs, holdGroupMs = 0 }: LeaseRelease,
   { partitions }: QueueLocation,
+  level: number | undefined,
 ): KQueueyError | undefined {
-  let problem =
+  const kind = { isFifo: false, isPartitioned: partitions !== undefined };
+  const problem =
     describeOutOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??
-    describeOutOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs);
-  if (holdGroupMs > 0 && partitions !== undefined) {
-    problem ??=
-      "partitioned queues do not support holding a message group, because its messages can be in several partitions: release the message with a delay instead";
-  }
+    describeOutOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs) ??
+    (holdGroupMs > 0 ? whyUnsupported("holds", kind, level) : undefined);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome } from "@kqueuey/queue";
 import { encodePackedSend, messageId, messageIdRun, sequence } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
@@ -16,6 +16,7 @@ import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.
 import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
+import { BatchOrder } from "./batch-order.ts";
 import {
   type JobSupport,
   type Validation,
@@ -147,11 +148,14 @@ export class Sender {
       this.#store(call, some, validateBatch(some, attributes, support)).catch(failEachIfFull(some));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
     const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
+    const order = sent.location.partitions && new BatchOrder(ofOthers);
     const ofEach = messages.flatMap((message) => {
       const { deduplicationId: key } = message;
       if (key === undefined) return [];
       const requestId = deduplicationRequestId(queueId, key);
-      return [store({ ...sent, requestId, isFirstAttempt }, [message])];
+      const start = (): Promise<readonly SendResult[]> =>
+        store({ ...sent, requestId, isFirstAttempt }, [message]);
+      return [order === undefined ? start() : order.run(message, start)];
     });
     if (sent.location.partitions !== undefined)
       await rejectIfPartial(others.length > 0 ? [ofOthers, ...ofEach] : ofEach);
@@ -191,7 +195,10 @@ export class Sender {
         messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
       const isRejected = batchError !== undefined || accepted.length === 0;
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
-      if (isRejected && !(await this.#calls.isRetry(sent.context, sent.location, sent.requestId))) {
+      if (
+        isRejected &&
+        !(await this.#calls.isRetry(sent.context, sent.location, sent.requestId, hasSlots))
+      ) {
         if (batchError !== undefined) throw batchError;
         return this.#results(messages, validation, undefined);
       }
@@ -202,7 +209,7 @@ export class Sender {
       const outcome = await this.#calls.conditionalCommand(sent.context, to, {
         command,
         precondition,
-        hasSlots,
+        excludesPartitions: hasSlots && featureLevelOf(this.#calls.engine) < UNIFORM_LEVEL,
       });
       if (outcome.kind === "sent" || outcome.kind === "sentEach") {
         if (mayRepeat && outcome.kind === "sent") this.#duplicates.observe(outcome);

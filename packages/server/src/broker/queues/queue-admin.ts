@@ -14,6 +14,7 @@ import type {
   TextChanges,
 } from "@kqueuey/queue";
 import {
+  changeJobAttributes,
   DEFAULT_ATTRIBUTES,
   encodeConfirmQueue,
   encodeCreateQueue,
@@ -23,6 +24,7 @@ import {
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSetQueue,
+  hasGroupLimits,
   PARTITIONS_LEVEL,
   queueId as queueIdOf,
   usablePartitions,
@@ -53,6 +55,7 @@ import {
   changePartitions,
   checkPartitionCount,
   describePartitions,
+  generationLimitError,
   requirePartitionSupport,
   wideDeduplicationError,
 } from "./queue-partitions.ts";
@@ -245,8 +248,10 @@ export class QueueAdmin {
       extra.set(key, text === "" ? undefined : text);
     }
     const tags = new Map(Object.entries(options.tags ?? {}));
+    const setsGroupLimit =
+      !name.endsWith(".fifo") && hasGroupLimits(changeJobAttributes(undefined, attributes.jobs));
     // This change comes first, because it has more reasons to be rejected than the others.
-    await this.#setPartitions(context, name, options.attributes);
+    await this.#setPartitions(context, name, options.attributes, setsGroupLimit);
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const header = {
@@ -258,13 +263,20 @@ export class QueueAdmin {
       encodeSetQueue(writer, { ...header, attributes, extra, tags });
       await this.#calls.command(context, { group: METADATA_GROUP, queue: name }, writer.take());
     });
-    await set.catch(ifAppliedToDeletedQueue(undefined));
+    await set.catch(ifAppliedToDeletedQueue(undefined)).catch((error: unknown) => {
+      const isAtLimit = KQueueyError.is(error) && error.code === "LIMIT_REACHED";
+      if (!isAtLimit || !setsGroupLimit || extra.size + tags.size > 0) throw error;
+      throw generationLimitError(
+        `the first group limit of queue ${name} needs new partitions, which cannot be added now`,
+      );
+    });
   }
 
   async #setPartitions(
     context: CallContext,
     name: string,
     { partitions: count, fifo }: QueueAttributeChanges,
+    setsGroupLimit: boolean,
   ): Promise<void> {
     if (count === undefined) return;
     checkPartitionCount(count);
@@ -273,7 +285,8 @@ export class QueueAdmin {
     if (count === 1 && level < PARTITIONS_LEVEL) return;
     const candidates = (await this.#deps?.groupsForNewQueue()) ?? [];
     await requirePartitionSupport(this.#calls, candidates);
-    await changePartitions(this.#calls, context, { name, count, fifo, candidates });
+    const isByGroup = setsGroupLimit && count > 1;
+    await changePartitions(this.#calls, context, { name, count, fifo, candidates, isByGroup });
   }
 
   /** Returns the number of partitions for a reservation, or undefined if the new queue has only one. */

@@ -48,6 +48,12 @@ export function wideDeduplicationError(queue: string): KQueueyError {
   return errorWithReason("deduplication-scope", text, { attribute: "partitions" });
 }
 
+/** Creates the error for a queue that cannot begin another generation. `what` says what was refused. */
+export function generationLimitError(what: string): KQueueyError {
+  const text = `${what}: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
+  return new KQueueyError("LIMIT_REACHED", text);
+}
+
 /** A request to change the number of partitions. */
 export interface PartitionChange {
   readonly name: string;
@@ -55,6 +61,8 @@ export interface PartitionChange {
   /** The FIFO attributes of the same call. */
   readonly fifo: QueueAttributeChanges["fifo"];
   readonly candidates: readonly GroupId[];
+  /** True if the same call sets a group limit, so that the new partitions must be divided by message group. */
+  readonly isByGroup: boolean;
 }
 
 /**
@@ -64,13 +72,20 @@ export interface PartitionChange {
 export async function changePartitions(
   calls: QueueCalls,
   context: CallContext,
-  { name, count, fifo, candidates }: PartitionChange,
+  { name, count, fifo, candidates, isByGroup }: PartitionChange,
 ): Promise<void> {
   const changed = calls.onQueue(context, name, async ({ queueId }) => {
     const writer = new ByteWriter();
     const requestId = calls.ids.make(context, "partition", name, () => count);
     const narrowsDeduplication = fifo?.deduplicationScope === "messageGroup";
-    encodePartitionQueue(writer, { requestId, queueId, count, narrowsDeduplication, candidates });
+    encodePartitionQueue(writer, {
+      requestId,
+      queueId,
+      count,
+      narrowsDeduplication,
+      candidates,
+      isByGroup,
+    });
     const request = { kind: "command", command: writer.take(), caller: context.signal } as const;
     const reply = await callEngine(calls.engine, METADATA_GROUP, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
@@ -78,8 +93,7 @@ export async function changePartitions(
     const { reason } = reply.outcome;
     if (reason === "wrong-kind") throw wideDeduplicationError(name);
     if (reason !== "limit-reached") throw rejectionError(reason, name);
-    const text = `the partitions of queue ${name} cannot be changed now: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
-    throw new KQueueyError("LIMIT_REACHED", text);
+    throw generationLimitError(`the partitions of queue ${name} cannot be changed now`);
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));
 }

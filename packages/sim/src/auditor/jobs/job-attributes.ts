@@ -53,6 +53,13 @@ export function limitOfGroup(attributes: JobAttributes, group: string): Limit {
   return group === "" ? NO_LIMIT : (attributes.groupOverrides.get(group) ?? attributes.groupLimit);
 }
 
+/** Whether any message group has a limit or an override. */
+export function limitsGroups({ groupLimit, groupOverrides }: JobAttributes): boolean {
+  return (
+    Number.isFinite(groupLimit.inFlight) || groupLimit.rate !== undefined || groupOverrides.size > 0
+  );
+}
+
 /** Decodes the job attributes that a command sets. */
 export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
   const mask = reader.u8();

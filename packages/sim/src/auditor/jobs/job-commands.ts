@@ -106,6 +106,10 @@ export interface MessageChange {
 export type JobCommand =
   | { readonly step: "sendJobs"; readonly messages: readonly JobSend[] }
   | { readonly step: "extendJobs" | "releaseJobs"; readonly leases: readonly JobLease[] }
+  | {
+      readonly step: "holdGroups";
+      readonly holds: readonly { readonly group: string; readonly ms: number }[];
+    }
   | Completion
   | MessageChange
   | ScheduleCommand;
@@ -163,6 +167,14 @@ export function readJobCommand(
       const [action, delayMs] = [choose(reader, MESSAGE_ACTIONS), reader.u32()];
       const message = reader.u8() === 1 ? reader.text() : reader.u48();
       return { step: "changeMessage", action, delayMs, message };
+    }
+    case 52: {
+      const length = reader.remaining / (KEY_BYTES + 4);
+      const holds = Array.from({ length }, () => ({
+        group: toHex(reader.raw(KEY_BYTES)),
+        ms: reader.u32(),
+      }));
+      return { step: "holdGroups", holds };
     }
     case 43: {
       const [name, onlyIfMissing] = [reader.text(), reader.u8() === 1];

@@ -91,6 +91,8 @@ export class QueueJobs {
   readonly buckets: Map<string, Bucket> = new Map();
   /** Every hold of each message group. */
   readonly holds: Map<string, Span[]> = new Map();
+  /** The holds that workers asked for here, as opposed to those copied from other partitions. */
+  readonly ownHolds: { readonly group: string; readonly ms: number; readonly index: number }[] = [];
   /** The cluster time at which each parked FIFO message group returns to the rotation. */
   readonly wakeups: Map<string, number> = new Map();
   readonly schedules: Map<string, Schedule> = new Map();
@@ -100,6 +102,12 @@ export class QueueJobs {
   /** For each message that keeps its result, every status that it has had, with the index at which that began. */
   readonly statuses: Map<MessageId, (MessageStatus & { readonly index: number })[]> = new Map();
   readonly availability: Availability[] = [];
+
+  /** Whether a message group is held, or has a token bucket that is not full, at the cluster time `now`. */
+  remembers(group: string, now: number): boolean {
+    if ((this.buckets.get(group)?.fullAtUs ?? 0) > now * 1_000) return true;
+    return (this.holds.get(group) ?? []).some(({ untilMs }) => untilMs > now);
+  }
 }
 
 /** Returns the record of a new message, or undefined if it needs none. */

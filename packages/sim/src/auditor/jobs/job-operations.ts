@@ -1,8 +1,10 @@
 /** The reference implementation of the job control commands that concern messages. */
+
 import type { MessageId, Settled } from "../../history/event.ts";
+import { MOVED } from "../fifo-rules.ts";
 import type { Moment } from "../model.ts";
 import { endLease, isRedelivered, type Message, type Queue } from "../model.ts";
-import { type AuditedOutcome, jobOutcome, rejected } from "../outcome.ts";
+import { type AuditedOutcome, done, jobOutcome, rejected } from "../outcome.ts";
 import { isExpired, type Rules } from "../rules.ts";
 import type { Completion, JobCommand, JobLease, JobSend, MessageChange } from "./job-commands.ts";
 import { PLAIN_JOB } from "./job-model.ts";
@@ -45,8 +47,17 @@ export class JobOperations {
         });
         return outcome;
       }
-      case "changeMessage":
-        return jobOutcome(this.#change(queue, command, at));
+      case "changeMessage": {
+        const result = this.#change(queue, command, at);
+        const hasLeft = result === "gone" && queue.isSealed && typeof command.message === "string";
+        return hasLeft ? rejected("moved") : jobOutcome(result);
+      }
+      case "holdGroups":
+        for (const hold of command.holds) {
+          if (!(queue.keepsGroups && queue.turnsAway(hold, at)))
+            holdGroup(queue, hold.group, hold.ms, at);
+        }
+        return done(true);
       case "putSchedule":
       case "changeSchedule":
       case "fireSchedule":
@@ -55,9 +66,14 @@ export class JobOperations {
   }
 
   send(queue: Queue, sends: readonly JobSend[], at: Moment): AuditedOutcome {
-    if (queue.isSealed && queue.fifo === undefined) return rejected("moved");
+    const isMoved = (send: JobSend): boolean =>
+      queue.fifo === undefined && queue.turnsAway(send, at);
+    if (sends.every(isMoved)) return rejected("moved");
     if (this.#store.exceedsLength(queue, sends)) return rejected("queue-full");
-    return { kind: "sent", messageIds: sends.map((send) => this.#store.store(queue, send, at)) };
+    return {
+      kind: "sent",
+      messageIds: sends.map((send) => (isMoved(send) ? MOVED : this.#store.store(queue, send, at))),
+    };
   }
 
   #extend(queue: Queue, { ms = 0, text: progress, ...lease }: JobLease, at: Moment): Settled {
@@ -77,7 +93,10 @@ export class JobOperations {
     message.failure = failure;
     if (failure !== "" || usesRetryPolicy || ms === undefined)
       recordFailedAttempt(message, failure);
-    if (holdGroupMs > 0 && message.group !== "") holdGroup(queue, message.group, holdGroupMs, at);
+    if (holdGroupMs > 0 && message.group !== "") {
+      holdGroup(queue, message.group, holdGroupMs, at);
+      queue.jobs.ownHolds.push({ group: message.group, ms: holdGroupMs, index: at.index });
+    }
     endLease(message, "released", at.now);
     const byPolicy = usesRetryPolicy ? policyDelayMs(message) : undefined;
     if (ms === undefined && rules.hasDeadLetterQueue(queue)) rules.deadLetter(message, at);

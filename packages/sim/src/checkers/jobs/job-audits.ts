@@ -18,6 +18,7 @@ import { type JobCheck, jobQueuesOf } from "./job-facts.ts";
 import { JobState } from "./job-state.ts";
 import { limitStalls } from "./limit-stalls.ts";
 import { maximumLength } from "./maximum-length.ts";
+import { partitionedJobs } from "./partitioned-jobs.ts";
 import { priorityOrder } from "./priority-order.ts";
 import { results } from "./results.ts";
 import { retriedDeadLetters } from "./retried-dead-letters.ts";
@@ -39,6 +40,7 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   scheduleTicks,
   followUps,
   results,
+  partitionedJobs,
 ];
 
 interface AuditedGroup extends GroupAudit {

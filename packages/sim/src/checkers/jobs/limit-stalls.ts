@@ -18,7 +18,7 @@ export const limitStalls: JobCheck = {
   *check({ queues, calls, calm }) {
     for (const queue of queues) {
       const { name } = queue.model;
-      // A partitioned queue has no limits, and its receives may wait at any partition.
+      // The receives of a partitioned queue may wait at any partition.
       if (queues.some((other) => other !== queue && other.model.name === name)) continue;
       const idle = idlePeriodsOf(queue);
       for (const call of idle.length > 0 ? calls : []) {

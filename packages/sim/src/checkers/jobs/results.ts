@@ -3,9 +3,9 @@
  * is calm, a wait must end soon after its message does, and otherwise only when its time is up.
  */
 import { isSameStatus } from "../../auditor/jobs/job-rules.ts";
-import type { MessageStatus } from "../../history/event.ts";
+import type { MessageId, MessageStatus } from "../../history/event.ts";
 import type { Call } from "../../history/history.ts";
-import type { CalmPeriods } from "../calm-periods.ts";
+import type { CalmPeriods, Period } from "../calm-periods.ts";
 import {
   type JobCheck,
   type JobQueue,
@@ -25,36 +25,57 @@ export const results: JobCheck = {
     for (const call of calls) {
       const { operation } = call.invoked;
       if (operation.kind !== "result") continue;
-      const queue = queues.find(({ model }) => model.jobs.statuses.has(operation.messageId));
-      const what = queue && checkLookup(call, queue, calm);
+      const holders = queues.filter(({ model }) => model.jobs.statuses.has(operation.messageId));
+      const what = holders.length > 0 ? checkLookup(call, holders, calm) : undefined;
       if (what !== undefined) yield `call ${call.invoked.call} for ${operation.messageId} ${what}`;
     }
   },
 };
 
-function checkLookup(call: Call, queue: JobQueue, calm: CalmPeriods): string | undefined {
+function checkLookup(
+  call: Call,
+  holders: readonly JobQueue[],
+  calm: CalmPeriods,
+): string | undefined {
   const { invoked, completed } = call;
   const { operation } = invoked;
   if (operation.kind !== "result" || completed?.response.kind !== "result") return undefined;
   const { response } = completed;
-  const timeline = queue.model.jobs.statuses.get(operation.messageId) ?? [];
-  const periods = timeline.map((status, at) => ({
-    ...status,
-    fromMs: queue.log.timeOf(status.index),
-    untilMs: queue.log.timeOf(timeline[at + 1]?.index ?? Number.POSITIVE_INFINITY),
-  }));
-  const during = periods.filter(
+  const during = periodsOf(operation.messageId, holders).filter(
     (period) => overlapMs(period, { fromMs: invoked.atMs, untilMs: completed.atMs }) >= 0,
   );
   if (!during.some((period) => isSameStatus(period, response)))
     return `returned ${describe(response)}, but the message was ${during.map(describe).join(", then ")}`;
-  const attempt = undisturbedAttempt(call, queue, calm);
-  if (attempt === undefined) return undefined;
+  const [attempt, ...others] = holders.map((queue) => undisturbedAttempt(call, queue, calm));
+  if (attempt === undefined || others.includes(undefined)) return undefined;
   const tookMs = completed.atMs - invoked.atMs;
   if (isPending(response) && tookMs < operation.waitMs - EARLY_MS_MAX)
     return `gave up after ${tookMs} of ${operation.waitMs} ms`;
   const ended = during.find((each) => !isPending(each) && overlapMs(each, attempt) >= WAKE_MS);
   return ended && `waited until ${completed.atMs}, but the message had ended at ${ended.fromMs}`;
+}
+
+/** Returns the statuses of a message in true time. The newest partition that knows the message decides each of them. */
+function periodsOf(id: MessageId, holders: readonly JobQueue[]): (MessageStatus & Period)[] {
+  const changes = holders
+    .flatMap(({ model, log }, holder) =>
+      (model.jobs.statuses.get(id) ?? []).map((status) => ({
+        status,
+        holder,
+        atMs: log.timeOf(status.index),
+      })),
+    )
+    .sort((a, b) => a.atMs - b.atMs);
+  const current: (MessageStatus | undefined)[] = [];
+  return changes.map(({ status, holder, atMs }, at) => {
+    current[holder] = status;
+    const known = current.findLast((each) => each !== undefined && each.status !== "unknown");
+    return {
+      ...(known ?? status),
+      fromMs: atMs,
+      untilMs: changes[at + 1]?.atMs ?? Number.POSITIVE_INFINITY,
+    };
+  });
 }
 
 function isPending({ status }: MessageStatus): boolean {

@@ -123,15 +123,15 @@ export function drawSettings(
     deadLetterExpired: random.chance(1, 2),
     strictPriority: !isFifo && random.chance(1, 4),
   };
-  if (isPartitionable) return common;
   const groupLimit = drawLimit(random, [7, 15]);
-  return {
+  const settings = {
     ...common,
     limit: drawLimit(random, [15, 40]),
     groupLimit: isFifo ? { ...groupLimit, rate: undefined } : groupLimit,
     ...(random.chance(1, 2) && { firstGroupLimit: drawLimit(random, [7, 15]) }),
     maxMessages: random.pick([0, 0, 4, 15]),
   };
+  return isPartitionable ? { ...settings, limit: NO_LIMIT, maxMessages: 0 } : settings;
 }
 
 function drawLimit(random: Prng, perSecond: readonly number[]): Limit {

@@ -35,9 +35,12 @@ export class JobMaker {
       random.chance(rate, 10_000) ? random.pick(values) : undefined;
     const { groups = 0, isPartitionable = false } = queue.jobs ?? {};
     const isStandard = queue.fifo === undefined;
-    const groupNumber = random.between(isStandard ? 0 : 1, groups);
+    const drawn = random.between(isStandard ? 0 : 1, groups);
+    const slot = isStandard ? draw(rates.slot, SLOTS) : undefined;
+    // A partitioned queue with group limits requires each slot to stay in one message group.
+    const groupNumber =
+      isPartitionable && slot !== undefined ? Math.min(groups, SLOTS.indexOf(slot)) : drawn;
     const group = groupNumber === 0 ? undefined : `g${groupNumber}`;
-    const slot = isStandard && !isPartitionable ? draw(rates.slot, SLOTS) : undefined;
     this.#made += 1;
     return {
       queue,

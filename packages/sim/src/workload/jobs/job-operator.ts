@@ -6,6 +6,7 @@
 import { TASK_ID_BYTES } from "@kqueuey/queue";
 import {
   cancelMoveRequest,
+  destinationOf,
   type KnownQueue,
   partitionOf,
   purgeRequest,
@@ -61,8 +62,16 @@ export class JobOperator {
     if (redrive > 0 && random.chance(redrive, 10_000)) return this.#redrive(queue);
     const delayMs = random.pick(DELAYS_MS);
     const action = random.pick(["cancel", "cancel", "reschedule", "reschedule", "retry"] as const);
-    if (queue.fifo === undefined && !isPartitionable && random.chance(1, 6))
-      return changeRequest(queue, { action, delayMs, message: random.pick(SLOTS) }, ids.next());
+    if (queue.fifo === undefined && random.chance(1, 6)) {
+      const slot = random.pick(SLOTS);
+      const request = changeRequest(queue, { action, delayMs, message: slot }, ids.next());
+      const operation = {
+        kind: "job",
+        action: `${action} slot ${slot}`,
+        queue: queue.name,
+      } as const;
+      return { ...request, operation, ...destinationOf(queue) };
+    }
     const messages = this.#peek(queue);
     if (messages.length === 0) return undefined;
     const { partition, sequence: message, isDeadLetter } = random.pick(messages);

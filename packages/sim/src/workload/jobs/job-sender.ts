@@ -3,6 +3,7 @@ import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import { type KnownQueue, type Request, sendFifoRequest, sendRequest } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
+import { WINDOW_MARGIN_MS } from "../sender.ts";
 import type { JobMaker } from "./job-maker.ts";
 import { type NewJob, sendJobsRequest } from "./job-requests.ts";
 
@@ -30,15 +31,22 @@ export class JobSender {
     const queue = random.pick(context.workQueues);
     const length = random.between(1, context.plan.sendMax);
     const jobs = Array.from({ length }, () => this.#maker.make(queue, "send"));
+    const retryMs = context.plan.partitions?.drainWindows?.retryMs ?? Number.POSITIVE_INFINITY;
+    const untilMs = context.cluster.world.nowMs + retryMs - WINDOW_MARGIN_MS;
     context.busy += 1;
-    context.submit(this.#client, this.#requestFor(queue, jobs), ({ response }) => {
-      context.busy -= 1;
-      const ids = response.kind === "sent" ? response.messageIds : [];
-      this.acknowledged += ids.length;
-      const kept = ids.filter((_, i) => jobs[i]?.keepResultMs !== undefined);
-      if (kept.length > 0) this.#awaitResult(queue, random.pick(kept), LOOKUP_PAUSES_MS);
-      context.later(random.between(0, context.plan.pauseMs), () => this.run());
-    });
+    context.submit(
+      this.#client,
+      this.#requestFor(queue, jobs),
+      ({ response }) => {
+        context.busy -= 1;
+        const ids = response.kind === "sent" ? response.messageIds : [];
+        this.acknowledged += ids.length;
+        const kept = ids.filter((_, i) => jobs[i]?.keepResultMs !== undefined);
+        if (kept.length > 0) this.#awaitResult(queue, random.pick(kept), LOOKUP_PAUSES_MS);
+        context.later(random.between(0, context.plan.pauseMs), () => this.run());
+      },
+      { untilMs },
+    );
   }
 
   /** Like the broker, the client uses the older commands if no message has a job option. */
@@ -73,7 +81,7 @@ export class JobSender {
     const request: Request = {
       operation: { kind: "result", queue: queue.name, messageId, waitMs },
       request: { kind: "result", queueId: queue.id, id, waitMs },
-      group: partition === queue.id ? queue.group : PARTITIONED,
+      group: queue.jobs?.isPartitionable === true ? PARTITIONED : queue.group,
     };
     context.later(pauseMs, () =>
       context.submit(this.#client, request, () => this.#awaitResult(queue, messageId, laterMs)),

@@ -79,9 +79,7 @@ export class JobWorker {
     const { random, ids } = this.#client;
     const { queue, body } = receipt;
     if (random.chance(1, 8)) return settleRequest("undelivered", queue, [receipt], ids.next());
-    const mayHold =
-      queue.jobs?.isPartitionable === false &&
-      (queue.fifo === undefined || body.endsWith(GROUP_MARK + FIRST_GROUP));
+    const mayHold = queue.fifo === undefined || body.endsWith(GROUP_MARK + FIRST_GROUP);
     const holds = mayHold && this.#happens(this.#context.plan.jobs?.rates.hold ?? 0);
     const release = {
       ms: random.chance(1, 6) ? undefined : random.pick(DELAYS_MS),

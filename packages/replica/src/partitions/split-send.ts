@@ -1,17 +1,19 @@
 /**
- * Sends to a partitioned FIFO queue. Each generation gets the messages that the older ones have turned away, divided
- * by the routes of their message groups. A batch is therefore atomic only within each message group.
+ * Sends a batch whose messages may belong to different partitions: any FIFO batch, and a standard batch with routing
+ * keys (see key-routes.ts in the queue package). Each generation gets the messages that the older ones have turned
+ * away, divided by their routes. A batch is therefore atomic only for the messages with the same key.
  */
 import { must } from "@kqueuey/base";
 import {
-  type FifoPart,
-  fifoSendForPartition,
+  keyRouteIn,
   MOVED_SEQUENCE,
   type Partition,
   queueIdOf,
+  type SendPart,
   type SentOutcome,
+  sendForPartition,
   sequence,
-  splitFifoSend,
+  splitSend,
 } from "@kqueuey/queue";
 import {
   type CommandRequest,
@@ -27,22 +29,39 @@ const OTHER_CONTENT = failure(
   "an earlier attempt stored other messages under this request id: send them in a new call",
 );
 
-/** One send to a partitioned FIFO queue. */
-export class FifoSend {
+/** How a standard send routes the messages that have no routing key. */
+export interface StandardRouting {
+  readonly route: number;
+  /** Returns false if a partition neither stores such messages nor can have stored those of this send. */
+  mayKnow(partition: Partition): boolean;
+}
+
+const BY_GROUP = { isByGroup: true } as const;
+
+/** One send that is divided among partitions. */
+export class SplitSend {
   readonly #deps: PartitionDeps;
   readonly #call: PartitionedCall;
   readonly #request: CommandRequest;
-  readonly #parts: readonly FifoPart[];
+  /** Undefined for a FIFO queue. */
+  readonly #standard: StandardRouting | undefined;
+  readonly #parts: readonly SendPart[];
   readonly #results: (SentMessage | undefined)[];
   /** The newest generation that has turned away all remaining messages. */
   #passed = -1;
 
-  /** `request` must hold a valid `sendFifo` or `sendFifoJobs`. */
-  constructor(deps: PartitionDeps, call: PartitionedCall, request: CommandRequest) {
+  /** `request` must hold a valid send. */
+  constructor(
+    deps: PartitionDeps,
+    call: PartitionedCall,
+    request: CommandRequest,
+    standard?: StandardRouting,
+  ) {
+    this.#standard = standard;
     this.#deps = deps;
     this.#call = call;
     this.#request = request;
-    this.#parts = splitFifoSend(request.command);
+    this.#parts = splitSend(request.command);
     this.#results = this.#parts.map(() => undefined);
   }
 
@@ -71,7 +90,7 @@ export class FifoSend {
     }
     const shares = this.#divide(list, next);
     const partitions = [...shares.keys()];
-    const partsOf = (partition: Partition): readonly FifoPart[] => shares.get(partition) ?? [];
+    const partsOf = (partition: Partition): readonly SendPart[] => shares.get(partition) ?? [];
     this.#call.callEach(
       partitions,
       (partition) => this.#requestFor(partition, partsOf(partition)),
@@ -83,7 +102,9 @@ export class FifoSend {
         const problem =
           problems.find(isUncertain) ??
           problems.find((reply) => !isRejected(reply, "queue-not-found"));
+        const whole = replies.find((reply) => this.#isWholeOutcome(reply));
         if (problem !== undefined) this.#fail(problem);
+        else if (whole !== undefined) this.#call.end(whole);
         else if (problems.length > 0) this.#refresh(list);
         else {
           this.#passed = next.generation;
@@ -93,36 +114,55 @@ export class FifoSend {
     );
   }
 
+  /** The caller needs the outcome of an undivided standard send as it is, to recognise a repeated deduplication key. */
+  #isWholeOutcome(reply: EngineReply): boolean {
+    if (this.#standard === undefined || reply.kind !== "outcome") return false;
+    const isWhole = reply.outcome.kind === "sent" && reply.outcome.count === this.#parts.length;
+    return isWhole && !this.#results.includes(undefined);
+  }
+
+  /** Returns the index of a message's partition in the generation of `sibling`. */
+  #indexOf({ options }: SendPart, sibling: Partition): number {
+    const route = keyRouteIn(this.#standard === undefined ? BY_GROUP : sibling, options);
+    return (route ?? this.#standard?.route ?? 0) % sibling.count;
+  }
+
   /** Divides the remaining messages among the partitions of a generation. A drained partition is not in the list. */
-  #divide(list: PartitionList, { generation, count }: Partition): Map<Partition, FifoPart[]> {
+  #divide(list: PartitionList, sibling: Partition): Map<Partition, SendPart[]> {
     const byIndex = new Map<number, Partition>();
     for (const each of list.partitions)
-      if (each.generation === generation) byIndex.set(each.index, each);
-    const shares = new Map<Partition, FifoPart[]>();
+      if (each.generation === sibling.generation) byIndex.set(each.index, each);
+    const shares = new Map<Partition, SendPart[]>();
     for (const part of this.#parts) {
-      const partition = byIndex.get(part.route % count);
+      const partition = byIndex.get(this.#indexOf(part, sibling));
       if (partition === undefined || this.#results[part.position] !== undefined) continue;
       const parts = shares.get(partition) ?? [];
       shares.set(partition, parts);
       parts.push(part);
     }
+    for (const [partition, parts] of shares) {
+      if (this.#standard?.mayKnow(partition) !== false) continue;
+      if (parts.every(({ options }) => keyRouteIn(partition, options) === undefined))
+        shares.delete(partition);
+    }
     return shares;
   }
 
-  #requestFor({ queueId, index, count }: Partition, parts: readonly FifoPart[]): CommandRequest {
-    const all = this.#parts.filter(({ route }) => route % count === index);
+  #requestFor(partition: Partition, parts: readonly SendPart[]): CommandRequest {
+    const { queueId, index } = partition;
+    const all = this.#parts.filter((part) => this.#indexOf(part, partition) === index);
     const content =
       all.length === parts.length
         ? 0
         : parts.reduce((sum, { position }) => Math.imul(sum ^ position, 0x0100_0193), 0x811c_9dc5);
     const { command: whole, precondition, caller } = this.#request;
-    const command = fifoSendForPartition(whole, parts, { partition: queueId, content });
-    // The mark of a first attempt is dropped. Two sends with equal request ids also have equal deduplication ids.
+    const command = sendForPartition(whole, parts, { partition: queueId, content });
+    // The mark of a first attempt is dropped, because the queue's former location may have stored a part already.
     return { kind: "command", command, precondition, caller };
   }
 
   /** Records where a partition has stored its messages. Returns the reply if the partition did not decide on them. */
-  #record(reply: EngineReply, parts: readonly FifoPart[]): EngineReply | undefined {
+  #record(reply: EngineReply, parts: readonly SendPart[]): EngineReply | undefined {
     if (isRejected(reply, "moved")) return undefined;
     if (reply.kind !== "outcome" || reply.outcome.kind !== "sent") return reply;
     const { outcome } = reply;

@@ -1,0 +1,241 @@
+/**
+ * Copies the holds of message groups from the partitions that this node leads to the other partitions of their queues.
+ * A standard queue without group limits spreads each group over all its partitions, so each of them needs every hold.
+ *
+ * - The reply to a release waits until the other partitions have its holds, so the caller's next receive sees them.
+ * - A partition is sealed only when the newer generations have its holds, and they get no message before that.
+ * - From then on, this node's list of partitions may be too old, so each release asks group 0 for the list.
+ * - A new leader copies all holds again, because its predecessor may not have reached every partition.
+ */
+import { ByteWriter, type GroupId } from "@kqueuey/base";
+import {
+  COMMAND,
+  COMMAND_OPERATIONS_MAX,
+  encodeHoldGroups,
+  type GroupHold,
+  type GroupSelection,
+  isSeal,
+  type Partition,
+  type QueueId,
+  type QueueMachine,
+  queueIdOf,
+  UNIFORM_LEVEL,
+} from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+import { METADATA_GROUP } from "../placement/layout.ts";
+import { isRejected } from "./partitioned-call.ts";
+
+/** The reply to a release waits this long at most. An unavailable partition gets the holds when it returns. */
+const COPY_WAIT_MS_MAX = 2_000;
+/** The pause after a failed call. */
+const RETRY_AFTER_MS = 100;
+
+/** The collaborators of {@link HoldCopier}. */
+export interface HoldCopierDeps {
+  machine(): Pick<QueueMachine, "level" | "partitions" | "queueIds">;
+  /** Returns the partitions of a queue in this node's copy of group 0, which may be stale. */
+  localPartitions(queueId: QueueId): readonly Partition[] | undefined;
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
+  later(task: () => void): void;
+}
+
+/** The holds that wait for one step: the lookup of their source's partitions, or the delivery to one partition. */
+interface Backlog {
+  /** The Raft group that the step calls. */
+  readonly group: GroupId;
+  /** At most one hold for each message group. */
+  readonly holds: Map<string, GroupHold>;
+  /** The cluster time at which the next call may begin. It is infinite during a call. */
+  dueAtMs: number;
+}
+
+/** A reply that waits until no backlog has its holds. */
+interface HeldReply {
+  readonly holds: readonly GroupHold[];
+  readonly untilMs: number;
+  send(): void;
+  lost(): void;
+}
+
+/** The copier of one period of leadership. */
+export class HoldCopier {
+  readonly #deps: HoldCopierDeps;
+  /** By the partition that has the holds. */
+  readonly #lookups = new Map<QueueId, Backlog>();
+  /** By the partition that needs the holds. */
+  readonly #deliveries = new Map<QueueId, Backlog>();
+  /** The partitions that are about to be sealed, with the holds that they had when that became known. */
+  readonly #sealing = new Map<QueueId, readonly GroupHold[]>();
+  #replies: HeldReply[] = [];
+  #hasStarted = false;
+  #isStopped = false;
+  #nowMs = 0;
+
+  constructor(deps: HoldCopierDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns true if a valid command would seal a partition whose holds are still being copied. */
+  delays(command: Uint8Array): boolean {
+    if (!isSeal(command)) return false;
+    const queueId = queueIdOf(command);
+    if (this.#deps.machine().partitions.isSealed(queueId)) return false;
+    let holds = this.#sealing.get(queueId);
+    if (holds === undefined) {
+      this.#sealing.set(queueId, []);
+      holds = this.#copy(queueId, "all");
+      this.#sealing.set(queueId, holds);
+    }
+    return this.#isCopying(holds);
+  }
+
+  /** Wraps the callbacks of a valid command, so that the outcome of a release waits for the copies of its holds. */
+  watch(command: Uint8Array, pending: PendingCommand): PendingCommand {
+    if (command[0] !== COMMAND.releaseJobs) return pending;
+    const queueId = queueIdOf(command);
+    // The release may remove its messages, so their groups must be read first.
+    const groups = this.#deps.machine().partitions.groupsToHold(queueId, command);
+    if (groups !== "all" && groups.length === 0) return pending;
+    const lost = (): void => pending.lost();
+    return {
+      lost,
+      settled: (outcome) => {
+        const send = (): void => pending.settled(outcome);
+        const holds = this.#copy(queueId, groups);
+        if (!this.#isCopying(holds)) send();
+        else this.#replies.push({ holds, untilMs: this.#nowMs + COPY_WAIT_MS_MAX, send, lost });
+      },
+    };
+  }
+
+  /** Begins the calls that are due at the cluster time `nowMs`, and sends the replies that need not wait any longer. */
+  run(nowMs: number): void {
+    if (this.#isStopped) return;
+    this.#nowMs = nowMs;
+    if (!this.#hasStarted) {
+      this.#hasStarted = true;
+      for (const queueId of this.#deps.machine().queueIds()) this.#copy(queueId, "all");
+    }
+    if (
+      this.#lookups.size + this.#deliveries.size + this.#replies.length + this.#sealing.size ===
+      0
+    )
+      return;
+    for (const [source, backlog] of this.#due(this.#lookups)) this.#lookUp(source, backlog);
+    for (const [target, backlog] of this.#due(this.#deliveries)) this.#deliver(target, backlog);
+    for (const reply of this.#replies.splice(0)) {
+      if (nowMs < reply.untilMs && this.#isCopying(reply.holds)) this.#replies.push(reply);
+      else reply.send();
+    }
+    const { partitions } = this.#deps.machine();
+    for (const queueId of this.#sealing.keys())
+      if (!partitions.isOpen(queueId)) this.#sealing.delete(queueId);
+  }
+
+  /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
+  loseAll(): void {
+    this.#isStopped = true;
+    for (const reply of this.#replies.splice(0)) reply.lost();
+  }
+
+  /** Adds some holds of a partition to the backlogs, and returns them. */
+  #copy(source: QueueId, groups: GroupSelection): readonly GroupHold[] {
+    const { level, partitions } = this.#deps.machine();
+    const parent = partitions.parentOf(source);
+    const isReplaced = this.#sealing.has(source) || partitions.isSealed(source);
+    if (level < UNIFORM_LEVEL || (parent === undefined && !isReplaced)) return [];
+    const holds = partitions.sharedHolds(source, groups);
+    if (holds.length === 0) return holds;
+    const local = this.#deps.localPartitions(parent ?? source) ?? [];
+    if (isReplaced || !local.some(({ queueId }) => queueId === source))
+      add(this.#lookups, { queueId: source, group: METADATA_GROUP }, holds);
+    else this.#address(source, local, holds);
+    // The leader may have no other reason to run again.
+    this.#deps.later(() => this.run(this.#nowMs));
+    return holds;
+  }
+
+  #address(source: QueueId, partitions: readonly Partition[], holds: readonly GroupHold[]): void {
+    for (const partition of partitions) {
+      if (partition.queueId !== source && partition.stage !== "finished")
+        add(this.#deliveries, partition, holds);
+    }
+  }
+
+  #isCopying(holds: readonly GroupHold[]): boolean {
+    return [...this.#lookups.values(), ...this.#deliveries.values()].some((backlog) =>
+      holds.some(({ group }) => backlog.holds.has(group)),
+    );
+  }
+
+  /** Yields the backlogs whose next call may begin, after dropping the holds that have ended. */
+  *#due(backlogs: Map<QueueId, Backlog>): Iterable<readonly [QueueId, Backlog]> {
+    for (const [queueId, backlog] of backlogs) {
+      if (backlog.dueAtMs > this.#nowMs) continue;
+      for (const { group, untilMs } of backlog.holds.values())
+        if (untilMs <= this.#nowMs) backlog.holds.delete(group);
+      if (backlog.holds.size === 0) backlogs.delete(queueId);
+      else yield [queueId, backlog];
+    }
+  }
+
+  #lookUp(source: QueueId, backlog: Backlog): void {
+    const holds = [...backlog.holds.values()];
+    const queueId = this.#deps.machine().partitions.parentOf(source) ?? source;
+    this.#call(backlog, { kind: "locate", queueId }, holds, (reply) => {
+      if (reply.kind === "found") this.#address(source, reply.entry?.partitions ?? [], holds);
+      return reply.kind === "found";
+    });
+  }
+
+  #deliver(queueId: QueueId, backlog: Backlog): void {
+    const holds = [...backlog.holds.values()].slice(0, COMMAND_OPERATIONS_MAX);
+    const left = holds.map(({ groupKey, untilMs }) => ({
+      groupKey,
+      ms: Math.ceil(untilMs - this.#nowMs),
+    }));
+    const writer = new ByteWriter();
+    encodeHoldGroups(writer, { queueId, holds: left });
+    // A partition that does not exist has drained, or gets the holds when its predecessors are sealed.
+    const isDone = (reply: EngineReply): boolean =>
+      isRejected(reply, "queue-not-found") ||
+      (reply.kind === "outcome" && reply.outcome.kind === "done");
+    this.#call(backlog, { kind: "command", command: writer.take() }, holds, isDone);
+  }
+
+  /** Makes the call of a backlog. If `handle` returns true, the holds leave it, unless they were added again. */
+  #call(
+    backlog: Backlog,
+    request: EngineRequest,
+    holds: readonly GroupHold[],
+    handle: (reply: EngineReply) => boolean,
+  ): void {
+    backlog.dueAtMs = Number.POSITIVE_INFINITY;
+    this.#deps.call(backlog.group, request, (reply) =>
+      this.#deps.later(() => {
+        const isDone = handle(reply);
+        backlog.dueAtMs = isDone ? 0 : this.#nowMs + RETRY_AFTER_MS;
+        for (const hold of isDone ? holds : [])
+          if (backlog.holds.get(hold.group) === hold) backlog.holds.delete(hold.group);
+      }),
+    );
+  }
+}
+
+function add(
+  backlogs: Map<QueueId, Backlog>,
+  { queueId, group }: Pick<Partition, "queueId" | "group">,
+  holds: readonly GroupHold[],
+): void {
+  const backlog = backlogs.get(queueId) ?? {
+    group,
+    holds: new Map<string, GroupHold>(),
+    dueAtMs: 0,
+  };
+  backlogs.set(queueId, backlog);
+  for (const hold of holds) {
+    if (hold.untilMs >= (backlog.holds.get(hold.group)?.untilMs ?? 0))
+      backlog.holds.set(hold.group, hold);
+  }
+}

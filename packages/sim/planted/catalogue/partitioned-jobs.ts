@@ -1,0 +1,132 @@
+/** Planted bugs in the slots, group limits, holds and results of partitioned queues. */
+import type { Plan } from "../../src/plan.ts";
+import type { PlantedBug } from "../bug.ts";
+import { type JobTuning, withJobLoad } from "../job-tuning.ts";
+
+const SLOTS = { jobRates: { slot: 8_000 }, rates: { delayed: 8_000 } };
+
+/** Creates the main queue of the job workload with two partitions, and keeps changing their number. */
+function partitioned(plan: Plan, tuning: JobTuning): Plan {
+  const base = withJobLoad(plan, tuning);
+  const [main, ...others] = base.jobs?.queues ?? [];
+  if (base.jobs === undefined || main?.jobs === undefined) return base;
+  const queues = [
+    { ...main, partitions: 2, jobs: { ...main.jobs, isPartitionable: true } },
+    ...others,
+  ];
+  const partitions = { countMax: 3, changePauseMs: 1_000, keyed: 0, anonymous: 0 };
+  return { ...base, jobs: { ...base.jobs, queues, partitions } };
+}
+
+/** The planted bugs in job control on partitioned queues. */
+export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
+  {
+    name: "slot-follows-the-request-id",
+    promise: "a slot is in one partition at a time",
+    patches: [
+      {
+        file: "queue/src/partitions/key-routes.ts",
+        find: "slot === undefined ? undefined : routeOfSlot(slot)",
+        replace: "undefined",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, SLOTS),
+    seedsMax: 6,
+  },
+  {
+    name: "sealed-partition-gives-up-a-slot",
+    promise: "a slot is in one partition at a time",
+    patches: [
+      {
+        file: "queue/src/partitions/partition-view.ts",
+        find: "if (!keepsAnyKey(this.#core, queue)) return true;",
+        replace: "if (queue.available === 0) return true;",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, SLOTS),
+    seedsMax: 6,
+  },
+  {
+    name: "courier-ignores-the-slot",
+    promise: "a slot is in one partition at a time",
+    patches: [
+      {
+        file: "replica/src/courier/destinations.ts",
+        find: "job?.followUp?.options.slot",
+        replace: "undefined",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, { jobRates: { slot: 8_000, followUp: 4_000 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "cancel-skips-a-sealed-partition",
+    promise: "a cancellation finds its slot in any generation",
+    patches: [
+      {
+        file: "replica/src/partitions/slot-change.ts",
+        find: "candidates[0]?.generation",
+        replace: "candidates.at(-1)?.generation",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) =>
+      partitioned(plan, { ...SLOTS, clients: { operators: 2 }, load: { workers: 1 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "sealed-partition-gives-up-a-bucket",
+    promise: "a group's rate holds across a change of partitions",
+    patches: [
+      {
+        file: "queue/src/partitions/partition-view.ts",
+        find: "if (!keepsAnyKey(this.#core, queue)) return true;",
+        replace: "if (queue.stored === 0) return true;",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) =>
+      partitioned(plan, {
+        settings: { groupLimit: { inFlight: 0, rate: { count: 2, perMs: 1_000, burst: 50 } } },
+      }),
+    seedsMax: 6,
+  },
+  {
+    name: "hold-stays-in-its-partition",
+    promise: "a hold applies to every partition",
+    patches: [
+      {
+        file: "replica/src/partitions/hold-copier.ts",
+        find: "this.#copy(queueId, groups)",
+        replace: "[]",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, { jobRates: { hold: 3_000 }, rates: { release: 3_000 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "result-stays-dead-after-a-retry",
+    promise: "a result follows its message to a newer partition",
+    patches: [
+      {
+        file: "replica/src/partitions/find-result.ts",
+        find: 'status === "dead" || ',
+        replace: "",
+      },
+    ],
+    caughtBy: ["results"],
+    plan: (plan) =>
+      partitioned(plan, {
+        hasDeadLetters: true,
+        clients: { operators: 4 },
+        jobRates: { result: 10_000 },
+        rates: { release: 9_000 },
+        load: { pauseMs: 60, sendMax: 1, otherPauseMs: 20 },
+      }),
+    seedsMax: 6,
+  },
+];
