@@ -9,7 +9,7 @@ export interface JobAttributes {
   readonly retry?: RetryPolicy | undefined;
   /** Limits all deliveries of the queue together, across all workers. Not available in a partitioned queue. */
   readonly limit?: Limit | undefined;
-  /** Limits the deliveries of each message group. Not available in a partitioned queue. */
+  /** Limits the deliveries of each message group. */
   readonly groupLimit?: Limit | undefined;
   /**
    * Up to 1,000 groups that have their own limit instead of `groupLimit`, by group id. The limit `{}` exempts a group.
@@ -74,7 +74,7 @@ export interface JobOptions {
   readonly ttlMs?: number | undefined;
   /**
    * A name of 1 to 128 printable ASCII characters without spaces. The message replaces the waiting message of this
-   * slot, and is not delivered while another message of the slot is in flight. Standard queues without partitions only.
+   * slot, and is not delivered while another message of the slot is in flight. Standard queues only.
    */
   readonly slot?: string | undefined;
   /** With `slot`: the longest time by which later sends may postpone the delivery, counted from the first send. */

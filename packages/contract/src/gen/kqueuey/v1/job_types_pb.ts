@@ -32,7 +32,7 @@ export type JobAttributes = Message<"kqueuey.v1.JobAttributes"> & {
   limit?: Limit | undefined;
 
   /**
-   * Limits the deliveries of each message group. Not available in a partitioned queue.
+   * Limits the deliveries of each message group.
    *
    * @generated from field: optional kqueuey.v1.Limit group_limit = 3;
    */
@@ -221,7 +221,7 @@ export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
 
   /**
    * 1 to 128 characters from ! to ~. The message replaces the waiting message of this slot, and is not delivered while
-   * another message of the slot is in flight. Standard queues without partitions only.
+   * another message of the slot is in flight. Standard queues only.
    *
    * @generated from field: string slot = 3;
    */
