@@ -1,0 +1,42 @@
+/** Tests how a node derives its load from the intervals between its runs. */
+import { expect, test } from "vitest";
+import { StallDetector } from "./stall-detector.ts";
+
+function start() {
+  const detector = new StallDetector(600);
+  let nowMs = 50_000;
+  detector.recordRun(nowMs);
+  const runAfter = (gapMs: number): void => {
+    nowMs += gapMs;
+    detector.recordRun(nowMs);
+  };
+  const secondsUntilSteady = (): number => {
+    const fromMs = nowMs;
+    while (detector.load !== "steady") runAfter(100);
+    return (nowMs - fromMs) / 1_000;
+  };
+  return { detector, runAfter, secondsUntilSteady };
+}
+
+test.each([
+  [[200, 200, 200], "steady", 0],
+  [[300, 300, 300], "delayed", 15],
+  [[5_000, 5_000], "delayed", 15],
+  [[301, 301, 301], "overloaded", 15],
+])("after intervals of %j ms, a node is %s, and steady %i s later", (gaps, load, seconds) => {
+  const { detector, runAfter, secondsUntilSteady } = start();
+  for (const gapMs of gaps) runAfter(gapMs);
+  expect([detector.load, secondsUntilSteady()]).toEqual([load, seconds]);
+});
+
+test("the backoff doubles up to 16 minutes, and starts again after as long without one", () => {
+  const { detector, runAfter, secondsUntilSteady } = start();
+  const giveUpTwoGroups = (): number => {
+    detector.backOff();
+    detector.backOff();
+    return secondsUntilSteady();
+  };
+  expect(Array.from({ length: 7 }, giveUpTwoGroups)).toEqual([30, 60, 120, 240, 480, 960, 960]);
+  runAfter(960_000);
+  expect(giveUpTwoGroups()).toBe(30);
+});
