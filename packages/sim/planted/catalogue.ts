@@ -16,6 +16,7 @@ import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
 import { REPLICA_BUGS } from "./catalogue/replica.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
+import { TRANSIT_BUGS } from "./catalogue/transit.ts";
 
 /** All planted bugs. */
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -33,5 +34,6 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_GROUP_BUGS,
   ...PARTITION_BUGS,
   ...JOB_BUGS,
+  ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,
 ];

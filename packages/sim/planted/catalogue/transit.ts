@@ -1,0 +1,112 @@
+/** Planted bugs that make a result depend on whether two queues share a Raft group. */
+import type { Plan } from "../../src/plan.ts";
+import type { PlantedBug } from "../bug.ts";
+import { withJobLoad } from "../job-tuning.ts";
+import { withDataGroups, withDeadLetterQueue, withLoad, withRare, withRates } from "../tuning.ts";
+
+/** Redrives dead letters from another Raft group to a queue that is usually full. */
+function withRedrives(plan: Plan): Plan {
+  return withJobLoad(plan, {
+    settings: { maxMessages: 2 },
+    hasDeadLetters: true,
+    clients: { operators: 2 },
+    jobRates: { redrive: 10_000 },
+    rates: { release: 10_000 },
+    load: { workers: 1 },
+  });
+}
+
+/** Keeps deleting temporary queues whose messages become dead letters. */
+function withDeletedSources(plan: Plan): Plan {
+  const failing = withRates(withDeadLetterQueue(withDataGroups(plan)), { release: 8_000 });
+  return withLoad(withRare(failing, { otherKinds: 1 }), { administrators: 2, otherPauseMs: 40 });
+}
+
+/** The planted bugs that concern messages in transit. */
+export const TRANSIT_BUGS: readonly PlantedBug[] = [
+  {
+    name: "purge-removes-messages-in-transit",
+    promise: "follow-up messages and dead letters survive a purge of the queue that they have left",
+    patches: [
+      {
+        file: "queue/src/transfer/purge-survivors.ts",
+        find: "core.level >= UNIFORM_LEVEL &&",
+        replace: "false &&",
+      },
+    ],
+    caughtBy: ["follow-ups", "job-state", "message-fate"],
+    plan: (plan) =>
+      withJobLoad(plan, {
+        hasDeadLetters: true,
+        clients: { operators: 2 },
+        jobRates: { followUp: 4_000, purge: 5_000 },
+        rates: { release: 3_000 },
+      }),
+    seedsMax: 3,
+    gate: true,
+  },
+  {
+    name: "deletion-removes-messages-in-transit",
+    promise: "dead letters survive the deletion of the queue that they have left",
+    patches: [
+      {
+        file: "queue/src/operations/queues.ts",
+        find: "  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
+        replace:
+          "  for (const lane of queue.lanes?.values() ?? []) lane.retain(() => false);\n  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
+      },
+    ],
+    caughtBy: ["message-fate"],
+    plan: withDeletedSources,
+    seedsMax: 10,
+  },
+  {
+    name: "redriven-messages-are-not-counted",
+    promise: "the messages of a move task count in their source until they have arrived",
+    patches: [
+      {
+        file: "queue/src/queue.ts",
+        find: "this.available + this.outboxMoves",
+        replace: "this.available",
+      },
+    ],
+    caughtBy: ["counters"],
+    plan: withRedrives,
+    seedsMax: 3,
+  },
+  {
+    name: "refused-redrive-stays-in-the-outbox",
+    promise: "the messages that wait for a full destination can be received from their source",
+    patches: [
+      {
+        file: "queue/src/transfer/source.ts",
+        find: "if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;",
+        replace: "",
+      },
+      {
+        file: "queue/src/transfer/source.ts",
+        find: "if (!results.includes(DELIVERY.queueFull)) return;",
+        replace: "return;",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: withRedrives,
+    seedsMax: 3,
+  },
+  {
+    name: "full-target-refuses-the-acknowledgement",
+    promise: "a full target never makes finished work run again",
+    patches: [
+      {
+        file: "queue/src/jobs/complete.ts",
+        find: "core.level < UNIFORM_LEVEL && exceedsLength(",
+        replace: "exceedsLength(",
+      },
+    ],
+    caughtBy: ["follow-ups", "job-state"],
+    plan: (plan) =>
+      withJobLoad(plan, { settings: { maxMessages: 1 }, jobRates: { followUp: 4_000 } }),
+    seedsMax: 3,
+    gate: true,
+  },
+];
