@@ -1,6 +1,7 @@
 /** Tests that purges, deletions and full targets have the same results for a target in another Raft group. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
+import type { MessageOptions } from "../src/commands/message-options.ts";
 import {
   DELIVERY,
   type OutboxMessage,
@@ -8,6 +9,8 @@ import {
   queueId,
   UNIFORM_LEVEL,
 } from "../src/index.ts";
+import { PLAIN_JOB } from "../src/jobs/job.ts";
+import { keyOf } from "./commands.ts";
 import {
   checkpoint,
   type Driver,
@@ -188,12 +191,71 @@ describe("a redrive to a full queue in another Raft group", () => {
       const driver = redriving();
       transfer(driver, stored, queueFull);
       driver.advance(100);
-      driver.run([ship(2, outboxOf(driver)), command, settle(2, queueFull)]);
+      driver.run([ship(2, outboxOf(driver)), command]);
+      expect(driver.machine.transfers.shipment(groupId(7))).toEqual([undefined]);
+      driver.run([settle(2, queueFull)]);
       driver.advance(500);
       expect(taskOf(driver)).toMatchObject({ status, moved: 1 });
       expect(driver.take()).toHaveLength(left);
     },
   );
+});
+
+describe("a follow-up message from another Raft group", () => {
+  const MINUTE = 60_000;
+  const KEYS = { groupKey: keyOf("g"), deduplicationKey: keyOf("d") };
+  const followUp = (options: MessageOptions, ageMs = 0) => {
+    const isFifo = options.deduplicationKey !== undefined;
+    return arriving(1, { isFifo, ageMs, job: { ...PLAIN_JOB, followUp: { isFifo, options } } });
+  };
+
+  it("the envelope states the time in transit", () => {
+    const driver = withMessagesInTransit(false);
+    driver.advance(1_234);
+    expect(outboxOf(driver)[1]?.envelope.ageMs).toBe(1_234);
+  });
+
+  it("its delay includes the time in transit", () => {
+    const driver = driverWith({});
+    driver.run([deliver(1, followUp({ delayMs: 5_000 }, 4_000))]);
+    driver.advance(999);
+    expect(driver.take()).toEqual([]);
+    driver.advance(1);
+    expect(driver.take()).toEqual([1]);
+  });
+
+  it("after an outage, only messages that were sent within five minutes of each other are duplicates", () => {
+    const driver = driverWith(FIFO_QUEUE);
+    driver.run([deliver(1, ...[12, 8, 7, 3].map((minutes) => followUp(KEYS, minutes * MINUTE)))]);
+    expect(resumed(driver).machine.available(SOURCE)).toBe(2);
+  });
+
+  it("an old message does not end the deduplication of a recent send", () => {
+    const driver = driverWith(FIFO_QUEUE);
+    const send = (): unknown =>
+      driver.job({
+        op: "sendFifoJobs",
+        queue: 1,
+        messages: [{ group: "g", deduplicationId: "d" }],
+      });
+    send();
+    driver.run([deliver(1, followUp(KEYS, 6 * MINUTE))]);
+    expect(send()).toMatchObject({ firstSequence: 1 });
+    expect(driver.take()).toEqual([1, 2]);
+  });
+
+  it("a slot keeps its position when such a message replaces or is replaced by another", () => {
+    const driver = driverWith({});
+    const origins = () =>
+      resumed(driver)
+        .machine.peek(SOURCE, { order: "next", after: 0, limit: 9 })
+        ?.messages.map(({ sequence, originQueue }) => `${sequence} from ${originQueue}`);
+    driver.send({ slot: "s" }, {});
+    driver.run([deliver(1, followUp({ slot: "s" }))]);
+    expect(origins()).toEqual(["1 from 50", "2 from 1"]);
+    driver.send({ slot: "s" });
+    expect(origins()).toEqual(["1 from 1", "2 from 1"]);
+  });
 });
 
 describe("the maximum length", () => {

@@ -111,6 +111,12 @@ export class WindowLog implements KeyOwner {
     return new ByteReader(bytes, reader.position, reader.position + length);
   }
 
+  /** Returns the cluster time of the key's latest record, which must exist. */
+  timeOf(key: Key): number {
+    const { bytes, at } = this.#at(this.#index.find(key));
+    return new ByteReader(bytes, at + KEY_BYTES).u48();
+  }
+
   /** Appends a record, which supersedes any earlier one with the same key. */
   record(key: Key, now: number, content: Uint8Array): void {
     const length = RECORD_HEADER_BYTES + content.length;

@@ -3,11 +3,17 @@ import { must } from "@kqueuey/base";
 import type { MessageOptions } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey, sameKey } from "../dedup/key-index.ts";
-import { DEDUPLICATION_BYTES_MAX, DELAY_MS_MAX, FIFO_GROUPS_MAX, SLOTS_MAX } from "../limits.ts";
+import {
+  DEDUPLICATION_BYTES_MAX,
+  DELAY_MS_MAX,
+  FIFO_GROUPS_MAX,
+  SLOTS_MAX,
+  UNIFORM_LEVEL,
+} from "../limits.ts";
 import { lookUpDuplicate, recordDeduplication } from "../operations/send-fifo.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { type Origin, STATE } from "../pages/page.ts";
+import { FLAG_ORIGIN, type Origin, STATE } from "../pages/page.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import {
   appendMessage,
@@ -38,11 +44,13 @@ export interface NewMessage {
   readonly length: number;
   /** The queue and the sequence number from which the id of a follow-up message from another queue is derived. */
   readonly origin?: Pick<Origin, "queue" | "sequence">;
+  /** How long a follow-up message has been in transit. Its delay and its deduplication window count from its send. */
+  readonly ageMs?: number;
 }
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
-const keys = { group: groupKey, deduplication: deduplicationKey };
+const keys = { group: groupKey, deduplication: deduplicationKey, ageMs: 0 };
 
 /** Whether storing these messages could exceed a hard limit of the state machine. */
 export function exceedsHardLimits(
@@ -97,7 +105,7 @@ export function storeMessage(
   if (queue.fifo !== undefined) return storeInFifo(core, queue, message, expected);
   const { options } = message;
   let job = jobFor(options);
-  let dueAt = core.now + (options.delayMs ?? queue.attributes.delayMs);
+  let dueAt = dueTimeOf(core, message, options.delayMs ?? queue.attributes.delayMs);
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
   if (job !== undefined && job.slot !== "") {
     const waiting = waitingInSlot(queue, job.slot);
@@ -110,7 +118,7 @@ export function storeMessage(
     job = { ...job, firstSentAt, dueAt };
     if (waiting !== undefined) {
       countEvent(queue, "replaced");
-      if (dueAt === core.now && keepsPlace(waiting, message))
+      if (dueAt === core.now && keepsPlace(core, waiting, message))
         return replaceInPlace(core, waiting, message, job);
       removeWaiting(core, waiting);
     }
@@ -119,6 +127,10 @@ export function storeMessage(
   if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.slot, groupKey);
   enqueue(core, stored, job, dueAt);
   return stored.page.firstSequence + stored.slot;
+}
+
+function dueTimeOf(core: Core, { ageMs = 0 }: NewMessage, delayMs: number): number {
+  return core.now + Math.max(0, delayMs - ageMs);
 }
 
 /** Returns the message of a slot that is not in flight. */
@@ -138,12 +150,15 @@ export function removeWaiting(core: Core, message: Located): void {
 }
 
 /**
- * Whether a new message takes the id and the position of the one that it replaces. Otherwise a slot that is updated
+ * Whether a new message takes the sequence number and position of the one it replaces. Otherwise a slot that is updated
  * more often than the backlog turns over would never reach the front of the queue.
  */
-function keepsPlace({ page, slot }: Located, { options, origin }: NewMessage): boolean {
-  if (page.state(slot) !== STATE.fresh || origin !== undefined) return false;
-  if (page.originQueue(slot) !== 0) return false;
+function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: NewMessage): boolean {
+  if (page.state(slot) !== STATE.fresh) return false;
+  // A follow-up message from an outbox has its own id, and a kept result cannot pass from one id to another.
+  const changesId = origin !== undefined || page.originQueue(slot) !== 0;
+  const keepsResult = (page.job(slot)?.keepResultMs ?? 0) > 0;
+  if (changesId && (core.level < UNIFORM_LEVEL || keepsResult)) return false;
   const group = page.group(slot);
   if (group === 0 || options.groupKey === undefined)
     return group === 0 && options.groupKey === undefined;
@@ -160,13 +175,17 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
   core.releasedBodies.add(page.entry(slot), 1);
   core.addedBodies.add(core.appliedIndex, 1);
   page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));
+  const { origin } = message;
+  const enqueuedSecond = page.enqueuedSecond(slot);
+  if (origin === undefined) page.clearFlag(slot, FLAG_ORIGIN);
+  else page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
   enqueue(core, waiting, { ...job, keepResultMs }, core.now);
   return page.firstSequence + slot;
 }
 
 function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expected: number): number {
   const { options } = message;
-  const original = findDuplicate(core, queue, options);
+  const original = findDuplicate(core, queue, options, message.ageMs);
   if (original !== undefined) return original;
   // A schedule that was created while its queue was being partitioned stays in the sealed partition.
   if (options.deduplicationKey !== undefined && turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
@@ -174,13 +193,19 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
   const sequence = stored.page.firstSequence + stored.slot;
   joinGroup(core.pool, stored.page, stored.slot, groupKey);
   const job = jobFor({ ttlMs: options.ttlMs, keepResultMs: options.keepResultMs });
-  enqueue(core, stored, job, core.now + queue.attributes.delayMs);
+  enqueue(core, stored, job, dueTimeOf(core, message, queue.attributes.delayMs));
   if (options.deduplicationKey !== undefined) recordDeduplication(core, queue, keys, sequence);
   return sequence;
 }
 
 /** Reads the keys of a FIFO message into `keys`, and returns the sequence number of the message that it duplicates. */
-function findDuplicate(core: Core, queue: QueueState, options: MessageOptions): number | undefined {
+function findDuplicate(
+  core: Core,
+  queue: QueueState,
+  options: MessageOptions,
+  ageMs = 0,
+): number | undefined {
+  keys.ageMs = ageMs;
   if (options.groupKey === undefined) groupKey.fill(0);
   else readKey(options.groupKey, 0, groupKey);
   if (options.deduplicationKey === undefined) return undefined;

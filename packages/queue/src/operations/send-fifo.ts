@@ -4,8 +4,9 @@ import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import type { WindowLog } from "../dedup/window-log.ts";
 import type { Sequence } from "../ids.ts";
-import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
+import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX, FIFO_WINDOW_MS } from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
@@ -17,6 +18,11 @@ import { type Call, queueOf, reject, rejectAsFull } from "./call.ts";
 interface FifoKeys {
   readonly group: Key;
   readonly deduplication: Key;
+  /**
+   * How long a follow-up message has been in transit. The deduplication window lies between the times of two sends, so
+   * that a backlog cannot turn two distinct messages into duplicates.
+   */
+  readonly ageMs?: number;
 }
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
@@ -115,9 +121,14 @@ export function recordDeduplication(
   sequence: number,
 ): void {
   if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
+  const { ageMs = 0 } = keys;
+  const recorded = queue.fifo?.deduplications;
+  // The record of a later send must stay, because that send may still be repeated.
+  if (ageMs > 0 && recorded && ageOfRecord(core, recorded, keys.deduplication) < ageMs) return;
   scratch.truncate(0);
   scratch.u48(sequence);
-  queue.fifo?.deduplications.record(keys.deduplication, core.now, scratch.view());
+  if (ageMs > 0) scratch.u48(ageMs);
+  recorded?.record(keys.deduplication, core.now, scratch.view());
 }
 
 /**
@@ -130,11 +141,29 @@ export function recordDeduplication(
 export function lookUpDuplicate(core: Core, queue: QueueState, keys: FifoKeys): number | undefined {
   const recorded = queue.fifo?.deduplications;
   if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {
-    const original = recorded?.find(keys.deduplication, core.now)?.u48();
+    const original = recorded && findOriginal(core, recorded, keys);
     if (original !== undefined || queue.sealedAtMs === undefined) return original;
   }
   scopeKeyToGroup(keys);
-  return recorded?.find(keys.deduplication, core.now)?.u48();
+  return recorded && findOriginal(core, recorded, keys);
+}
+
+function findOriginal(core: Core, recorded: WindowLog, keys: FifoKeys): number | undefined {
+  const original = recorded.find(keys.deduplication, core.now)?.u48();
+  if (original === undefined) return undefined;
+  const apartMs = ageOfRecord(core, recorded, keys.deduplication) - (keys.ageMs ?? 0);
+  return Math.abs(apartMs) < FIFO_WINDOW_MS ? original : undefined;
+}
+
+/**
+ * Returns the time since the recorded message was sent, or infinity if the key has no record. A record holds a sequence
+ * number, followed by the time in transit if there was any.
+ */
+function ageOfRecord(core: Core, recorded: WindowLog, key: Key): number {
+  const reader = recorded.find(key, core.now);
+  if (reader === undefined) return Number.POSITIVE_INFINITY;
+  reader.u48();
+  return core.now - recorded.timeOf(key) + (reader.remaining > 0 ? reader.u48() : 0);
 }
 
 /** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */

@@ -4,6 +4,7 @@
  */
 import type { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { checkAttempt } from "../operations/receive-fifo.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
@@ -89,6 +90,8 @@ function checkRound(fifo: FifoState): string | undefined {
 function checkWindowLogs(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
   const checkSent = (reader: ByteReader): string | undefined => {
     const sequence = reader.u48();
+    // The record of a follow-up message also has its time in transit.
+    if (core.level >= UNIFORM_LEVEL && reader.remaining > 0) reader.u48();
     const known = reader.ok && reader.remaining === 0 && sequence > 0;
     return known && sequence < queue.nextSequence
       ? undefined

@@ -13,7 +13,7 @@ import {
 import { type Core, STEP } from "../core.ts";
 import { carriedJob } from "../jobs/job.ts";
 import { exceedsHardLimits, storeMessage } from "../jobs/store-message.ts";
-import { FIFO_GROUPS_MAX, JOBS_LEVEL } from "../limits.ts";
+import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
@@ -59,7 +59,8 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   core.touch(queue);
   if (followUp !== undefined) {
     const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };
-    storeMessage(core, queue, { options: followUp.options, offset, length, origin });
+    const ageMs = core.level >= UNIFORM_LEVEL ? envelope.ageMs : 0;
+    storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });
     return DELIVERY.stored;
   }
   const origin = {

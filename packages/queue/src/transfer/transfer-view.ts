@@ -95,9 +95,13 @@ export class TransferView {
     return this.#core.transfers.outgoing.get(group)?.number ?? 0;
   }
 
-  /** Returns the messages of the shipment in flight to a group, with undefined in place of each purged message. */
+  /**
+   * Returns the messages of the shipment in flight to a group. A message that must no longer be delivered is undefined,
+   * because it was purged or its move task has ended.
+   */
   shipment(group: GroupId): readonly (OutboxMessage | undefined)[] {
     return (this.#core.transfers.outgoing.get(group)?.items ?? []).map((item) => {
+      if (item.purpose === "move" && !this.#core.moves.of(item.queue)?.running) return undefined;
       const message = findInOutbox(this.#core, item);
       return message && this.#view(message);
     });
@@ -155,6 +159,7 @@ export class TransferView {
     const keepsHistory = purposeOf(message) === "dead-letter";
     const job = page.job(slot);
     const followUp = job?.followUp;
+    const sentAt = keepsHistory ? origin.enqueuedSecond * 1_000 : page.visibleAt(slot);
     return {
       ...(job !== undefined && { job }),
       ...(purposeOf(message) === "retry" && { isRetry: true }),
@@ -166,7 +171,7 @@ export class TransferView {
       sourceQueue: keepsHistory ? origin.source : 0,
       receiveCount: keepsHistory ? origin.countOnArrival : 0,
       firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
-      ageMs: keepsHistory ? Math.max(0, this.#core.now - origin.enqueuedSecond * 1_000) : 0,
+      ageMs: keepsHistory || followUp ? Math.max(0, this.#core.now - sentAt) : 0,
       failure: keepsHistory ? page.failure(slot) : "",
     };
   }

@@ -343,7 +343,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/transfer/target.ts",
-        find: "    storeMessage(core, queue, { options: followUp.options, offset, length, origin });\n",
+        find: "    storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });\n",
         replace: "",
       },
     ],

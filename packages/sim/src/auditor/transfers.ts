@@ -83,9 +83,10 @@ export class Transfers {
     const id = messageIdOf(envelope.originQueue, envelope.originSequence);
     const { body, bytes, offset, job } = envelope;
     if (job?.followUp !== undefined) {
-      const sequence = queue.nextSequence;
-      this.#jobStore.store(queue, { id, body, bytes, offset, ...job.followUp }, at);
-      const message = queue.live.get(sequence);
+      const position = this.#rules.messages.length;
+      const ageMs = this.#rules.isUniform ? envelope.ageMs : 0;
+      this.#jobStore.store(queue, { id, body, bytes, offset, ageMs, ...job.followUp }, at);
+      const message = this.#rules.messages[position];
       if (message !== undefined) message.isFromOtherGroup = true;
       return;
     }

@@ -10,8 +10,8 @@ import type { JobSend, SendOptions } from "./job-commands.ts";
 import { type Job, jobFor } from "./job-model.ts";
 import { isFresh, isSuccessor, messagesInSlot } from "./job-rules.ts";
 
-/** A message to store. A follow-up message from an outbox already has an id. */
-type NewMessage = JobSend & { readonly id?: MessageId };
+/** A message to store. A follow-up message from an outbox already has an id, and has been in transit for `ageMs`. */
+type NewMessage = JobSend & { readonly id?: MessageId; readonly ageMs?: number };
 
 /** Stores the messages of clients, schedules and acknowledgements. */
 export class JobStore {
@@ -39,7 +39,8 @@ export class JobStore {
 
   #storeInStandard(queue: Queue, send: NewMessage, at: Moment): MessageId {
     let job = jobFor(send);
-    let dueAt = at.now + (send.delayMs ?? queue.number("delayMs"));
+    const delayMs = send.delayMs ?? queue.number("delayMs");
+    let dueAt = at.now + Math.max(0, delayMs - (send.ageMs ?? 0));
     const waiting = waitingInSlot(queue, send.slot);
     if (job !== undefined && send.slot !== "") {
       const untried = waiting === undefined || isRedelivered(waiting) ? undefined : waiting;
@@ -47,7 +48,7 @@ export class JobStore {
       const latest = firstSentAt + (send.maxDelayMs ?? Number.POSITIVE_INFINITY);
       dueAt = Math.max(at.now, Math.min(dueAt, latest));
       job = { ...job, firstSentAt, dueAt };
-      if (waiting !== undefined && dueAt === at.now && keepsPlace(waiting, send))
+      if (waiting !== undefined && dueAt === at.now && keepsPlace(waiting, send, this.#rules))
         return this.#replaceInPlace(waiting, send, job, at);
       if (waiting !== undefined) this.#rules.remove(waiting, "replaced", at);
     }
@@ -76,13 +77,13 @@ export class JobStore {
     return this.#rules.append(queue, { job, ...arrival, ...send }, at);
   }
 
-  /** The old record ends, so that its grants keep their body, and a new record takes its id and sequence number. */
-  #replaceInPlace(waiting: Message, send: JobSend, job: Job, at: Moment): MessageId {
+  /** The old record ends, so that its grants keep their body, and a new record takes its sequence number. */
+  #replaceInPlace(waiting: Message, send: NewMessage, job: Job, at: Moment): MessageId {
     const { queue, sequence } = waiting;
-    const { body, bytes, offset } = send;
+    const { id = messageIdOf(queue.id, sequence), body, bytes, offset } = send;
     const keepResultMs = Math.max(job.keepResultMs, waiting.job?.keepResultMs ?? 0);
-    leave(waiting, "overwritten", at);
-    const changes = { body, bytes, offset, entry: at.index, job: { ...job, keepResultMs } };
+    leave(waiting, id === waiting.id ? "overwritten" : "displaced", at);
+    const changes = { id, body, bytes, offset, entry: at.index, job: { ...job, keepResultMs } };
     const message = this.#rules.append(queue, { ...waiting, ...changes }, at, sequence);
     this.#rules.jobs.putFirstDue(message, at.now, at);
     return message.id;
@@ -108,7 +109,9 @@ function waitingInSlot(queue: Queue, slot: string): Message | undefined {
   return last?.state === "leased" ? undefined : last;
 }
 
-function keepsPlace(waiting: Message, send: NewMessage): boolean {
+function keepsPlace(waiting: Message, send: NewMessage, { isUniform }: Rules): boolean {
   const hasOwnId = waiting.id === messageIdOf(waiting.queue.id, waiting.sequence);
-  return isFresh(waiting) && hasOwnId && send.id === undefined && waiting.group === send.group;
+  const keepsId = hasOwnId && send.id === undefined;
+  const mayChangeId = isUniform && waiting.job?.keepResultMs === 0;
+  return isFresh(waiting) && (keepsId || mayChangeId) && waiting.group === send.group;
 }
