@@ -114,7 +114,9 @@ describe("the instant of a backup", () => {
       // A short hold of the test's own keeps the delivery waiting until the source holds too.
       const command = holdCommand(1, 100);
       if (stored > 0) engine.call(target, { kind: "command", command }, () => undefined);
-      await broker.release(CALL, "work", [{ receiptHandle, delayMs: 0 }]);
+      // The release returns only after the delivery, which the backup must interrupt.
+      void broker.release(CALL, "work", [{ receiptHandle, delayMs: 0 }]);
+      await nextTurn();
       user.cluster.advance(50);
     });
     let atInstant: unknown;

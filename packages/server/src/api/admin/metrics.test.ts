@@ -1,9 +1,16 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
-import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { COMMAND, encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FIFO, message, numbered, PartitionBench } from "../../../test/partition-bench.ts";
+import { JobBench } from "../../../test/job-bench.ts";
+import {
+  FIFO,
+  intercept,
+  message,
+  numbered,
+  PartitionBench,
+} from "../../../test/partition-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { callEngine } from "../../broker/engine-call.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
@@ -110,7 +117,7 @@ test("the leader exports metrics for its calls, its queues and its WAL", async (
 });
 
 test("the exported metrics are exactly those in the metric catalogue", async () => {
-  const bench = new PartitionBench({ groups: false });
+  const bench = new JobBench({ groups: false });
   for (const queue of ["in-group-0", "draining"]) await bench.create(queue);
   await bench.sendEach("draining", ["a"]);
   await bench.upgrade();
@@ -131,6 +138,12 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   await broker.describeQueue(call, "none").catch(() => undefined);
   await broker.pauseQueue(call, "q", true);
   await useJobControl(bench);
+  intercept(leader, (_, request) =>
+    request.kind === "command" && request.command[0] === COMMAND.deliver ? "held" : undefined,
+  );
+  await bench.sendEach("source", ["a"]);
+  const messages = [{ queue: "draining", message: message("in transit") }];
+  await bench.complete("source", await bench.receiveOne("source"), { messages });
   const text = await expose(leader, calls);
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
   expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
