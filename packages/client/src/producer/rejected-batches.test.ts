@@ -35,7 +35,7 @@ test("a duplicate and a slot's replacement succeed in a batch that a full queue 
   expect(outcomes).toEqual(["QUEUE_FULL", "QUEUE_FULL", "ok", "ok", "QUEUE_FULL"]);
 });
 
-test("a slot that a partitioned queue refuses fails no other send of its batch", async () => {
+test("a partitioned queue stores a batch in which only some sends have a slot", async () => {
   const { client, queue } = await startJobCluster({ partitions: 2 });
   const outcomes = await outcomesOf(queue, [
     "a",
@@ -43,6 +43,6 @@ test("a slot that a partitioned queue refuses fails no other send of its batch",
     { body: "c", slot: "s" },
     { body: "d", priority: "high" },
   ]);
-  expect(outcomes.map((outcome) => outcome === "ok")).toEqual([true, true, false, true]);
-  expect((await client.describeQueue("q")).available).toBe(3);
+  expect(outcomes).toEqual(["ok", "ok", "ok", "ok"]);
+  expect((await client.describeQueue("q")).available).toBe(4);
 });
