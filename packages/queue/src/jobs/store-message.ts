@@ -199,7 +199,7 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
 }
 
 /** Reads the keys of a FIFO message into `keys`, and returns the sequence number of the message that it duplicates. */
-function findDuplicate(
+export function findDuplicate(
   core: Core,
   queue: QueueState,
   options: MessageOptions,

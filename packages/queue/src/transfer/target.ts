@@ -6,18 +6,20 @@
 
 import {
   DELIVERY,
+  type Envelope,
   type LocatedMessage,
   readDeliver,
   usesJobFields,
 } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
 import { carriedJob } from "../jobs/job.ts";
-import { exceedsHardLimits, storeMessage } from "../jobs/store-message.ts";
+import { exceedsHardLimits, findDuplicate, storeMessage } from "../jobs/store-message.ts";
 import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
+import type { QueueState } from "../queue.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
 export function applyDeliver(core: Core, call: Call): void {
@@ -48,7 +50,7 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     followUp === undefined
       ? turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)
       : turnsMessageAway(core, queue, followUp.options);
-  if (hasMoved) return DELIVERY.noQueue;
+  if (hasMoved) return isDuplicate(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
@@ -78,4 +80,10 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   appendMovedMessage(core, queue, { entry, offset, sizeClass: sizeClassOf(length) }, arrival);
   core.addedBodies.add(entry, 1);
   return DELIVERY.stored;
+}
+
+/** A sealed partition recognises a duplicate follow-up message even after its group has left, as it does for a send. */
+function isDuplicate(core: Core, queue: QueueState, { job, ageMs }: Envelope): boolean {
+  if (core.level < UNIFORM_LEVEL || job?.followUp === undefined) return false;
+  return findDuplicate(core, queue, job.followUp.options, ageMs) !== undefined;
 }

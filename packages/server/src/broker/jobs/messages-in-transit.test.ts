@@ -95,6 +95,18 @@ describe("while the target is available", () => {
     },
   );
 
+  test("a follow-up message is deduplicated against a send from before a change of partitions", async () => {
+    const bench = await setUp();
+    const ids = { groupId: "g", deduplicationId: "d" };
+    await bench.create("t.fifo", { partitions: 2, ...FIFO });
+    await bench.sendOne("t.fifo", "original", ids);
+    await bench.complete("t.fifo", await bench.receiveOne("t.fifo"), { messages: [] });
+    await bench.set("t.fifo", { partitions: 3 });
+    await bench.followUp("t.fifo", message("duplicate", ids));
+    await bench.followUp("t.fifo", message("other", { ...ids, deduplicationId: "e" }));
+    expect(await bench.texts("t.fifo")).toEqual(["other"]);
+  });
+
   test("a dead letter can be received at once, whichever call shows that it has left", async () => {
     const bench = await setUp();
     const expire = async (): Promise<string> => {
@@ -191,6 +203,22 @@ describe("while the target is unavailable", () => {
       expect(await bench.describe("q")).not.toHaveProperty("inTransit");
     },
   );
+
+  test("messages survive the purge and deletion of a partitioned source, whose name is free at once", async () => {
+    const bench = new TransitBench();
+    await bench.createWithDeadLetters({ partitions: 3 }, { partitions: 2 });
+    const recover = bench.failDeliveries();
+    await bench.release("q", await bench.lease());
+    await bench.followUp("dead", message("a"));
+    await bench.run((broker) => broker.purgeQueue(context(), "q"));
+    await bench.followUp("dead", message("b"));
+    await bench.run((broker) => broker.deleteQueue(context(), "q"));
+    await bench.create("q");
+    recover();
+    bench.settle();
+    expect((await bench.texts("dead")).toSorted()).toEqual(["a", "b", "m"]);
+    expect(await bench.texts("q")).toEqual([]);
+  });
 
   test("the metrics report the messages of a deleted source until they arrive", async () => {
     const bench = await setUp();
