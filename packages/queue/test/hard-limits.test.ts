@@ -1,4 +1,4 @@
-/** Tests follow-up messages at the hard limits of the state machine, which are lowered so that a test can reach them. */
+/** Tests follow-up messages at the hard limits of the state machine, which are lowered so that it can reach them. */
 import { expect, test, vi } from "vitest";
 import { UNIFORM_LEVEL } from "../src/index.ts";
 import { JobDriver } from "./job-driver.ts";

@@ -117,7 +117,7 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
     setShipped(core, message, false);
     return;
   }
-  // A follow-up message does not belong in the queue whose outbox holds it, and a survivor would have been purged there.
+  // A follow-up message does not belong in the queue whose outbox holds it, and a survivor would have been purged.
   if (item.purpose === "follow-up" || isSurvivor(message)) {
     if (item.purpose === "follow-up") countEvent(message.page.queue, "undeliverable");
     remove(core, message);
