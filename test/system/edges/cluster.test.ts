@@ -198,3 +198,15 @@ test("a key that was revoked while its edge was paused is rejected and audited",
     .poll(() => cluster.program(follower).stdout)
     .toMatch(/audit\.refused .*[sS]end.*UNAUTHENTICATED/);
 });
+
+test("an edge closes its HTTP connections while its node is frozen, and serves again afterwards", async () => {
+  const connection = new Connection(url, admin);
+  const send = (): Promise<unknown> => connection.call("Send", { queue: "q", ...MESSAGE });
+  // A scrape shows the node that its edges respond, so it does not serve the next connection itself.
+  await metric(url, "kqueuey_edges", admin);
+  expect(await send()).toMatchObject({ status: 200 });
+  cluster.pause(follower);
+  await expect(send()).rejects.toMatchObject({ code: "ECONNRESET" });
+  cluster.resume(follower);
+  await expect.poll(send).toMatchObject({ status: 200 });
+});
