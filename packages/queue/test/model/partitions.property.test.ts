@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeSyncQueue } from "../../src/commands/sync-commands.ts";
 import { queueId } from "../../src/ids.ts";
-import { routeOfKey } from "../../src/partitions/addressing.ts";
+import { routeOfKey } from "../../src/partitions/key-routes.ts";
 import {
   type Partition,
   partitionsOnRoute,
