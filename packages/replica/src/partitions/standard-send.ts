@@ -2,7 +2,7 @@
  * Sends to a partitioned standard queue. The whole command is offered to the partition on its route in each generation,
  * oldest first, until one stores it or knows it. It never goes to another partition of a generation, because a retry
  * must reach the partition that may have stored the first attempt. A batch with routing keys goes to `SplitSend`.
- * If it also has a deduplication key, a claim of that key takes the route first (see key-claim.ts in the queue package).
+ * If it also has a deduplication key, a claim of the key goes first (see key-claim.ts in the queue package).
  */
 import {
   COMMAND,

@@ -1,6 +1,6 @@
 /** Tests job control in a cluster that has not been upgraded to its feature level, and after the upgrade. */
 import { ByteWriter } from "@kqueuey/base";
-import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -24,6 +24,14 @@ async function atLevelFour(): Promise<JobBench> {
     false,
   ]);
   return bench;
+}
+
+async function raiseLevel(bench: JobBench, level: number): Promise<void> {
+  const writer = new ByteWriter();
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
+  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
+  await bench.finish(callEngine(bench.cluster.node.engine, METADATA_GROUP, request));
+  bench.settle();
 }
 
 function levelsOf({ cluster }: JobBench): readonly number[] {
@@ -94,11 +102,7 @@ test("below level 5 a worker can report progress and ask for the retry policy, a
 test("after the upgrade, job control works on older messages and on a queue in group 0", async () => {
   const bench = await atLevelFour();
   const older = await bench.sendOne("old", "older");
-  const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: JOBS_LEVEL });
-  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.node.engine, METADATA_GROUP, request));
-  bench.settle();
+  await raiseLevel(bench, JOBS_LEVEL);
   expect([await bench.cancel("old", older, "1"), await bench.cancel("old", older, "1")]).toEqual([
     "cancelled",
     "cancelled",
@@ -115,4 +119,18 @@ test("after the upgrade, job control works on older messages and on a queue in g
   bench.cluster.advance(10_500);
   expect(await bench.result("old", id)).toMatchObject({ status: "done", result: "42" });
   expect([await bench.texts("old"), await bench.texts("q")]).toEqual([["tick"], ["next"]]);
+});
+
+test("a queue that was partitioned at level 5 refuses slots and group limits, and gets its slots back at level 6", async () => {
+  const bench = await atLevelFour();
+  await raiseLevel(bench, JOBS_LEVEL);
+  const inSlot = { job: { slot: "s" } };
+  await bench.sendOne("q", "old", inSlot);
+  await bench.set("q", { partitions: 2 });
+  const reason = "below feature level 6";
+  await expect(bench.sendOne("q", "new", inSlot)).rejects.toThrow(reason);
+  await expect(bench.set("q", { jobs: { groupLimit: { inFlight: 1 } } })).rejects.toThrow(reason);
+  await raiseLevel(bench, UNIFORM_LEVEL);
+  await bench.sendOne("q", "new", inSlot);
+  expect(await bench.texts("q")).toEqual(["new"]);
 });
