@@ -44,6 +44,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/server/src/backup/groups.test.ts",
   "packages/server/src/backup/recover-group.test.ts",
+  "packages/server/src/broker/jobs/schedule-runs.test.ts",
   "packages/server/test/auth/authorization.test.ts",
   // These fill a structure to its limit, or measure its memory.
   "packages/queue/test/fair.test.ts",

@@ -89,7 +89,7 @@ export const QUEUE_FEATURES: Readonly<Record<QueueFeature, FeatureRow>> = {
     noun: "schedules",
     standard: JOBS_LEVEL,
     fifo: JOBS_LEVEL,
-    partitioned: { never: "no single partition owns the queue" },
+    partitioned: UNIFORM_LEVEL,
   },
 };
 

@@ -13,6 +13,7 @@ import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
+import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import { ChainHash } from "./snapshot/chain-hash.ts";
 import { MARK, type Unit, UnitTracker } from "./snapshot/units.ts";
 import { TransferState } from "./transfer/transfer-state.ts";
@@ -126,10 +127,11 @@ export class Core {
   readonly wheel: TimingWheel;
   readonly units: UnitTracker = new UnitTracker();
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
-  readonly catalogue: Catalogue = new Catalogue(this.units);
+  readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   readonly transfers: TransferState = new TransferState();
   readonly jobs: GroupJobs = new GroupJobs();
+  readonly schedules: ScheduleRegistry = new ScheduleRegistry(this, this.jobs.ticks);
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
   purgedPages: QueuePage[] = [];
   readonly addedBodies: BodyCounts = new BodyCounts();
@@ -210,6 +212,7 @@ export class Core {
       if (queue.jobs !== undefined) yield* queue.jobs.units();
     }
     yield* this.catalogue.units();
+    yield* this.schedules.units();
     yield* this.moves.all();
     yield* this.requests.allUnits();
   }

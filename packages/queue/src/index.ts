@@ -188,8 +188,10 @@ export {
   encodeChangeSchedule,
   encodeFireSchedule,
   encodePutSchedule,
+  MISSED_AFTER_MS,
   NEVER,
   type ScheduleDefinition,
+  scheduleNameOf,
 } from "./commands/schedule-commands.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export {
@@ -211,6 +213,7 @@ export type { Attempt } from "./jobs/job.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./jobs/job-events.ts";
 export {
   type JobCounts,
+  NO_JOB_COUNTS,
   RESULT_STATUSES,
   type ResultView,
   type ScheduleView,
@@ -292,6 +295,9 @@ export {
   encodePartitionQueue,
 } from "./partitions/partition-commands.ts";
 export { type DrainWindows, MOVED_SEQUENCE } from "./partitions/sealed.ts";
+export { encodeAdoptSchedules, encodeDropSchedules } from "./schedules/handover-commands.ts";
+export { encodeSettleRuns, encodeStoreRuns, SKIPPED_SEQUENCE } from "./schedules/run-commands.ts";
+export type { RunLane } from "./schedules/schedule-registry.ts";
 export { newerEntry, newerUnit } from "./snapshot/newer-format.ts";
 export {
   hasQueueCounts,

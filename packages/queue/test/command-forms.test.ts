@@ -109,6 +109,10 @@ complete, no follow-ups         26     2e61a57e  6              1           []  
 changeMessage, by sequence      24     05b81ede  6              1           []            5
 fireSchedule, advance           33     5ed650ac  6              1           []            5
 fireSchedule, manual            133    3959c7ea  6              1           [65]          5
+storeRuns                       26     850cf66c  7              1           []            6
+settleRuns                      25     4202315f  7              1           []            3
+adoptSchedules                  15     ae4c05bb  7              1           []            3
+dropSchedules                   13     e9c862f0  7              1           []            3
 claimKey                        32     03d88387  7              1           []            3
 holdGroups                      32     93171efd  7              1           []            3
 `;
@@ -158,6 +162,10 @@ changeMessage     42             job                 yes
 putSchedule       43             job                 yes
 changeSchedule    44             job                 yes
 fireSchedule      45             job                 yes
+storeRuns         none
+settleRuns        57             done                yes
+adoptSchedules    58             done                yes
+dropSchedules     59             done                yes
 claimKey          1              sent                yes
 holdGroups        52             done                yes
 `;

@@ -2,6 +2,7 @@
  * One encoded sample of every form of every command. A form is a variant that differs in its optional fields, and
  * therefore possibly in its entry version. Each name begins with the command's kind.
  */
+
 import { groupId, logIndex } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
 import {
@@ -32,6 +33,7 @@ import {
   syncQueue,
 } from "./group-commands.ts";
 import { deadLettersTo, encodeJobCommand, FIFO_QUEUE, JOB_COMMANDS } from "./job-driver.ts";
+import { adoptSchedules, dropSchedules, settleRuns, storeRuns } from "./schedule-commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 const queue = 1;
@@ -136,6 +138,12 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   }),
   "fireSchedule, advance": encodeJobCommand({ mode: "advance", ...tick }),
   "fireSchedule, manual": encodeJobCommand({ mode: "manual", id: "a", ...tick }),
+  storeRuns: storeRuns([
+    { number: 1, previous: 2, action: "check", options: {}, record: new Uint8Array(0) },
+  ]),
+  settleRuns: settleRuns({ number: 1, result: 2 }),
+  adoptSchedules: adoptSchedules([]),
+  dropSchedules: dropSchedules([]),
   claimKey: keyClaimOf(command({ op: "send", queue, messages }), keyOf("a")).claim,
   holdGroups: encoded((writer) =>
     encodeHoldGroups(writer, {

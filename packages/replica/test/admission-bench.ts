@@ -74,6 +74,7 @@ export class AdmissionBench {
           lastReceiveMs: () => undefined,
         },
         holdCopier: { delays: () => false, watch: (_command, pending) => pending },
+        schedules: { reply: (ticket, _command, reply) => ticket.reply(reply) },
         reconciler: {
           reply: (ticket, _queue, reply) => {
             this.reconciled += 1;

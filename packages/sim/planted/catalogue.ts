@@ -14,6 +14,7 @@ import { QUEUE_BUGS } from "./catalogue/queue.ts";
 import { RARE_BUGS } from "./catalogue/rare.ts";
 import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
 import { REPLICA_BUGS } from "./catalogue/replica.ts";
+import { SCHEDULE_BUGS } from "./catalogue/schedules.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 import { TRANSIT_BUGS } from "./catalogue/transit.ts";
@@ -34,6 +35,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_GROUP_BUGS,
   ...PARTITION_BUGS,
   ...JOB_BUGS,
+  ...SCHEDULE_BUGS,
   ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,
 ];

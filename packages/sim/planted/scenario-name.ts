@@ -34,4 +34,5 @@ export type ScenarioName =
   | "harmless-delays"
   | "overloaded-leader"
   | "old-layout"
+  | "recovered-configuration"
   | "grant-without-replica";

@@ -2,6 +2,7 @@
  * Lists the scripted simulator scenarios by name. Planted bugs are deliberate defects that test whether the simulator
  * detects them. Each scenario drives a cluster into the rare state in which such a bug causes a failure.
  */
+
 import type { Scenario } from "../src/run.ts";
 import type { ScenarioName } from "./scenario-name.ts";
 import { corruptWalMiddle } from "./scenarios/corrupt-wal-middle.ts";
@@ -23,6 +24,7 @@ import { oldLayout } from "./scenarios/old-layout.ts";
 import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
 import { outdatedMetadata } from "./scenarios/outdated-metadata.ts";
+import { recoveredConfiguration } from "./scenarios/recovered-configuration.ts";
 import { corruptEntryReplicated, lateRepairResponse } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
@@ -57,6 +59,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "restored-node": restoredNode,
   "repeated-restores": repeatedRestores,
   "outdated-metadata": outdatedMetadata,
+  "recovered-configuration": recoveredConfiguration,
   "old-layout": oldLayout,
   "cut-link": cutLink,
   "killed-leader": killedLeader,

@@ -256,17 +256,13 @@ describe("job control in the console", () => {
     await depths.getByText("4,321").waitFor({ state: "detached" });
   });
 
-  test("a partitioned queue and a key without the required right get the reason why an action is unavailable", async () => {
-    await api("QueueService/CreateQueue", { queue: "wide", attributes: { partitions: 2 } });
+  test("a key without the required right gets the reason why an action is unavailable", async () => {
     const queue = "guarded";
     await api("QueueService/CreateQueue", { queue });
     const definition = { everyMs: 3_600_000, message: { text: "confidential" } };
     await api("JobService/PutSchedule", { queue, name: "hourly", definition });
     const [id] = await send(queue, { text: "confidential" });
-    const page = await open("/queues/wide/schedules", "viewer");
-    await page.getByText("A partitioned queue cannot have schedules.").waitFor();
-
-    await page.goto(consoleUrl(`/queues/${queue}/schedules`));
+    const page = await open(`/queues/${queue}/schedules`, "viewer");
     await page.getByText("Hidden: your key lacks the receive right.").waitFor();
     await button(page, "Pause").click();
     await page.getByText(`lacks the right manage on queue ${queue}`).first().waitFor();

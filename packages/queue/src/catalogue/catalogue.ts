@@ -118,6 +118,7 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
 /** The catalogue entries, indexed by name and by queue id. */
 export class Catalogue {
   readonly #units: UnitTracker;
+  readonly #removed: ((id: QueueId) => void) | undefined;
   readonly #byId = new Map<number, CatalogueRecord>();
   readonly #byName = new Map<string, CatalogueRecord>();
   /** Sorted by UTF-16 code unit, which equals UTF-8 byte order for ASCII names. */
@@ -127,7 +128,9 @@ export class Catalogue {
   readonly remotes: RemoteIndex = new RemoteIndex();
   nextQueueId = 1;
 
-  constructor(units: UnitTracker) {
+  /** `removed` is called for each entry that is removed. */
+  constructor(units: UnitTracker, removed?: (id: QueueId) => void) {
+    this.#removed = removed;
     this.#units = units;
   }
 
@@ -217,6 +220,7 @@ export class Catalogue {
     this.#names.splice(index, 1);
     this.remotes.remove(record);
     this.#units.remove(record);
+    this.#removed?.(record.queueId);
   }
 
   /**

@@ -1,6 +1,8 @@
 /** Describes where each command that stores messages has their body records. */
+
 import type { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
+import { readStoreRuns } from "../schedules/run-commands.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { readComplete, readSendJobs } from "./job-commands.ts";
 import { readFireSchedule } from "./schedule-commands.ts";
@@ -48,6 +50,12 @@ export const TICK_BODIES: CommandBodies = {
     const { mode, offset } = readFireSchedule(reader);
     return mode === "advance" ? [] : [offset];
   },
+};
+
+/** The bodies of the runs that a `storeRuns` offers with their messages. */
+export const RUN_BODIES: CommandBodies = {
+  areOptional: true,
+  locate: (reader) => readStoreRuns(reader).flatMap(({ message }) => message?.offset ?? []),
 };
 
 /** Describes a list of messages in which `prefixBytes` of other fields precede each record. */

@@ -6,11 +6,14 @@
  * functions that apply the commands are listed in operations/dispatch.ts, so that codecs do not import the state
  * machine.
  */
+
 import type { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
-import { GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL } from "../limits.ts";
+import { GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
+import { readAdoptSchedules, readDropSchedules } from "../schedules/handover-commands.ts";
+import { readSettleRuns, readStoreRuns } from "../schedules/run-commands.ts";
 import type { CommandKind } from "./command.ts";
 import {
   DELIVERED_BODIES,
@@ -18,6 +21,7 @@ import {
   FOLLOW_UP_BODIES,
   GROUPED_BODIES,
   JOB_BODIES,
+  RUN_BODIES,
   SEND_BODIES,
   TICK_BODIES,
 } from "./command-bodies.ts";
@@ -380,6 +384,39 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: TICK_BODIES,
     replay: "job",
     ...RAISES_TO_JOBS,
+  },
+
+  // The schedule registry
+  storeRuns: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readStoreRuns(reader).length,
+    bodies: RUN_BODIES,
+    replay: "none",
+    // Group 0 has runs only at level 6, and the receiving group raises its own level to match.
+    admittedEarly: [{ version: 7, fromLevel: GROUPS_LEVEL, groups: "data" }],
+    raisesLevel: UNIFORM_LEVEL,
+  },
+  settleRuns: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readSettleRuns(reader).length,
+    bodies: "none",
+    replay: "done",
+  },
+  adoptSchedules: {
+    version: 7,
+    target: "group",
+    walk: (reader) => Math.max(1, readAdoptSchedules(reader).schedules.length),
+    bodies: "none",
+    replay: "done",
+  },
+  dropSchedules: {
+    version: 7,
+    target: "group",
+    walk: (reader) => Math.max(1, readDropSchedules(reader).length),
+    bodies: "none",
+    replay: "done",
   },
 };
 

@@ -62,6 +62,11 @@ export const COMMAND = {
   fireSchedule: 45,
   holdGroups: 52,
   claimKey: 53,
+  // The commands of the schedule registry need feature level 6.
+  storeRuns: 56,
+  settleRuns: 57,
+  adoptSchedules: 58,
+  dropSchedules: 59,
 } as const;
 
 /** The name of a command. */

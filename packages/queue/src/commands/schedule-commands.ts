@@ -10,7 +10,7 @@
 import { ByteReader, type ByteWriter, type Crc32, encodeUtf8, must, wallTime } from "@kqueuey/base";
 import { SCHEDULE_BYTES_MAX, SCHEDULE_NAME_LENGTH_MAX } from "../limits.ts";
 import { encodeBodyRecord, readBodyRecord, walkBodyRecord } from "./body-record.ts";
-import { COMMAND, type QueueCommand } from "./command.ts";
+import { COMMAND, COMMAND_HEADER_BYTES, type QueueCommand, requestIdBytes } from "./command.ts";
 import { begin, end } from "./command-encoders.ts";
 import { decodeFlag } from "./job-attributes.ts";
 import type { JobMessage } from "./job-commands.ts";
@@ -24,6 +24,8 @@ const MODES = ["advance", "send", "manual"] as const;
 /** A tick adds two attributes, and a body record has at most 64. */
 const ATTRIBUTES_MAX = 62;
 
+/** A tick that is at least this late counts as missed. */
+export const MISSED_AFTER_MS = 60_000;
 /** The next tick of a schedule that will never run again. */
 export const NEVER: number = 2 ** 48 - 1;
 
@@ -66,6 +68,12 @@ export interface Tick {
   readonly tickMs: number;
   /** Later than `tickMs`, or `NEVER`. Ignored for "manual". */
   readonly nextMs: number;
+}
+
+/** A step, and the location of its body record. */
+export interface LocatedTick extends Tick {
+  readonly offset: number;
+  readonly length: number;
 }
 
 /** The arguments of `encodeFireSchedule`. */
@@ -178,9 +186,7 @@ export function encodeFireSchedule(
 }
 
 /** Reads the fields of a `fireSchedule`, and locates its body record. The length is 0 if there is none. */
-export function readFireSchedule(
-  reader: ByteReader,
-): Tick & { readonly offset: number; readonly length: number } {
+export function readFireSchedule(reader: ByteReader): LocatedTick {
   const name = decodeScheduleName(reader);
   const mode = decodeChoice(reader, MODES);
   const [version, tickMs, nextMs] = [reader.u48(), reader.u48(), reader.u48()];
@@ -195,4 +201,15 @@ export function decodeScheduleName(reader: ByteReader): string {
   const name = reader.text();
   if (name === "" || name.length > SCHEDULE_NAME_LENGTH_MAX) reader.fail();
   return name;
+}
+
+/** Returns the name of the schedule that a valid `putSchedule`, `changeSchedule` or `fireSchedule` addresses. */
+export function scheduleNameOf(command: Uint8Array): string {
+  const reader = new ByteReader(
+    command,
+    COMMAND_HEADER_BYTES + (requestIdBytes(command)?.length ?? 1),
+  );
+  // The queue id precedes the name.
+  reader.u48();
+  return reader.text();
 }

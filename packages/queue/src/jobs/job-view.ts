@@ -1,13 +1,17 @@
 /** The read-only views of job control: counts, results and schedules. */
+
 import { toHex } from "@kqueuey/base";
 import { hasLimits } from "../commands/job-attributes.ts";
 import { definitionOf, type ScheduleDefinition } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { findById, ownSequence } from "../operations/explain-view.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
+import { RegistryView } from "../schedules/registry-view.ts";
+import type { ScheduleSet } from "../schedules/schedule-registry.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
 import { firstSequenceOf, takesReturnedMessages } from "./job-index.ts";
@@ -48,7 +52,7 @@ export interface JobCounts {
 }
 
 /** A schedule and its progress. */
-export interface ScheduleView extends ScheduleProgress {
+export interface ScheduleView extends Omit<ScheduleProgress, "lastPartition"> {
   readonly queueId: QueueId;
   readonly name: string;
   /** The encoded definition, which `definitionOf` decodes. The caller must not change it. */
@@ -70,14 +74,26 @@ const UNKNOWN: ResultView = {
   progress: "",
   failure: "",
 };
+/** The counts of a queue that uses no job feature. */
+export const NO_JOB_COUNTS: JobCounts = {
+  availableHigh: 0,
+  availableLow: 0,
+  limitedGroups: 0,
+  blockedGroups: 0,
+  schedules: 0,
+  slots: 0,
+  results: 0,
+};
 const NONE_ENDED: readonly EndedMessage[] = [];
 
 /** The job control state of one state machine. */
 export class JobsView {
+  readonly registry: RegistryView;
   readonly #core: Core;
 
   constructor(core: Core) {
     this.#core = core;
+    this.registry = new RegistryView(core);
   }
 
   /** Whether a limit may keep a new message of the queue from being leased at once. */
@@ -93,10 +109,11 @@ export class JobsView {
     return queue !== undefined && isNearLimit(this.#core, queue);
   }
 
-  /** Returns the counts of a queue, or undefined if it does not exist. */
+  /** Returns the counts that this group has for a queue, or undefined if it has neither the queue nor its schedules. */
   counts(queueId: QueueId): JobCounts | undefined {
     const queue = this.#core.queues.get(queueId);
-    if (queue === undefined) return undefined;
+    const schedules = this.#schedulesOf(queueId)?.schedules.size ?? 0;
+    if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
     const { fair, fifo, jobs } = queue;
     const limitedGroups = fair?.parked.size ?? parkedFifoGroups(queue);
     return {
@@ -104,7 +121,7 @@ export class JobsView {
       availableLow: fair?.readyWith("low") ?? 0,
       limitedGroups,
       blockedGroups: fifo ? fifo.groups.count - fifo.groups.inRound - limitedGroups : 0,
-      schedules: jobs?.schedules.size ?? 0,
+      schedules,
       slots: jobs?.slots.size ?? 0,
       results: jobs?.results.size ?? 0,
     };
@@ -151,18 +168,30 @@ export class JobsView {
     return ended;
   }
 
+  /** Whether the queue exists, and this is the group that stores its schedules. */
+  ownsSchedules(queueId: QueueId): boolean {
+    const { level, queues, catalogue } = this.#core;
+    return level < UNIFORM_LEVEL
+      ? queues.has(queueId)
+      : catalogue.byId(queueId)?.state === "active";
+  }
+
+  #schedulesOf(queueId: QueueId): ScheduleSet | undefined {
+    const { level, queues, schedules } = this.#core;
+    return level < UNIFORM_LEVEL ? queues.get(queueId)?.jobs : schedules.queues.get(queueId);
+  }
+
   schedule(queueId: QueueId, name: string): ScheduleView | undefined {
-    const record = this.#core.queues.get(queueId)?.jobs?.schedules.get(name);
+    const record = this.#schedulesOf(queueId)?.schedules.get(name);
     return record && viewSchedule(queueId, record);
   }
 
   /** Lists schedules by name. Returns undefined if the queue does not exist. */
   schedules(queueId: QueueId, { after, limit }: SchedulePage): readonly ScheduleView[] | undefined {
-    const queue = this.#core.queues.get(queueId);
-    if (queue === undefined) return undefined;
+    if (!this.ownsSchedules(queueId)) return undefined;
     let page: ScheduleRecord[] = [];
     let last: string | undefined;
-    for (const record of queue.jobs?.schedules.values() ?? []) {
+    for (const record of this.#schedulesOf(queueId)?.schedules.values() ?? []) {
       if (record.key <= after || (last !== undefined && record.key > last)) continue;
       if (page.push(record) < 2 * limit) continue;
       page = firstByName(page, limit);
@@ -178,12 +207,13 @@ export class JobsView {
 
   /** Returns up to `limit` schedules that have not been planned or whose next tick is due, earliest first. */
   dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
-    const { jobs, queues } = this.#core;
+    const { jobs, level, queueOrder, schedules } = this.#core;
     if (wallMs < jobs.ticks.dueAt) return [];
     let due: { readonly id: QueueId; readonly record: ScheduleRecord }[] = [];
     let until = wallMs;
     jobs.ticks.dueAt = Number.POSITIVE_INFINITY;
-    for (const { id, jobs: own } of queues.values()) {
+    for (const id of level < UNIFORM_LEVEL ? queueOrder : schedules.queues.keys()) {
+      const own = this.#schedulesOf(id);
       if (own === undefined) continue;
       jobs.ticks.dueAt = Math.min(jobs.ticks.dueAt, own.ticks.dueAt);
       if (own.ticks.dueAt > until) continue;

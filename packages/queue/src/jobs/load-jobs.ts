@@ -1,6 +1,8 @@
 /** Rebuilds the job control state of a queue from a checkpoint. */
+
 import { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import type { QueueId } from "../ids.ts";
 import { hasReadyHead } from "../order/fifo.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
 import { restoreParkedGroup, wakeAtNextToken } from "./delivery-limits.ts";
@@ -14,7 +16,12 @@ export function loadRecordUnit(
 ): boolean {
   const reader = new ByteReader(bytes, 1);
   const content = reader.u8();
-  const queue = queues.get(reader.u48());
+  const id = reader.u48() as QueueId;
+  if (core.schedules.owns(content))
+    return (
+      core.catalogue.byId(id) !== undefined && core.schedules.load(id, number, content, reader)
+    );
+  const queue = queues.get(id);
   return queue !== undefined && jobsOf(core, queue).load(number, content, reader);
 }
 

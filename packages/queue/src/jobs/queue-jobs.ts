@@ -1,8 +1,10 @@
 /** The job control state of one queue, which exists only once the queue uses a job feature. */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { decodeFlag, type GroupOverride, type Limit } from "../commands/job-attributes.ts";
 import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
+import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
 import type { Unit } from "../snapshot/units.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import { type ByteTotal, RecordTable } from "./record-table.ts";
@@ -19,7 +21,7 @@ import {
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timer-heap.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
-const TABLE = { buckets: 4, results: 5, schedules: 6 } as const;
+const TABLE = { buckets: 4, results: 5, schedules: 6, runDecisions: 14 } as const;
 
 /** A message whose result may have changed. Sequence number 0 stands for all messages of the queue. */
 export interface EndedMessage {
@@ -58,6 +60,9 @@ export class QueueJobs {
   readonly bucketTimers: TimerHeap<GroupBucket>;
   readonly results: RecordTable<ResultKey, ResultRecord>;
   readonly resultTimers: TimerHeap<ResultRecord>;
+  /** The results of the latest runs that group 0 has offered. See schedules/store-runs.ts. */
+  readonly runDecisions: RecordTable<number, RunDecision>;
+  /** The schedules of feature level 5. At level 6, they move to the registry in group 0. */
   readonly schedules: RecordTable<string, ScheduleRecord>;
   /** The schedules that are not paused, by next tick. */
   readonly ticks: TimerHeap<ScheduleRecord>;
@@ -76,6 +81,11 @@ export class QueueJobs {
     this.buckets = new RecordTable(deps, { content: TABLE.buckets, queueId }, { bytes: 0 });
     this.results = new RecordTable(deps, { content: TABLE.results, queueId }, results);
     this.schedules = new RecordTable(deps, { content: TABLE.schedules, queueId }, schedules);
+    this.runDecisions = new RecordTable(
+      deps,
+      { content: TABLE.runDecisions, queueId },
+      { bytes: 0 },
+    );
     this.bucketTimers = new TimerHeap<GroupBucket>(timers, hasLowerKey);
     this.resultTimers = new TimerHeap<ResultRecord>(timers, hasLowerKey);
     this.expiries = new TimerHeap<NumberedTimer>(timers, hasLowerKey);
@@ -91,7 +101,7 @@ export class QueueJobs {
 
   /** The estimated memory of the tables. */
   get bytes(): number {
-    return this.buckets.bytes + this.results.bytes + this.schedules.bytes;
+    return this.buckets.bytes + this.results.bytes + this.schedules.bytes + this.runDecisions.bytes;
   }
 
   /** Whether the queue's checkpoint unit has anything to store for this state. */
@@ -117,6 +127,7 @@ export class QueueJobs {
     yield* this.buckets.units();
     yield* this.results.units();
     yield* this.schedules.units();
+    yield* this.runDecisions.units();
   }
 
   /** Removes the checkpoint units of a deleted queue. */
@@ -124,6 +135,7 @@ export class QueueJobs {
     this.buckets.drop();
     this.results.drop();
     this.schedules.drop();
+    this.runDecisions.drop();
   }
 
   /** Appends the fields that belong to the queue's checkpoint unit. */
@@ -145,6 +157,8 @@ export class QueueJobs {
   load(number: number, content: number, reader: ByteReader): boolean {
     if (content === TABLE.buckets) return this.buckets.load(number, reader, decodeGroupBucket);
     if (content === TABLE.results) return this.results.load(number, reader, decodeResultRecord);
+    if (content === TABLE.runDecisions)
+      return this.runDecisions.load(number, reader, decodeRunDecision);
     return content === TABLE.schedules && this.schedules.load(number, reader, decodeScheduleRecord);
   }
 

@@ -128,13 +128,17 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
   }
 
   /** Loads the records of a chunk. Chunks must be loaded in the order of their numbers. Returns false if malformed. */
-  load(number: number, reader: ByteReader, decode: (reader: ByteReader) => Item): boolean {
+  load(
+    number: number,
+    reader: ByteReader,
+    decode: (reader: ByteReader) => Item | undefined,
+  ): boolean {
     const chunk = new RecordChunk(number, this.#id);
     chunk.saved = true;
     this.#chunks.push(chunk);
     do {
       const record = decode(reader);
-      if (!reader.ok || this.#records.has(record.key)) return false;
+      if (!reader.ok || record === undefined || this.#records.has(record.key)) return false;
       this.#insert(chunk, record);
     } while (reader.remaining > 0);
     return true;

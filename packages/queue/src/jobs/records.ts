@@ -1,6 +1,5 @@
 /** The records that job control keeps in a queue's tables: the buckets of message groups, results and schedules. */
 import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
-import { decodeFlag } from "../commands/job-attributes.ts";
 import { decodeChoice } from "../commands/message-options.ts";
 import { decodeScheduleDefinition, decodeScheduleName } from "../commands/schedule-commands.ts";
 import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
@@ -136,7 +135,13 @@ export interface ScheduleProgress {
   readonly lastTickMs: number;
   /** The sequence number of the last message, or 0. */
   readonly lastSequence: number;
+  /** The queue or partition that stored the last message. Only the registry in group 0 records it. */
+  readonly lastPartition?: number;
 }
+
+/** The flags of a stored schedule. */
+const IS_PAUSED = 1;
+const HAS_PARTITION = 2;
 
 /** A schedule, whose `key` is its name. */
 export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
@@ -159,23 +164,29 @@ export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
     writer.text(this.key);
     writer.blob(this.definition);
     writer.u48(progress.version);
-    writer.u8(Number(progress.isPaused));
+    const { isPaused, lastPartition } = progress;
+    writer.u8((isPaused ? IS_PAUSED : 0) | (lastPartition === undefined ? 0 : HAS_PARTITION));
     writer.u48(progress.fromMs);
     writer.u48(progress.nextTickMs);
     writer.u48(progress.lastTickMs);
     writer.u48(progress.lastSequence);
+    if (lastPartition !== undefined) writer.u48(lastPartition);
   }
 }
 
 /** Reads a `ScheduleRecord`. */
 export function decodeScheduleRecord(reader: ByteReader): ScheduleRecord {
-  const record = new ScheduleRecord(decodeScheduleName(reader), reader.blob(), {
-    version: reader.u48(),
-    isPaused: decodeFlag(reader),
+  const [name, definition] = [decodeScheduleName(reader), reader.blob()];
+  const [version, flags] = [reader.u48(), reader.u8()];
+  if (flags > (IS_PAUSED | HAS_PARTITION)) reader.fail();
+  const record = new ScheduleRecord(name, definition, {
+    version,
+    isPaused: (flags & IS_PAUSED) !== 0,
     fromMs: reader.u48(),
     nextTickMs: reader.u48(),
     lastTickMs: reader.u48(),
     lastSequence: reader.u48(),
+    ...((flags & HAS_PARTITION) !== 0 && { lastPartition: reader.u48() }),
   });
   if (decodeScheduleDefinition(record.definition) === undefined) reader.fail();
   return record;

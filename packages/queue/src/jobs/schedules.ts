@@ -1,25 +1,30 @@
 /**
  * Applies the commands of schedules. Calendars need a wall clock and time zone data, which differ between nodes, so the
- * leader computes the ticks. The state machine accepts a tick only if it is the stored next one, and stores its message
- * in the same step. A tick is therefore neither lost nor repeated in a failover.
+ * leader computes the ticks. The state machine accepts a tick only if it is the stored next one, so a tick is neither
+ * lost nor repeated in a failover.
+ *
+ * From feature level 6, the schedules are in the registry of group 0, and a tick starts a run (see ../schedules). At
+ * level 5, they are stored with their queue, and a tick stores its message in the same step.
  */
 import { equalBytes } from "@kqueuey/base";
 import type { JobResult } from "../commands/outcome.ts";
 import {
   definitionOf,
+  type LocatedTick,
   readChangeSchedule,
   readFireSchedule,
   readPutSchedule,
 } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
-import { sequence } from "../ids.ts";
-import { SCHEDULES_BYTES_MAX, SCHEDULES_MAX } from "../limits.ts";
+import { type QueueId, sequence } from "../ids.ts";
+import { SCHEDULES_BYTES_MAX, SCHEDULES_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../operations/call.ts";
-import { STATE } from "../pages/page.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
+import { awaitsHandover } from "../schedules/handover.ts";
+import { joinPendingRun, startRun } from "../schedules/runs.ts";
+import { resetTimer, type ScheduleSet } from "../schedules/schedule-registry.ts";
+import { holdsMessage } from "../schedules/store-runs.ts";
 import { countEvent } from "./job-events.ts";
-import { locate } from "./job-index.ts";
-import type { QueueJobs } from "./queue-jobs.ts";
 import { type ScheduleProgress, ScheduleRecord } from "./records.ts";
 import {
   exceedsHardLimits,
@@ -37,34 +42,67 @@ const NEW: ScheduleProgress = {
   lastSequence: 0,
 };
 
+/** Where the schedules of a command's queue are stored. */
+interface Owner {
+  /** The queue if it stores them itself, and undefined if the registry does. */
+  readonly queue: QueueState | undefined;
+  /** Undefined if the queue has never had one. */
+  readonly set: ScheduleSet | undefined;
+}
+
+/** Returns undefined, having rejected the command, if this group cannot change the queue's schedules. */
+function ownerOf(core: Core, call: Call): Owner | undefined {
+  if (core.level < UNIFORM_LEVEL) {
+    const queue = queueOf(core, call);
+    return queue && { queue, set: queue.jobs };
+  }
+  const id = call.queueId as QueueId;
+  const set = core.schedules.queues.get(id);
+  // A due tick is always accepted, because the leader would otherwise keep proposing it ahead of all others.
+  const isTick = call.kind === "fireSchedule" && readFireSchedule(call.reader()).mode !== "manual";
+  if (core.group !== 0 || (!isTick && awaitsHandover(core, id))) reject(core, call, "wrong-state");
+  else if (isTick || core.catalogue.byId(id)?.state === "active") return { queue: undefined, set };
+  else reject(core, call, "queue-not-found");
+  return undefined;
+}
+
 /** Applies `putSchedule`. */
 export function applyPutSchedule(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
+  const owner = ownerOf(core, call);
+  if (owner === undefined) return;
+  const { queue } = owner;
   const { name, onlyIfMissing, definition } = readPutSchedule(call.reader());
-  const jobs = jobsOf(core, queue);
-  const known = jobs.schedules.get(name);
+  const set = queue ? jobsOf(core, queue) : core.schedules.of(call.queueId as QueueId);
+  const known = set.schedules.get(name);
   if (known !== undefined && (onlyIfMissing || equalBytes(known.definition, definition))) {
     finishJob(core, call, "unchanged");
     return;
   }
-  if (queue.partition !== undefined) {
+  if (queue?.partition !== undefined) {
     reject(core, call, "moved");
     return;
   }
   const keepsTick = known !== undefined && hasSameTiming(known.definition, definition);
   const before = known?.progress ?? NEW;
-  const progress = keepsTick ? { ...before, version: call.index } : restarted(core, before);
+  const progress = keepsTick ? { ...before, version: call.index } : restarted(core, set, name);
   const record = new ScheduleRecord(name, definition, progress);
-  const bytes = core.jobs.schedules.bytes + record.bytes - (known?.bytes ?? 0);
-  if (bytes > SCHEDULES_BYTES_MAX || (!known && jobs.schedules.size >= SCHEDULES_MAX)) {
+  const growth = record.bytes - (known?.bytes ?? 0);
+  if (exceedsSize(core, growth) || (!known && set.schedules.size >= SCHEDULES_MAX)) {
     reject(core, call, "limit-reached");
     return;
   }
-  if (known !== undefined) remove(jobs, known);
-  jobs.schedules.add(record);
-  update(jobs, record, progress);
+  if (known !== undefined) remove(set, known);
+  set.schedules.add(record);
+  update(set, record, progress);
   finishJob(core, call, known === undefined ? "created" : "updated");
+}
+
+/** The registry has room for what the groups that have queues could store themselves at feature level 5. */
+function exceedsSize({ level, jobs, schedules, catalogue }: Core, growth: number): boolean {
+  if (level < UNIFORM_LEVEL) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
+  // A pending run can outlive its schedule.
+  const bytes = Math.max(schedules.scheduleTotal.bytes, schedules.runTotal.bytes) + growth;
+  return growth > 0 && bytes > SCHEDULES_BYTES_MAX * Math.max(1, catalogue.remotes.counts.size);
 }
 
 function hasSameTiming(one: Uint8Array, other: Uint8Array): boolean {
@@ -73,55 +111,67 @@ function hasSameTiming(one: Uint8Array, other: Uint8Array): boolean {
 }
 
 /** Asks the leader to plan the next tick. If its clock is behind, it must still not repeat the last tick. */
-function restarted(core: Core, progress: ScheduleProgress): ScheduleProgress {
-  const fromMs = Math.max(core.wall, progress.lastTickMs);
+function restarted(core: Core, set: ScheduleSet, name: string): ScheduleProgress {
+  const progress = set.schedules.get(name)?.progress ?? NEW;
+  const fromMs = Math.max(core.wall, progress.lastTickMs, set.pendingTicks?.get(name)?.tickMs ?? 0);
   return { ...progress, version: core.appliedIndex, fromMs, nextTickMs: 0 };
 }
 
-function update(jobs: QueueJobs, record: ScheduleRecord, progress: ScheduleProgress): void {
-  jobs.schedules.touch(record);
+function update(set: ScheduleSet, record: ScheduleRecord, progress: ScheduleProgress): void {
+  set.schedules.touch(record);
   record.progress = progress;
-  if (progress.isPaused) jobs.ticks.remove(record);
-  else jobs.ticks.set(record, progress.nextTickMs);
+  resetTimer(set, record);
 }
 
-function remove(jobs: QueueJobs, record: ScheduleRecord): void {
-  jobs.ticks.remove(record);
-  jobs.schedules.remove(record);
+function remove(set: ScheduleSet, record: ScheduleRecord): void {
+  set.ticks.remove(record);
+  set.schedules.remove(record);
 }
 
 /** Applies `changeSchedule`. */
 export function applyChangeSchedule(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
+  const owner = ownerOf(core, call);
+  if (owner === undefined) return;
+  const { set } = owner;
   const { name, action } = readChangeSchedule(call.reader());
-  const record = queue.jobs?.schedules.get(name);
+  const record = set?.schedules.get(name);
   const isPaused = action === "pause";
   let result: JobResult = "updated";
-  if (record === undefined) result = "gone";
-  else if (action === "delete") remove(jobsOf(core, queue), record);
+  if (set === undefined || record === undefined) result = "gone";
+  else if (action === "delete") remove(set, record);
   else if (record.progress.isPaused === isPaused) result = "unchanged";
-  else update(jobsOf(core, queue), record, { ...restarted(core, record.progress), isPaused });
+  else update(set, record, { ...restarted(core, set, name), isPaused });
   finishJob(core, call, result);
 }
 
 /** Applies `fireSchedule`. */
 export function applyFireSchedule(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
+  const owner = ownerOf(core, call);
+  if (owner === undefined || joinPendingRun(core, call)) return;
+  const { queue, set } = owner;
   const tick = readFireSchedule(call.reader());
-  const record = queue.jobs?.schedules.get(tick.name);
+  const record = set?.schedules.get(tick.name);
   if (record === undefined) {
     finishJob(core, call, "gone");
     return;
   }
   const { progress } = record;
-  const isManual = tick.mode === "manual";
-  const isNext = !progress.isPaused && tick.tickMs === progress.nextTickMs;
-  if (tick.version !== progress.version || !(isManual || isNext)) {
+  const isWaiting = progress.isPaused || set?.pendingTicks?.has(tick.name) === true;
+  const isNext = !isWaiting && tick.tickMs === progress.nextTickMs;
+  if (tick.version !== progress.version || !(tick.mode === "manual" || isNext))
     reject(core, call, "not-as-expected");
-    return;
-  }
+  else if (queue === undefined) startRun(core, call, record, tick);
+  else fireLocally(core, call, queue, { record, tick });
+}
+
+function fireLocally(
+  core: Core,
+  call: Call,
+  queue: QueueState,
+  { record, tick }: { readonly record: ScheduleRecord; readonly tick: LocatedTick },
+): void {
+  const { progress } = record;
+  const isManual = tick.mode === "manual";
   const { overlap, message: options } = definitionOf(record.definition);
   const message: NewMessage = { options, offset: tick.offset, length: tick.length };
   const isFull = exceedsHardLimits(queue, [message]) || exceedsLength(core, queue, [message]);
@@ -132,7 +182,7 @@ export function applyFireSchedule(core: Core, call: Call): void {
   const jobs = jobsOf(core, queue);
   const advanced = isManual ? progress : { ...progress, nextTickMs: tick.nextMs };
   core.chain.number(advanced.nextTickMs);
-  const overlaps = !isManual && overlap === "skip" && holds(queue, progress.lastSequence);
+  const overlaps = !isManual && overlap === "skip" && holdsMessage(queue, progress.lastSequence);
   if (tick.mode === "advance" || isFull || overlaps) {
     if (tick.tickMs > 0) countEvent(queue, "tickSkipped");
     update(jobs, record, advanced);
@@ -145,10 +195,4 @@ export function applyFireSchedule(core: Core, call: Call): void {
   const lastTickMs = isManual ? progress.lastTickMs : tick.tickMs;
   update(jobs, record, { ...advanced, lastTickMs, lastSequence });
   finishJob(core, call, "sent", [{ queueId: queue.id, sequence: sequence(lastSequence) }]);
-}
-
-function holds(queue: QueueState, number: number): boolean {
-  const found = locate(queue, number);
-  const state = found?.page.state(found.slot) ?? STATE.dead;
-  return state !== STATE.dead && state !== STATE.outbox;
 }

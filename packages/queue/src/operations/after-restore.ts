@@ -8,10 +8,12 @@
  * clock, and advance faster with it than a queue can use them. The nodes are restored at different times, and the
  * timestamp of the first entry is the only time that they all agree on.
  */
+
 import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import { findSetting, SETTING_TEXT } from "../catalogue/settings-view.ts";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/state-transitions.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
@@ -51,10 +53,12 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
   core.restoreCompletedIndex = core.appliedIndex;
 }
 
-/** Advances the queue ids, fencing tokens and sequence numbers past all that were issued before `wallMs`. */
+/** Advances the queue ids, run numbers, fencing tokens and sequence numbers past all that were issued before `wallMs`. */
 export function advanceCounters(core: Core, wallMs: number): void {
   const times = { backupMs: core.wall, nowMs: usableWallMs(wallMs), offset: 0 };
   core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
+  if (core.group === 0 && core.level >= UNIFORM_LEVEL)
+    core.schedules.nextRun = advanced(core.schedules.nextRun, SEQUENCES, times);
   for (const queue of core.queues.values()) {
     core.touch(queue);
     closeTail(core, queue);

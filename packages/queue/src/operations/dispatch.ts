@@ -1,4 +1,5 @@
 /** Routes each command kind to the function that applies it. */
+
 import type { CommandKind } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import { applyChangeMessage } from "../jobs/change-message.ts";
@@ -11,6 +12,9 @@ import { applyAdvancePartition, applyPartitionQueue } from "../partitions/genera
 import { applyHoldGroups } from "../partitions/group-holds.ts";
 import { applyClaimKey } from "../partitions/key-claim.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
+import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.ts";
+import { applySettleRuns } from "../schedules/runs.ts";
+import { applyStoreRuns } from "../schedules/store-runs.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
@@ -83,6 +87,10 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   putSchedule: applyPutSchedule,
   changeSchedule: applyChangeSchedule,
   fireSchedule: applyFireSchedule,
+  storeRuns: applyStoreRuns,
+  settleRuns: applySettleRuns,
+  adoptSchedules: applyAdoptSchedules,
+  dropSchedules: applyDropSchedules,
 };
 
 /** Executes the validated command at which `call` is positioned. */

@@ -33,6 +33,7 @@ import { needsDivisionByGroup, newGeneration } from "../partitions/new-generatio
 import { readCandidates, readPartitionCount } from "../partitions/partition-commands.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
 import { jobsOf, QueueState } from "../queue.ts";
+import { beginHandover } from "../schedules/handover.ts";
 import { keepSurvivors, purgeLanes } from "../transfer/purge-survivors.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 
@@ -404,6 +405,7 @@ export function applyInit(core: Core, call: Call): void {
 export function applyRaiseLevel(core: Core, call: Call): void {
   const level = call.u8();
   const changed = level > core.level;
+  beginHandover(core, level);
   raiseLevel(core, level);
   hashQueueCommand(core, call, level);
   finish(call, changed);

@@ -3,9 +3,12 @@
  *
  *     u32 layout version, or 0 · [u32 length · layout] · u48 created below
  *     transfers (see transfer/transfer-state.ts)
+ *     in group 0 from feature level 6: u48 next run · u16 count · u16 for each group that may still have schedules
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 
 /** Appends the fields. */
 export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
@@ -17,6 +20,7 @@ export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
   }
   writer.u48(createdBelow);
   transfers.encode(writer);
+  if (hasRegistry(core)) core.schedules.encodeHeader(writer);
 }
 
 /** Reads the fields into `core`. Malformed fields fail the reader. */
@@ -25,4 +29,9 @@ export function decodeGroupsHeader(reader: ByteReader, core: Core): void {
   if (version > 0) core.layout = { version, bytes: reader.raw(reader.u32()).slice() };
   core.createdBelow = reader.u48();
   core.transfers.decode(reader);
+  if (hasRegistry(core)) core.schedules.decodeHeader(reader);
+}
+
+function hasRegistry({ group, level }: Core): boolean {
+  return group === 0 && level >= UNIFORM_LEVEL;
 }

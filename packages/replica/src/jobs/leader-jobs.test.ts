@@ -1,12 +1,16 @@
 /** Tests job control in a running cluster: feature levels, failover, long polls for results, holds and full disks. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import {
+  DEFAULT_ATTRIBUTES,
+  encodeConfirmQueue,
   encodeDeleteQueue,
   encodePurgeQueue,
+  encodeReserveQueue,
   holdCommand,
   LEVEL_MAX,
   NO_REQUEST_ID,
   type QueueMachine,
+  queueId,
 } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
@@ -36,6 +40,7 @@ import { LOOKUP_EVERY_MS } from "./result-waits.ts";
 
 const KEPT = jobOf("job", { keepResultMs: 60_000 });
 const TARGET = { requestId: NO_REQUEST_ID, queueId: QUEUE };
+const REPORTS = queueId(1);
 const WAIT_MS = 20_000;
 
 function commandOf(command: Uint8Array): EngineRequest {
@@ -44,6 +49,18 @@ function commandOf(command: Uint8Array): EngineRequest {
 
 function machineOf({ engine }: EngineNode): QueueMachine {
   return must(engine.replica(GROUP), "a replica").machine;
+}
+
+/** Creates the first queue of the catalogue, and its schedule `report`. */
+function scheduledQueue(everyMs: number): readonly (EngineRequest | Uint8Array)[] {
+  const [requestId, name] = [NO_REQUEST_ID, "reports"];
+  const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+  return [
+    encoded(encodeReserveQueue, { requestId, name, group: GROUP, ...settings }),
+    createOf(REPORTS, name),
+    encoded(encodeConfirmQueue, { requestId, queueId: REPORTS }),
+    putScheduleOf(REPORTS, "report", { everyMs }),
+  ];
 }
 
 /** A cluster at the newest level, whose calls go through a follower and therefore through the wire formats. */
@@ -137,9 +154,9 @@ describe("schedules in a cluster", () => {
     (holders) => {
       const jobs = new JobCluster();
       const { cluster, leader, follower } = jobs;
-      jobs.call(putScheduleOf(QUEUE, "report", { everyMs: 2_000 }));
-      jobs.until(5_000, () => machineOf(follower).available(QUEUE) === 1);
-      const { fromMs = 0 } = machineOf(leader).jobs.schedule(QUEUE, "report") ?? {};
+      for (const request of scheduledQueue(2_000)) jobs.call(request);
+      jobs.until(5_000, () => machineOf(follower).available(REPORTS) === 1);
+      const { fromMs = 0 } = machineOf(leader).jobs.schedule(REPORTS, "report") ?? {};
       jobs.until(5_000, () => cluster.wall >= fromMs + 3_980);
       const { raft } = must(leader.engine.replica(GROUP), "a replica");
       const before = raft.lastIndex;
@@ -147,16 +164,16 @@ describe("schedules in a cluster", () => {
         to !== leader && (from !== leader || (holders === "one follower" && to === follower));
       jobs.until(100, () => cluster.wall >= fromMs + 4_020);
       expect(raft.lastIndex).toBeGreaterThan(before);
-      expect(machineOf(leader).available(QUEUE)).toBe(1);
+      expect(machineOf(leader).available(REPORTS)).toBe(1);
       cluster.kill(leader);
       cluster.delivers = () => true;
       jobs.until(20_000, () => cluster.wall >= fromMs + 11_000);
-      const ticks = textsOf(jobs.call(receiveOf(QUEUE)), "kqueuey.tick");
+      const ticks = textsOf(jobs.call(receiveOf(REPORTS)), "kqueuey.tick");
       expect(ticks.map((tick) => Number(tick) - fromMs)).toEqual([
         2_000, 4_000, 6_000, 8_000, 10_000,
       ]);
       expect(
-        jobs.call({ kind: "schedules", queueId: QUEUE, name: "", after: "", limit: 5 }),
+        jobs.call({ kind: "schedules", queueId: REPORTS, name: "", after: "", limit: 5 }),
       ).toMatchObject({
         schedules: [
           { name: "report", lastTickMs: fromMs + 10_000, definition: { everyMs: 2_000 } },
@@ -243,20 +260,21 @@ describe("a long poll for a result", () => {
 });
 
 describe("job control at a single leader", () => {
-  function leaderWith(...commands: readonly Uint8Array[]): ReplicaHarness {
+  const hasFired = ({ replica }: ReplicaHarness): boolean =>
+    replica.machine.jobs.registry.hasLane(REPORTS);
+
+  function leaderWith(...commands: readonly (EngineRequest | Uint8Array)[]): ReplicaHarness {
     const harness = new ReplicaHarness(1);
     harness.lead();
     harness.pass(100);
     harness.submit(createOf(QUEUE, "orders"));
-    for (const command of commands) harness.submit(commandOf(command));
+    for (const command of commands)
+      harness.submit(command instanceof Uint8Array ? commandOf(command) : command);
     return harness;
   }
 
   test("on a full disk, ticks wait and only an acknowledgement without follow-up messages is accepted", () => {
-    const harness = leaderWith(
-      sendJobsOf(QUEUE, KEPT),
-      putScheduleOf(QUEUE, "a", { everyMs: 5_000 }),
-    );
+    const harness = leaderWith(sendJobsOf(QUEUE, KEPT), ...scheduledQueue(5_000));
     const grant = grantOf(harness.submit(receiveOf(QUEUE)).replies[0]);
     harness.isStorageFull = true;
     harness.pass(6_000);
@@ -270,18 +288,19 @@ describe("job control at a single leader", () => {
       [{ code: "STORAGE_FULL" }, { code: "STORAGE_FULL" }, { outcome: { result: "completed" } }],
     );
     expect(harness.replica.machine.available(QUEUE)).toBe(0);
+    expect(hasFired(harness)).toBe(false);
     harness.isStorageFull = false;
-    expect(harness.pass(3_000, () => harness.replica.machine.available(QUEUE) === 1)).toBe(true);
+    expect(harness.pass(3_000, () => hasFired(harness))).toBe(true);
   });
 
   test("a tick waits for the end of a backup's hold", () => {
-    const harness = leaderWith(putScheduleOf(QUEUE, "a", { everyMs: 1_000 }));
+    const harness = leaderWith(...scheduledQueue(1_000));
     harness.pass(900);
     harness.submit(commandOf(holdCommand(1, 500)));
     const { lastIndex } = harness;
     harness.pass(300);
     expect(harness.lastIndex).toBe(lastIndex);
-    expect(harness.pass(500, () => harness.replica.machine.available(QUEUE) === 1)).toBe(true);
+    expect(harness.pass(500, () => hasFired(harness))).toBe(true);
   });
 
   test("a send to a queue that is at its limit proposes no waiting receive", () => {

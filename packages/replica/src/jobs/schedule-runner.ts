@@ -1,6 +1,6 @@
 /**
  * Proposes the ticks of a group's schedules at its leader, one batch at a time. The state machine accepts a tick only
- * if it is the stored one, so the runner keeps nothing that the next leader needs. See docs/internals/jobs.md.
+ * if it is the stored one, so the runner keeps nothing that the next leader needs. See docs/internals/schedules.md.
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import {

@@ -6,10 +6,8 @@
  * end nor stay due and block the others. The leader therefore stores a *retry time* in place of the next tick. Cron
  * ticks are whole seconds and retry times are not, so any later leader can tell them apart.
  */
-import { NEVER, type ScheduleView } from "@kqueuey/queue";
+import { MISSED_AFTER_MS, NEVER, type ScheduleView } from "@kqueuey/queue";
 
-/** A tick that is at least this late counts as missed. */
-export const MISSED_AFTER_MS = 60_000;
 /** The pause before a calendar that has failed is asked again. */
 export const CALENDAR_RETRY_MS = 60_000;
 const SECOND_MS = 1_000;

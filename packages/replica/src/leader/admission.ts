@@ -2,6 +2,7 @@
  * Admission control on the leader. Each request is validated, rejected if too much is in flight or the disks are full,
  * and then proposed to the log or queued as a linearizable read.
  */
+
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type {
@@ -35,6 +36,7 @@ import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrie
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { ResultWaits } from "../jobs/result-waits.ts";
 import { readSchedules } from "../jobs/schedule-page.ts";
+import { isScheduleCommand, type ScheduleReplies } from "../jobs/schedule-replies.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
 import type { HoldCopier } from "../partitions/hold-copier.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
@@ -53,6 +55,7 @@ export interface RequestAdmissionDeps {
   readonly history: InspectorDeps["history"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
+  readonly schedules: Pick<ScheduleReplies, "reply">;
   readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
@@ -290,7 +293,9 @@ export class RequestAdmission {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
-        this.#replyWithOutcome(ticket, { spec, queueId, scope }, outcome);
+        if (isScheduleCommand(spec.kind))
+          this.#deps.schedules.reply(ticket, command, { kind: "outcome", outcome });
+        else this.#replyWithOutcome(ticket, { spec, queueId, scope }, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;

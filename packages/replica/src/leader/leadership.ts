@@ -17,7 +17,7 @@ import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import type { QueueHistory } from "../inspect/queue-history.ts";
 import { ResultWaits } from "../jobs/result-waits.ts";
-import { ScheduleRunner } from "../jobs/schedule-runner.ts";
+import { ScheduleTasks } from "../jobs/schedule-tasks.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
@@ -103,7 +103,7 @@ export class Leadership {
     later: (task) => this.#deps.node.later(task),
   });
   readonly #courier: Courier;
-  readonly #schedules: ScheduleRunner;
+  readonly #schedules: ScheduleTasks;
   readonly #usage: LeaderUsage = {
     proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
     waitingPolls: () => this.waitingPolls,
@@ -148,7 +148,7 @@ export class Leadership {
       failed: (failure) => deps.storeFailed(failure),
     });
     const isSuspended = (): boolean => this.#hold.isActive || !deps.fullDisks.acceptsSends;
-    this.#schedules = new ScheduleRunner({ machine, propose, isSuspended, ticks: node.ticks });
+    this.#schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
@@ -161,6 +161,7 @@ export class Leadership {
       history: deps.history,
       reads: this.reads,
       reconciler: this.#reconciler,
+      schedules: this.#schedules.replies,
       holdCopier: this.#holdCopier,
       role: () => deps.role(),
       isReady: () => this.#isReady,
@@ -238,6 +239,7 @@ export class Leadership {
     this.#courier.stop();
     this.#barrier.stop();
     this.#drains.stop();
+    this.#schedules.stop(leader);
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
     this.#hold.loseAll();

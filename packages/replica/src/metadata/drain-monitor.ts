@@ -47,7 +47,12 @@ export class DrainMonitor {
   }
 
   #step(partition: Partition): void {
-    const { queueId, group } = partition;
+    const { queueId, group, stage } = partition;
+    // Only the partition knows whether it has stored the runs of schedules that still wait for its results.
+    if (stage === "finished" && this.#deps.machine().jobs.registry.hasLane(queueId)) {
+      this.#dueMs.set(queueId, this.#nowMs + ASK_EVERY_MS);
+      return;
+    }
     this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
     this.#deps.call(group, this.#requestFor(partition), (reply) =>
       this.#deps.later(() => {

@@ -269,6 +269,57 @@ describe("recovering a data group", () => {
     expect(await user.texts("jobs")).toEqual(["new"]);
   });
 
+  test.each(["a stale replica", "nothing"])(
+    "a group that is recovered from %s keeps its configuration",
+    async (source) => {
+      const scene = await Scene.start(source === "nothing" ? 7 : 5);
+      const { cluster, user, survivor } = scene;
+      const { broker } = user.node;
+      const put = (name: string): Promise<unknown> => {
+        const message = { body: encodeUtf8(name), attributes: [] };
+        const definition = { timing: { everyMs: 4_000 }, overlap: "skip", message };
+        return broker.putSchedule(CALL, "jobs", { name, definition });
+      };
+      const read = async (): Promise<object> => {
+        const { attributes, extra, tags } = await broker.describeQueue(CALL, "jobs");
+        const { schedules } = await broker.listSchedules(CALL, "jobs", {});
+        const states = schedules.map(({ name, definition, isPaused }) => [
+          name,
+          definition,
+          isPaused,
+        ]);
+        return { attributes, extra, tags, states };
+      };
+      const configure = async (): Promise<object> => {
+        const jobs = { maxMessages: 50, limit: { inFlight: 20 }, groupLimit: { inFlight: 2 } };
+        const deadLetter = { queue: "other-1", maximumReceives: 3 };
+        await broker.setQueueAttributes(CALL, "jobs", {
+          attributes: { jobs, deadLetter },
+          extra: { note: "kept" },
+        });
+        await broker.pauseQueue(CALL, "jobs", true);
+        await broker.deleteSchedule(CALL, "jobs", "deleted");
+        await broker.pauseSchedule(CALL, "jobs", { name: "paused", isPaused: true });
+        await put("added");
+        return read();
+      };
+      for (const name of ["deleted", "paused"]) await settle(cluster, put(name));
+      let before: object | undefined;
+      await scene.loseAfter(async () => {
+        before = await settle(cluster, configure());
+        cluster.advance(5_000);
+      });
+      if (source === "nothing") scene.lose([survivor]);
+
+      await scene.recover(source === "nothing" ? { empty: true } : { from: survivor.id });
+      cluster.advance(5_000);
+      expect(await settle(cluster, read())).toEqual(before);
+      expect(await user.texts("jobs")).toEqual([]);
+      await settle(cluster, broker.pauseQueue(CALL, "jobs", false));
+      expect(await user.texts("jobs")).toEqual(["added"]);
+    },
+  );
+
   test("a reachable quorum without a leader is refused, and two wiped disks are not one", async () => {
     const scene = await Scene.start();
     const { cluster, user, survivor, doomed, group } = scene;

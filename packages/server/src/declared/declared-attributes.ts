@@ -59,8 +59,7 @@ function checkKind(name: string, settings: QueueSettings, report: Report): void 
     report(["partitions"], "requires fifo.deduplicationScope: messageGroup in a FIFO queue");
   }
   const kind = { isFifo, isPartitioned: true };
-  const schedules = { yaml: "schedules", feature: "schedules" } as const;
-  for (const { yaml, feature } of [...excludedAttributes(kind), schedules]) {
+  for (const { yaml, feature } of excludedAttributes(kind)) {
     if (isOn(settings[yaml]) && excludedBy(feature, kind) === "partitioned") {
       report([yaml], "is not available in a queue with partitions");
     }

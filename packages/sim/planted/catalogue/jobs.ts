@@ -276,7 +276,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/jobs/schedules.ts",
-        find: "!progress.isPaused && tick.tickMs === progress.nextTickMs",
+        find: "!isWaiting && tick.tickMs === progress.nextTickMs",
         replace: "!progress.isPaused",
       },
       // The leader proposes a tick again while it is still pending, which is harmless without the first patch.

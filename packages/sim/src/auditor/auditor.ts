@@ -3,6 +3,7 @@
  * replicas apply. The first node to apply an index defines the entry at that index. The checkers compare all replicas
  * and client responses with this model.
  */
+
 import { must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { FairnessCounts } from "../history/event.ts";
@@ -25,6 +26,7 @@ import { NO_OPTIONS } from "./jobs/job-commands.ts";
 import { JobOperations } from "./jobs/job-operations.ts";
 import { LimitRules } from "./jobs/limit-rules.ts";
 import { wakeGroups } from "./jobs/limits.ts";
+import { ScheduleRules } from "./jobs/schedule-rules.ts";
 import type { Moment } from "./model.ts";
 import { Fifo, type Grant, Queue, type Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
@@ -119,6 +121,15 @@ export class Auditor {
   readonly decodeErrors: string[] = [];
   readonly #indexes: AuditedIndex[] = [];
   readonly #requests = new RequestTable();
+  /** A manual run counts as executed when its queue's result is in the log. */
+  readonly schedules: ScheduleRules = new ScheduleRules((command, outcome, index) => {
+    const { requestKey, counted, kind, queueId } = command;
+    if (requestKey === undefined) return;
+    this.#recordExecution(callerKeyOf(requestKey, 0), { index, outcome, replayed: false });
+    if (this.#requests.find(requestKey, counted) === undefined)
+      this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
+  });
+  readonly #offeredTo: ScheduleRules["offeredTo"];
   readonly #byName = new Map<string, Queue[]>();
   /** How many queues have been created under each name so far. */
   readonly #generations = new Map<string, number>();
@@ -134,6 +145,7 @@ export class Auditor {
   constructor(group = 0, metadata?: Auditor) {
     this.rules.group = group;
     this.rules.hasDataGroups = group !== 0;
+    this.#offeredTo = (metadata ?? this).schedules.offeredTo;
     this.#labels = metadata === undefined ? new Map() : metadata.#labels;
   }
 
@@ -250,6 +262,8 @@ export class Auditor {
         return this.#delete(command.queueId, "retired", at);
       case "syncQueue":
         return this.#sync(command, at);
+      case "schedule":
+        return this.schedules.execute(command, at.index, this.#wallMs);
       case "transfer":
         this.#transfers.execute(command, at);
         return done(true);
@@ -336,7 +350,11 @@ export class Auditor {
       case "receive":
         return this.#receive(queue, command, at);
       case "job":
-        return this.#jobOperations.execute(queue, command, at, this.#wallMs);
+        if (command.step === "storeRuns") {
+          this.#raiseLevel(UNIFORM_LEVEL);
+          for (const { number } of command.offers) this.#offeredTo.set(number, queue.id);
+        }
+        return this.#jobOperations.execute(queue, command, at);
       case "tombstone":
       case "extend":
       case "release":

@@ -14,6 +14,7 @@ import {
 } from "./attribute-reader.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
+import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import type { LocatedBody } from "./located-body.ts";
 
 /** A message sent to a standard queue. */
@@ -125,6 +126,7 @@ export type AuditedCommand =
           }
         | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
+        | (ScheduleCommand & { readonly kind: "schedule" })
         | (JobCommand & { readonly kind: "job" })
         | {
             readonly kind: "setQueue";
@@ -283,8 +285,10 @@ function readOther(
   reader: ByteReader,
 ): AuditedCommand | string {
   const readBody = (): LocatedBody => readRecord(data, reader);
-  const ofJobs = readJobCommand(kind, { reader, data }, readBody);
+  const ofJobs = readJobCommand(kind, reader, readBody);
   if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };
+  const ofSchedules = readScheduleCommand(kind, { reader, data }, readBody);
+  if (ofSchedules !== undefined) return { kind: "schedule", ...common, ...ofSchedules };
   const ofGroups = readGroupCommand(kind, reader, readBody);
   return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
 }

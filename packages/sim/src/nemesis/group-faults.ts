@@ -80,7 +80,8 @@ export function delayCommands(context: NemesisContext, fault: LateCommands): boo
   const hasWork = (group: GroupId): boolean => {
     const machine = cluster.leadingReplica(group)?.machine;
     if (machine === undefined) return false;
-    if (fault.sender === "reconciler") return machine.remoteQueues.unconfirmed.size > 0;
+    const hasRuns = [...machine.jobs.registry.lanes.values()].some(({ size }) => size > 0);
+    if (fault.sender === "reconciler") return hasRuns || machine.remoteQueues.unconfirmed.size > 0;
     return !machine.transfers.isIdle;
   };
   return keepTrying(context, fault.durationMs, () => {

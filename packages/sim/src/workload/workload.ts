@@ -164,8 +164,10 @@ export class Workload {
     // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
     const hasRemnants = machine.transfers.remnants().length > 0;
+    const hasRuns = [...machine.jobs.registry.lanes.values()].some(({ size }) => size > 0);
     const isEmpty =
       !hasRemnants &&
+      !hasRuns &&
       [...queues, ...temporary].every((queue) => {
         if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)
           return false;

@@ -104,9 +104,7 @@ async function readCurrent(
 ): Promise<Current> {
   const description = await client.describeQueue(name, { signal }).catch(unlessMissing);
   const usesJobs = Object.keys(effectiveJobAttributes(attributes.jobs)).length > 0;
-  const hasNoSchedules =
-    description?.partitions !== undefined && conflictsWithPartitions("schedules");
-  if (hasNoSchedules || (!usesJobs && schedules.length === 0)) {
+  if (!usesJobs && schedules.length === 0) {
     return { description, schedules: new Map() };
   }
   // Below the feature level of job control, this call fails, even for a queue that does not exist yet.
@@ -137,11 +135,11 @@ function conflictsOf(queue: DeclaredQueue, description: QueueDescription): reado
   }
   if (
     (queue.attributes.partitions ?? has.partitions ?? 1) > 1 &&
-    preventsPartitions(effectiveJobAttributes(jobs), queue.schedules.length)
+    preventsPartitions(effectiveJobAttributes(jobs))
   ) {
     conflicts.push(`is partitioned, so it cannot have ${listUnpartitioned()}`);
   }
-  if (isRepartitioned && preventsPartitions(has, description.jobs?.schedules ?? 0)) {
+  if (isRepartitioned && preventsPartitions(has)) {
     conflicts.push(
       `cannot be partitioned while it has ${listUnpartitioned()}: remove them first, in a separate step`,
     );
@@ -160,15 +158,13 @@ function conflictsWithPartitions(feature: QueueFeature): boolean {
   );
 }
 
-function preventsPartitions(attributes: JobAttributes, scheduleCount: number): boolean {
-  if (scheduleCount > 0 && conflictsWithPartitions("schedules")) return true;
+function preventsPartitions(attributes: JobAttributes): boolean {
   return UNPARTITIONED.some(({ name }) => attributes[name] !== undefined);
 }
 
 /** Lists what a partitioned queue cannot have, such as "limit or maxMessages". */
 function listUnpartitioned(): string {
   const names = new Set(UNPARTITIONED.map(({ yaml }) => yaml));
-  if (conflictsWithPartitions("schedules")) names.add("schedules");
   return [...names].join(", ").replace(/, (?=\w+$)/, " or ");
 }
 

@@ -5,7 +5,7 @@ import { jobApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
-import { useWhyNoJobControl, whyUnavailable } from "../../jobs/availability.ts";
+import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
 
@@ -18,7 +18,7 @@ interface SchedulesProps {
 
 /** Lists a queue's schedules, or says why it cannot have any. */
 export function Schedules(props: SchedulesProps): ReactNode {
-  const whyNot = useWhyNoJobControl() ?? whyUnavailable("schedules", props.description);
+  const whyNot = useWhyNoJobControl();
   if (whyNot === undefined) return <ScheduleList {...props} />;
   return (
     <Empty title="Schedules are not available">

@@ -105,7 +105,7 @@ function checkSupported(queue: string, jobs: Jobs["jobs"], kind: QueueKind, leve
 
 async function checkHasNoSchedules(calls: QueueCalls, call: QueueCall): Promise<void> {
   if ((await readSchedules(calls, call, { limit: 1 })).schedules.length === 0) return;
-  const text = `queue ${call.queue} has schedules, which partitioned queues do not support: delete them first`;
+  const text = `queue ${call.queue} has schedules, which partitioned queues do not support below feature level 6: run kqueuey cluster upgrade, or delete them first`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
 }
 

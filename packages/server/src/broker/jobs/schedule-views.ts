@@ -1,8 +1,16 @@
 /** Reads stored schedules from their leader, and converts them for the broker's callers. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { JOB_LIMITS } from "@kqueuey/contract";
-import { NEVER, type ScheduleView } from "@kqueuey/queue";
-import { isRetryTime } from "@kqueuey/replica";
+import {
+  type JobCounts,
+  NEVER,
+  NO_JOB_COUNTS,
+  type QueueId,
+  type ScheduleView,
+  UNIFORM_LEVEL,
+} from "@kqueuey/queue";
+import { isRetryTime, METADATA_GROUP } from "@kqueuey/replica";
 import { nodeCalendar } from "../../host/calendar.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { Schedule } from "../job-api.ts";
@@ -11,6 +19,7 @@ import { holderOf } from "../messages/receipt-holders.ts";
 import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
+import { featureLevelOf } from "./job-level.ts";
 import { fromJobMessage } from "./job-messages.ts";
 
 /** The number of future runs that a schedule shows. */
@@ -19,11 +28,35 @@ const NEXT_RUNS = 5;
 const CRONS_PER_TURN = 4;
 
 /**
- * Returns where a queue's schedules are stored. A partitioned queue normally has no such place, but a schedule that was
- * created while its queue was being partitioned stays in the original partition until it is deleted.
+ * Returns where a queue's schedules are stored, which is group 0 from feature level 6. At level 5, a partitioned queue
+ * has such a place only if a schedule was created in the original partition while the queue was being partitioned.
  */
-export function scheduleHolderOf(location: QueueLocation): Holder | undefined {
-  return holderOf(location, location.queueId);
+export function scheduleHolderOf(
+  { engine }: Pick<QueueCalls, "engine">,
+  location: QueueLocation,
+): Holder | undefined {
+  const { queueId } = location;
+  if (featureLevelOf(engine) >= UNIFORM_LEVEL) return { group: METADATA_GROUP, queueId };
+  return holderOf(location, queueId);
+}
+
+/**
+ * Adds the number of a queue's schedules in group 0 to the counts from the queue's own groups. The leader of group 0 is
+ * asked only if this node knows of a schedule, so other queues need no further read.
+ */
+export async function withScheduleCount(
+  { engine }: QueueCalls,
+  { signal }: QueueCall["context"],
+  queueId: QueueId,
+  counts: JobCounts | undefined,
+): Promise<JobCounts | undefined> {
+  const known = engine.replica(METADATA_GROUP)?.machine.jobs.registry.count(queueId) ?? 0;
+  if (known === 0) return counts;
+  const request = { kind: "describe", queueId, caller: signal } as const;
+  const reply = await callEngine(engine, METADATA_GROUP, request);
+  if (reply.kind !== "described") throw unexpectedReply(reply);
+  const schedules = reply.jobCounts?.schedules ?? 0;
+  return schedules === 0 ? counts : { ...NO_JOB_COUNTS, ...counts, schedules };
 }
 
 /** Reads the schedule with a name, or else a page of schedules. */
@@ -32,7 +65,7 @@ export async function readSchedules(
   { context, queue, location }: QueueCall,
   query: { readonly name?: string; readonly after?: string; readonly limit?: number },
 ): Promise<{ readonly schedules: readonly ScheduleView[]; readonly hasMore: boolean }> {
-  const holder = scheduleHolderOf(location);
+  const holder = scheduleHolderOf({ engine }, location);
   if (holder === undefined) return { schedules: [], hasMore: false };
   const { name = "", after = "", limit = JOB_LIMITS.scheduleListLimit.max } = query;
   const { group, queueId } = holder;

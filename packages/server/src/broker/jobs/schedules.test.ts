@@ -202,17 +202,4 @@ describe("a schedule", () => {
     await expect(bench.put("q", "a b")).rejects.toThrow("schedule name");
     expect(await bench.schedules("q")).toEqual([]);
   });
-
-  test("a partitioned queue cannot have one, and a queue that has one cannot be partitioned", async () => {
-    const bench = await started();
-    await bench.create("wide", { partitions: 2 });
-    await expect(bench.put("wide", "s")).rejects.toThrow(
-      "partitioned queues do not support schedules",
-    );
-    expect(await bench.schedules("wide")).toEqual([]);
-    await bench.put("q", "s");
-    await expect(bench.set("q", { partitions: 2 })).rejects.toThrow("has schedules");
-    await bench.run((broker) => broker.deleteSchedule(context(), "q", "s"));
-    await bench.set("q", { partitions: 2 });
-  });
 });

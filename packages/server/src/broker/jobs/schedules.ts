@@ -1,4 +1,5 @@
-/** Puts, lists, pauses, runs and deletes schedules. The leader of the queue's Raft group fires their ticks. */
+/** Puts, lists, pauses, runs and deletes schedules. The leader of the Raft group that stores them fires their ticks. */
+
 import { ByteWriter } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError, whyUnsupported } from "@kqueuey/contract";
 import type { JobResult, RequestId, ScheduleView } from "@kqueuey/queue";
@@ -8,6 +9,7 @@ import {
   encodePutSchedule,
   messageId,
 } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, OutdatedLocationError, rejectionError } from "../engine-call.ts";
 import type {
@@ -19,11 +21,12 @@ import type {
   ScheduleQuery,
 } from "../job-api.ts";
 import type { QueueCall } from "../message-finder.ts";
+import { holderOf } from "../messages/receipt-holders.ts";
 import type { SenderDeps } from "../messages/sender.ts";
 import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { contentOfMessages, contentOfValues } from "../request-ids.ts";
-import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
+import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 import { kindOf } from "./job-options.ts";
@@ -55,8 +58,7 @@ export class Schedules {
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const call = { context, queue, location };
       const level = featureLevelOf(this.#calls.engine);
-      const advice = "put the schedule on a queue without partitions";
-      const refusal = whyUnsupported("schedules", kindOf(call), level, advice);
+      const refusal = whyUnsupported("schedules", kindOf(call), level);
       if (refusal !== undefined) {
         await this.#calls.confirmLocation(context, queue, location);
         throw new KQueueyError("INVALID_ARGUMENT", refusal);
@@ -76,7 +78,7 @@ export class Schedules {
   }
 
   async #store(
-    { context, queue, location: { group, queueId } }: QueueCall,
+    { context, queue, location }: QueueCall,
     {
       name,
       onlyIfMissing,
@@ -87,6 +89,7 @@ export class Schedules {
       readonly definition: ScheduleDefinition;
     },
   ): Promise<SchedulePutResult["outcome"]> {
+    const { group, queueId } = scheduleHolderOf(this.#calls, location) ?? location;
     const { timing, message, ...rules } = definition;
     const requestId = this.#calls.ids.make(context, `putSchedule ${name}`, queue, (crc) =>
       contentOfValues([timing, rules, onlyIfMissing], crc, contentOfMessages([message], crc)),
@@ -108,7 +111,7 @@ export class Schedules {
     if (outcome.kind === "rejected") {
       if (outcome.reason === "moved") throw new OutdatedLocationError(queue);
       if (outcome.reason !== "limit-reached") throw rejectionError(outcome.reason, queue);
-      const text = `queue ${queue} has reached the limit of 100,000 schedules, or its Raft group that of 128 MiB of schedules: delete some`;
+      const text = `queue ${queue} has reached the limit of 100,000 schedules, or the cluster that of 128 MiB of schedules per Raft group: delete some`;
       throw new KQueueyError("LIMIT_REACHED", text);
     }
     const { result } = asJobOutcome(outcome);
@@ -155,7 +158,7 @@ export class Schedules {
     await requireJobsLevel(this.#calls.engine, ACTION);
     checkScheduleName(name);
     const changed = this.#calls.onQueue(context, queue, async (location): Promise<JobResult> => {
-      const holder = scheduleHolderOf(location);
+      const holder = scheduleHolderOf(this.#calls, location);
       if (holder === undefined) return "gone";
       const { group, queueId } = holder;
       const requestId = this.#calls.ids.make(context, `${action}Schedule ${name}`, queue);
@@ -177,13 +180,19 @@ export class Schedules {
     await requireJobsLevel(this.#calls.engine, ACTION);
     checkScheduleName(name);
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
-      const holder = scheduleHolderOf(location);
-      if (holder === undefined) throw scheduleNotFound(queue, name);
       const requestId = this.#calls.ids.make(context, `runSchedule ${name}`, queue);
+      const holder = await this.#holderOfRun({ context, queue, location }, requestId);
+      if (holder === undefined) throw scheduleNotFound(queue, name);
       for (let reads = 0; reads < READS_MAX; reads++) {
         const [view] = (await readSchedules(this.#calls, { context, queue, location }, { name }))
           .schedules;
-        if (view === undefined && !(await wasApplied(this.#calls, context, holder, requestId)))
+        // In group 0, an earlier attempt may still be a pending run, which only the command itself finds.
+        const mayBePending = holder.group === METADATA_GROUP && mayBeRetry(context);
+        if (
+          view === undefined &&
+          !mayBePending &&
+          !(await wasApplied(this.#calls, context, holder, requestId))
+        )
           throw scheduleNotFound(queue, name);
         const command = this.#encodeRun({ holder, requestId, name }, view);
         const outcome = await this.#calls.commandUnless("not-as-expected", context, {
@@ -203,6 +212,17 @@ export class Schedules {
         `schedule ${name} of queue ${queue} is being changed: try again`,
       );
     });
+  }
+
+  /** A run that was applied before the upgrade to feature level 6 is known only to the queue's own group. */
+  async #holderOfRun(
+    { context, location }: QueueCall,
+    requestId: RequestId,
+  ): Promise<Holder | undefined> {
+    const holder = scheduleHolderOf(this.#calls, location);
+    const own = holderOf(location, location.queueId);
+    if (own === undefined || own.group === holder?.group) return holder;
+    return (await wasApplied(this.#calls, context, own, requestId)) ? own : holder;
   }
 
   /** Without a view, the command matches no version of the schedule. It only returns an earlier attempt's outcome. */

@@ -48,13 +48,14 @@ describe("a node that does not know that a queue was partitioned", () => {
     );
   });
 
-  test("it still refuses a schedule", async () => {
+  test("it puts a schedule whose ticks reach the new partitions", async () => {
     const { bench, stale } = await started();
     const definition = { timing: { everyMs: 1_000 }, message: message("tick") };
     await expect(
       bench.finish(stale.putSchedule(context(), "q", { name: "s", definition })),
-    ).rejects.toThrow("do not support schedules");
-    expect(await bench.describe("q")).toMatchObject({ available: 1 });
+    ).resolves.toMatchObject({ outcome: "created" });
+    bench.cluster.advance(1_500);
+    expect(await bench.describe("q")).toMatchObject({ available: 2 });
   });
 });
 

@@ -44,6 +44,7 @@ import {
   queueNotFound,
 } from "../engine-call.ts";
 import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
+import { withScheduleCount } from "../jobs/schedule-views.ts";
 import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
@@ -206,9 +207,10 @@ export class QueueAdmin {
       );
       if (view === undefined) throw queueNotFound(name);
       const base = await this.#description(view, context.signal);
+      const jobs = await withScheduleCount(this.#calls, context, location.queueId, jobCounts);
       const description = {
         ...base,
-        ...(jobCounts && { jobs: jobCounts }),
+        ...(jobs && { jobs }),
         ...(inTransit && { inTransit }),
       };
       if (depths !== undefined) {

@@ -13,6 +13,8 @@ export interface ReportedQueue {
   /** Its labels, already escaped and joined. */
   readonly label: string;
   readonly jobs: Pick<QueueMachine["jobs"], "counts" | "events">;
+  /** The number of schedules in group 0, if this is the queue or partition that reports them. */
+  readonly schedules?: number | undefined;
 }
 
 const EVENT_LABELS: Readonly<Record<JobEvent, string>> = {
@@ -47,7 +49,7 @@ export function addJobMetrics(exposition: Exposition, queues: readonly ReportedQ
     lines.set(name, known);
     known.push(`${name}{${labels}} ${value}`);
   };
-  for (const { load, label, jobs } of queues) {
+  for (const { load, label, jobs, schedules } of queues) {
     const events = jobs.events(load.id);
     add("kqueuey_queue_failures_total", label, (events?.failed ?? 0) + (events?.leaseExpired ?? 0));
     for (const event of events === undefined ? [] : JOB_EVENTS) {
@@ -57,7 +59,7 @@ export function addJobMetrics(exposition: Exposition, queues: readonly ReportedQ
     }
     const counts = jobs.counts(load.id);
     for (const [field, name, suffix] of COUNT_SERIES) {
-      const count = counts?.[field] ?? 0;
+      const count = (field === "schedules" ? schedules : undefined) ?? counts?.[field] ?? 0;
       if (count > 0) add(name, `${label},${suffix}`, count);
     }
   }

@@ -39,6 +39,8 @@ interface RemoteQueues {
   readonly partitions: Map<QueueId, string>;
   /** The number of draining partitions by queue name. */
   readonly draining: Map<string, number>;
+  /** The number of schedules of each queue that has any in group 0, by the id of its oldest partition. */
+  readonly schedules: Map<QueueId, number>;
 }
 
 /** What the per-queue metrics need besides the queues' statistics. */
@@ -165,15 +167,22 @@ function labelsOf(
 
 /** Reads the catalogue. `machine` is group 0's. */
 async function readRemoteQueues(
-  machine: Pick<QueueMachine, "attributes" | "list" | "remoteQueues">,
+  machine: Pick<QueueMachine, "attributes" | "jobs" | "list" | "remoteQueues">,
 ): Promise<RemoteQueues> {
-  const remote: RemoteQueues = { queues: new Map(), partitions: new Map(), draining: new Map() };
+  const remote: RemoteQueues = {
+    queues: new Map(),
+    partitions: new Map(),
+    draining: new Map(),
+    schedules: new Map(),
+  };
   let after = machine.remoteQueues.counts.size === 0 ? undefined : "";
   while (after !== undefined) {
     const entries = machine.list({ prefix: "", after, limit: QUEUES_PER_BATCH });
     for (const { name, group, queueId, partitions } of entries) {
       if (group !== METADATA_GROUP)
         remote.queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
+      const schedules = machine.jobs.registry.count(queueId);
+      if (schedules > 0) remote.schedules.set(partitions?.[0]?.queueId ?? queueId, schedules);
       if (partitions === undefined) continue;
       for (const each of partitions)
         if (each.queueId !== queueId) remote.partitions.set(each.queueId, partitionName(each));
@@ -220,7 +229,14 @@ function addQueueMetrics(
     const partition = remote.partitions.get(load.id);
     const suffix = partition === undefined ? "" : `,partition="${partition}"`;
     const label = `queue="${escapeLabelValue(load.name)}"${suffix}`;
-    return { load, label, nowSecond, jobs: machine.jobs, backlog: machine.backlog(load.id) };
+    return {
+      load,
+      label,
+      nowSecond,
+      jobs: machine.jobs,
+      schedules: remote.schedules.get(load.id),
+      backlog: machine.backlog(load.id),
+    };
   });
   const add = (name: MetricName, read: (queue: (typeof queues)[number]) => number): void =>
     exposition.addLines(

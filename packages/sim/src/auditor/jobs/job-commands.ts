@@ -1,5 +1,5 @@
 /** Decodes the commands of job control (feature level 5), independently of the state machine's decoders. */
-import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
+import { type ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
 import { longMs } from "../attribute-reader.ts";
 import type { LocatedBody } from "../located-body.ts";
 
@@ -52,38 +52,14 @@ export interface JobLease {
   readonly holdGroupMs: number;
 }
 
-/** What a schedule sends, and when. */
-export interface ScheduleDefinition {
-  /** The whole definition in hex. */
-  readonly encoded: string;
-  readonly cron: string;
-  readonly everyMs: number;
-  readonly timeZone: string;
-  readonly skipsMissed: boolean;
-  readonly skipsOverlap: boolean;
-  readonly options: SendOptions;
+/** A run of a schedule that group 0 offers to a queue or partition. */
+export interface RunOffer {
+  readonly number: number;
+  /** The sequence number of the message that the run must not overlap, or 0. */
+  readonly previous: number;
+  readonly action: (typeof RUN_ACTIONS)[number];
+  readonly message: JobSend | undefined;
 }
-
-/** One step of a schedule. */
-export interface Tick {
-  readonly mode: (typeof TICK_MODES)[number];
-  readonly version: number;
-  readonly tickMs: number;
-  readonly nextMs: number;
-  /** Undefined if the step only advances the schedule. `sentAtMs` is the leader's wall clock at the step. */
-  readonly message: (LocatedBody & { readonly sentAtMs: number }) | undefined;
-}
-
-/** A command that manages or fires a schedule. */
-export type ScheduleCommand = { readonly name: string } & (
-  | {
-      readonly step: "putSchedule";
-      readonly onlyIfMissing: boolean;
-      readonly definition: ScheduleDefinition;
-    }
-  | { readonly step: "changeSchedule"; readonly action: (typeof SCHEDULE_ACTIONS)[number] }
-  | ({ readonly step: "fireSchedule" } & Tick)
-);
 
 /** Acknowledges a message, stores its result and sends its follow-up messages. */
 export interface Completion {
@@ -112,7 +88,7 @@ export type JobCommand =
     }
   | Completion
   | MessageChange
-  | ScheduleCommand;
+  | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
 
 /** The options of a message that was sent without job control. */
 export const NO_OPTIONS: SendOptions = {
@@ -127,11 +103,8 @@ export const NO_OPTIONS: SendOptions = {
 };
 
 const MESSAGE_ACTIONS = ["cancel", "reschedule", "retry"] as const;
-const SCHEDULE_ACTIONS = ["delete", "pause", "resume"] as const;
-const TICK_MODES = ["advance", "send", "manual"] as const;
+const RUN_ACTIONS = ["tick", "manual", "check", "skip"] as const;
 const KEY_BYTES = 16;
-/** The position of the send time in a body record. */
-const SENT_AT_OFFSET = 8;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 /** Added to the priority of a job record that has further fields. */
 const HAS_FIELDS = 4;
@@ -139,10 +112,9 @@ const HAS_FIELDS = 4;
 /** Returns undefined if the kind does not belong to job control. `readBody` reads a body record from `reader`. */
 export function readJobCommand(
   kind: number,
-  source: { readonly reader: ByteReader; readonly data: Uint8Array },
+  reader: ByteReader,
   readBody: () => LocatedBody,
 ): JobCommand | undefined {
-  const { reader, data } = source;
   const readSend = (): JobSend => ({ ...readOptions(reader), ...readBody() });
   switch (kind) {
     case 37:
@@ -176,25 +148,17 @@ export function readJobCommand(
       }));
       return { step: "holdGroups", holds };
     }
-    case 43: {
-      const [name, onlyIfMissing] = [reader.text(), reader.u8() === 1];
-      return { step: "putSchedule", name, onlyIfMissing, definition: readDefinition(reader, data) };
-    }
-    case 44:
-      return {
-        step: "changeSchedule",
-        name: reader.text(),
-        action: choose(reader, SCHEDULE_ACTIONS),
-      };
-    case 45: {
-      const [name, mode] = [reader.text(), choose(reader, TICK_MODES)];
-      const [version, tickMs, nextMs] = [reader.u48(), reader.u48(), reader.u48()];
-      const body = mode === "advance" ? undefined : readBody();
-      const message = body && {
-        sentAtMs: new ByteReader(data, body.offset + SENT_AT_OFFSET).u48(),
-        ...body,
-      };
-      return { step: "fireSchedule", name, mode, version, tickMs, nextMs, message };
+    case 56: {
+      const offers = Array.from({ length: reader.u8() }, () => {
+        const [number, previous, action] = [
+          reader.u48(),
+          reader.u48(),
+          choose(reader, RUN_ACTIONS),
+        ];
+        const message = action === "tick" || action === "manual" ? readSend() : undefined;
+        return { number, previous, action, message };
+      });
+      return { step: "storeRuns", offers };
     }
     default:
       return undefined;
@@ -222,7 +186,8 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
   return { priority, keepResultMs, attempts, followUp: readOptions(reader) };
 }
 
-function readOptions(reader: ByteReader): SendOptions {
+/** Decodes the options of a message. */
+export function readOptions(reader: ByteReader): SendOptions {
   const mask = reader.u8();
   const has = (bit: number): boolean => (mask & (1 << bit)) !== 0;
   return {
@@ -247,15 +212,11 @@ function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {
   });
 }
 
-function readDefinition(reader: ByteReader, data: Uint8Array): ScheduleDefinition {
-  const encoded = toHex(data.subarray(reader.position, reader.position + reader.remaining));
-  const [cron, everyMs, timeZone] = [reader.text(), reader.u32(), reader.text()];
-  const [skipsMissed, skipsOverlap] = [reader.u8() === 1, reader.u8() === 1];
-  const options = readOptions(reader);
-  return { encoded, cron, everyMs, timeZone, skipsMissed, skipsOverlap, options };
-}
-
-function choose<Choice>(reader: ByteReader, choices: readonly [Choice, ...Choice[]]): Choice {
+/** Decodes a byte that selects one of `choices`. */
+export function choose<Choice>(
+  reader: ByteReader,
+  choices: readonly [Choice, ...Choice[]],
+): Choice {
   const choice = choices[reader.u8()];
   if (choice === undefined) reader.fail();
   return choice ?? choices[0];

@@ -1,6 +1,6 @@
 /** The auditor's model of what job control adds to messages and queues, and the records that the checkers read. */
 import type { MessageId, MessageStatus } from "../../history/event.ts";
-import type { FailedAttempt, Priority, ScheduleDefinition, Tick } from "./job-commands.ts";
+import type { FailedAttempt, Priority, RunOffer } from "./job-commands.ts";
 
 /** The job record of a message. Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
 export interface Job {
@@ -29,27 +29,10 @@ export interface Bucket {
   readonly takenAt: number;
 }
 
-/** The state of a schedule. */
-export interface Schedule {
-  readonly definition: ScheduleDefinition;
-  /** The index of the entry that created it. */
-  readonly createdAt: number;
-  readonly version: number;
-  readonly isPaused: boolean;
-  /** In wall-clock ms, or 0 until the leader has planned the schedule. */
-  readonly nextTickMs: number;
-  /** The id of the last message that the schedule sent. */
-  readonly lastSent: MessageId | undefined;
-}
-
-/** A step of a schedule that took effect. */
-export interface FiredTick extends Tick, Pick<Schedule, "definition" | "createdAt"> {
-  readonly name: string;
-  readonly index: number;
-  /** The leader's wall clock in the entry. */
-  readonly wallMs: number;
-  /** The id of the message, unless the tick was skipped. */
-  readonly sent: MessageId | undefined;
+/** The first offer of a run to a partition, and what became of it. */
+export interface RunDecision extends RunOffer {
+  /** The id of the message, "skipped" or "moved". */
+  readonly result: MessageId;
 }
 
 /** A follow-up message of an acknowledgement in the log. */
@@ -95,8 +78,8 @@ export class QueueJobs {
   readonly ownHolds: { readonly group: string; readonly ms: number; readonly index: number }[] = [];
   /** The cluster time at which each parked FIFO message group returns to the rotation. */
   readonly wakeups: Map<string, number> = new Map();
-  readonly schedules: Map<string, Schedule> = new Map();
-  readonly ticks: FiredTick[] = [];
+  /** By the number of the run. */
+  readonly runDecisions: Map<number, RunDecision> = new Map();
   /** The follow-up messages of this queue's acknowledgements. */
   readonly followUps: FollowUp[] = [];
   /** For each message that keeps its result, every status that it has had, with the index at which that began. */

@@ -17,7 +17,7 @@ import {
 } from "./job-rules.ts";
 import { JobStore } from "./job-store.ts";
 import { holdGroup } from "./limits.ts";
-import { executeSchedule } from "./schedule-rules.ts";
+import { storeRuns } from "./run-rules.ts";
 
 /** Executes the commands of job control. */
 export class JobOperations {
@@ -29,8 +29,7 @@ export class JobOperations {
     this.#store = new JobStore(rules);
   }
 
-  /** `wallMs` is the leader's wall clock in the entry. */
-  execute(queue: Queue, command: JobCommand, at: Moment, wallMs: number): AuditedOutcome {
+  execute(queue: Queue, command: JobCommand, at: Moment): AuditedOutcome {
     this.#rules.touched.add(queue);
     switch (command.step) {
       case "sendJobs":
@@ -58,10 +57,8 @@ export class JobOperations {
             holdGroup(queue, hold.group, hold.ms, at);
         }
         return done(true);
-      case "putSchedule":
-      case "changeSchedule":
-      case "fireSchedule":
-        return executeSchedule(queue, command, { wallMs, ...at }, this.#store);
+      case "storeRuns":
+        return storeRuns(queue, command.offers, at, this.#store);
     }
   }
 

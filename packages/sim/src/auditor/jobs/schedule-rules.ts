@@ -1,72 +1,173 @@
-/** The reference implementation of the commands of schedules. `schedule-ticks` checks the ticks that leaders propose. */
-import type { Moment, Queue } from "../model.ts";
-import { type AuditedOutcome, jobOutcome, rejected } from "../outcome.ts";
-import type { ScheduleCommand, ScheduleDefinition } from "./job-commands.ts";
-import type { Schedule } from "./job-model.ts";
-import type { JobStore } from "./job-store.ts";
+/**
+ * The reference implementation of the schedule registry in group 0. It knows neither calendars nor routes:
+ * `schedule-ticks` checks the ticks that leaders propose, and compares each run with what the partitions did.
+ */
 
-type Step<Name> = Extract<ScheduleCommand, { readonly step: Name }>;
+import type { MessageId } from "../../history/event.ts";
+import { messageIdOf } from "../../workload/response.ts";
+import type { AuditedCommand } from "../entry-reader.ts";
+import { type AuditedOutcome, done, jobOutcome, rejected } from "../outcome.ts";
+import type { ScheduleDefinition, Tick } from "./schedule-commands.ts";
 
-/** Executes a command that manages or fires a schedule. */
-export function executeSchedule(
-  queue: Queue,
-  command: ScheduleCommand,
-  at: Moment & { readonly wallMs: number },
-  store: JobStore,
-): AuditedOutcome {
-  const { schedules, ticks } = queue.jobs;
-  const { name } = command;
-  const known = schedules.get(name);
-  if (command.step === "putSchedule") return put(queue, known, command, at);
-  if (known === undefined) return jobOutcome("gone");
-  if (command.step === "changeSchedule") return change(queue, known, command, at);
-  const { definition, createdAt, lastSent } = known;
-  const isManual = command.mode === "manual";
-  const isNext = !known.isPaused && command.tickMs === known.nextTickMs;
-  if (command.version !== known.version || !(isManual || isNext))
-    return rejected("not-as-expected");
-  const isFull = store.exceedsLength(queue, [definition.options]);
-  if (isManual && isFull) return rejected("queue-full");
-  const isLastPresent = [...queue.live.values()].some(
-    ({ id, state, isMoved }) => id === lastSent && state !== "outbox" && !isMoved,
-  );
-  const isSkipped = isFull || (!isManual && definition.skipsOverlap && isLastPresent);
-  const message = isSkipped ? undefined : command.message;
-  const sent = message && store.store(queue, { ...definition.options, ...message }, at);
-  const nextTickMs = isManual ? known.nextTickMs : command.nextMs;
-  schedules.set(name, { ...known, nextTickMs, lastSent: sent ?? lastSent });
-  ticks.push({ definition, createdAt, sent, index: at.index, wallMs: at.wallMs, ...command });
-  return sent === undefined ? jobOutcome("skipped") : jobOutcome("sent", [sent]);
+type Command = Extract<AuditedCommand, { readonly kind: "schedule" }>;
+type Step<Name> = Extract<Command, { readonly step: Name }>;
+type ManualRunListener = (command: Command, outcome: AuditedOutcome, index: number) => void;
+
+/** The state of a schedule. */
+export interface Schedule {
+  readonly queueId: number;
+  readonly definition: ScheduleDefinition;
+  /** The index of the entry that created it. */
+  readonly createdAt: number;
+  readonly version: number;
+  readonly isPaused: boolean;
+  /** In wall-clock ms, or 0 until the leader has planned the schedule. */
+  readonly nextTickMs: number;
+  /** The id of the last message that the schedule sent. */
+  readonly lastSent: MessageId | undefined;
 }
 
-function put(
-  { jobs }: Queue,
-  known: Schedule | undefined,
-  { name, onlyIfMissing, definition }: Step<"putSchedule">,
-  at: Moment,
-): AuditedOutcome {
-  if (known !== undefined && (onlyIfMissing || known.definition.encoded === definition.encoded))
-    return jobOutcome("unchanged");
-  const keepsTick = known !== undefined && hasSameTiming(known.definition, definition);
-  const nextTickMs = keepsTick ? known.nextTickMs : 0;
-  const before = known ?? { createdAt: at.index, isPaused: false, lastSent: undefined };
-  jobs.schedules.set(name, { ...before, definition, nextTickMs, version: at.index });
-  return jobOutcome(known === undefined ? "created" : "updated");
+/** A tick or a manual run that group 0 has accepted. */
+export interface Run extends Tick, Pick<Schedule, "definition" | "createdAt"> {
+  readonly command: Command;
+  /** Names the schedule and its queue. */
+  readonly key: string;
+  readonly index: number;
+  /** The leader's wall clock in the entry. */
+  readonly wallMs: number;
+  /** The message that the run must not overlap. */
+  readonly previous: MessageId | undefined;
+  /** The result that group 0 has logged for each number of the run, in the form of `RunDecision.result`. */
+  readonly results: Map<number, MessageId>;
+  /** Whether the leader has had a reason to withdraw the run. */
+  mayBeWithdrawn: boolean;
+}
+
+/** Like a rejection, the outcome of a pending run is not remembered for retries. No client ever sees it. */
+const PENDING = rejected("pending");
+
+/** Executes the commands of schedules. The workload never deletes a queue that has schedules. */
+export class ScheduleRules {
+  /** By `Run.key`. */
+  readonly schedules: Map<string, Schedule> = new Map();
+  readonly runs: Run[] = [];
+  /** By their current numbers. */
+  readonly pending: Map<number, Run> = new Map();
+  /** The partition to which each number was offered. The auditors of all groups add to that of group 0. */
+  readonly offeredTo: Map<number, number> = new Map();
+  readonly #manualRunSent: ManualRunListener;
+  #lastNumber = 0;
+
+  constructor(manualRunSent: ManualRunListener) {
+    this.#manualRunSent = manualRunSent;
+  }
+
+  /** `wallMs` is the leader's wall clock in the entry. */
+  execute(command: Command, index: number, wallMs: number): AuditedOutcome {
+    switch (command.step) {
+      case "putSchedule":
+        return this.#put(command, index);
+      case "changeSchedule":
+        return this.#change(command, index);
+      case "fireSchedule":
+        return this.#fire(command, index, wallMs);
+      case "settleRuns":
+        for (const each of command.results) this.#settle(each, index);
+        return done(true);
+      case "handover":
+        return done(true);
+    }
+  }
+
+  /** Returns the pending runs of a schedule. */
+  pendingOf(key: string): Run[] {
+    return [...this.pending.values()].filter((run) => run.key === key);
+  }
+
+  #put(command: Step<"putSchedule">, index: number): AuditedOutcome {
+    const { queueId, onlyIfMissing, definition } = command;
+    const known = this.schedules.get(keyOf(command));
+    if (known !== undefined && (onlyIfMissing || known.definition.encoded === definition.encoded))
+      return jobOutcome("unchanged");
+    const keepsTick = known !== undefined && hasSameTiming(known.definition, definition);
+    const nextTickMs = keepsTick ? known.nextTickMs : 0;
+    const before = known ?? { queueId, createdAt: index, isPaused: false, lastSent: undefined };
+    this.schedules.set(keyOf(command), { ...before, definition, nextTickMs, version: index });
+    return jobOutcome(known === undefined ? "created" : "updated");
+  }
+
+  #change(command: Step<"changeSchedule">, index: number): AuditedOutcome {
+    const key = keyOf(command);
+    const known = this.schedules.get(key);
+    if (known === undefined) return jobOutcome("gone");
+    const isPaused = command.action === "pause";
+    if (command.action === "delete") this.schedules.delete(key);
+    else if (known.isPaused === isPaused) return jobOutcome("unchanged");
+    else this.schedules.set(key, { ...known, isPaused, nextTickMs: 0, version: index });
+    for (const run of this.pendingOf(key)) run.mayBeWithdrawn ||= run.mode !== "manual";
+    return jobOutcome("updated");
+  }
+
+  #fire(command: Step<"fireSchedule">, index: number, wallMs: number): AuditedOutcome {
+    const { requestKey, mode, tickMs } = command;
+    const key = keyOf(command);
+    const pending = this.pendingOf(key);
+    if (requestKey !== undefined && pending.some((run) => run.command.requestKey === requestKey))
+      return PENDING;
+    const known = this.schedules.get(key);
+    if (known === undefined) return jobOutcome("gone");
+    const isManual = mode === "manual";
+    const isFree = !known.isPaused && pending.every((run) => run.mode === "manual");
+    if (command.version !== known.version || !(isManual || (isFree && tickMs === known.nextTickMs)))
+      return rejected("not-as-expected");
+    if (!isManual) this.schedules.set(key, { ...known, nextTickMs: command.nextMs });
+    if (tickMs === 0) return jobOutcome("skipped");
+    const { definition, createdAt, lastSent } = known;
+    const avoidsOverlap = !isManual && definition.skipsOverlap;
+    const run: Run = {
+      ...command,
+      command,
+      key,
+      index,
+      wallMs,
+      definition,
+      createdAt,
+      previous: avoidsOverlap ? lastSent : undefined,
+      results: new Map(),
+      mayBeWithdrawn: mode === "advance" || (avoidsOverlap && pending.length > 0),
+    };
+    this.runs.push(run);
+    this.#enqueue(run);
+    return PENDING;
+  }
+
+  #enqueue(run: Run): void {
+    this.#lastNumber += 1;
+    this.pending.set(this.#lastNumber, run);
+  }
+
+  #settle({ number, result }: Step<"settleRuns">["results"][number], index: number): void {
+    const run = this.pending.get(number);
+    if (run === undefined) return;
+    this.pending.delete(number);
+    if (typeof result === "string") {
+      run.results.set(number, result);
+      if (result === "moved") this.#enqueue(run);
+      return;
+    }
+    const lastSent = messageIdOf(this.offeredTo.get(number) ?? 0, result);
+    run.results.set(number, lastSent);
+    const known = this.schedules.get(run.key);
+    if (known !== undefined) this.schedules.set(run.key, { ...known, lastSent });
+    if (run.mode === "manual")
+      this.#manualRunSent(run.command, jobOutcome("sent", [lastSent]), index);
+  }
+}
+
+function keyOf({ name, queueId }: { readonly name: string; readonly queueId: number }): string {
+  return `${name} in queue ${queueId}`;
 }
 
 function hasSameTiming(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
   return a.cron === b.cron && a.everyMs === b.everyMs && a.timeZone === b.timeZone;
-}
-
-function change(
-  { jobs }: Queue,
-  known: Schedule,
-  { name, action }: Step<"changeSchedule">,
-  at: Moment,
-): AuditedOutcome {
-  const isPaused = action === "pause";
-  if (action === "delete") jobs.schedules.delete(name);
-  else if (known.isPaused === isPaused) return jobOutcome("unchanged");
-  else jobs.schedules.set(name, { ...known, isPaused, nextTickMs: 0, version: at.index });
-  return jobOutcome("updated");
 }

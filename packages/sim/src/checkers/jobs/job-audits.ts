@@ -88,7 +88,8 @@ export class JobAudits {
     purges.ended({ drained, nodes: [], history });
     violations.push(...purges.violations);
     const queues = jobQueuesOf([...this.#groups.values()], history);
-    const facts = { queues, calls: history.calls(), calm: this.#calm };
+    const runs = [...this.#groups.values()].flatMap(({ auditor }) => auditor.schedules.runs);
+    const facts = { queues, runs, calls: history.calls(), calm: this.#calm };
     for (const each of JOB_CHECKS) {
       const list = new ViolationList(each.name, each.promise);
       for (const what of each.check(facts)) list.report(what);

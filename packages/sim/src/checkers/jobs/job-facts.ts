@@ -2,7 +2,9 @@
  * What the checkers of job control read at the end of a run. For each queue or partition of the job workload, it pairs
  * the model with what the cluster really did: the messages that a replica held, and the deliveries that clients saw.
  */
+
 import type { MessageView } from "@kqueuey/queue";
+import type { Run } from "../../auditor/jobs/schedule-rules.ts";
 import type { Grant, Message, Queue } from "../../auditor/model.ts";
 import type { GrantedMessage, MessageId } from "../../history/event.ts";
 import type { Call, History } from "../../history/history.ts";
@@ -43,6 +45,8 @@ export interface JobQueue extends GroupAudit {
 /** The evidence of a whole run. */
 export interface JobFacts {
   readonly queues: readonly JobQueue[];
+  /** The runs of all schedules, in the order of group 0's log. */
+  readonly runs: readonly Run[];
   readonly calls: readonly Call[];
   readonly calm: CalmPeriods;
 }

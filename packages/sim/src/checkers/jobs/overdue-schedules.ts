@@ -1,18 +1,24 @@
 /**
  * Checks that schedules keep running. While the cluster is calm, a tick that is due by the leader's wall clock, or a
  * schedule that has to be planned, does not wait for long. In particular, a new leader takes over the schedules.
+ * A pending run does not wait for long either.
  */
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CalmPeriods } from "../calm-periods.ts";
 import type { Checker, NodeView, Violation } from "../checker.ts";
 import type { ObservedGroups } from "../observed-groups.ts";
 import { ViolationList } from "../violation-list.ts";
 
+/** A leader may withdraw a tick that has been pending for this long by its wall clock. */
+const MISSED_AFTER_MS = 60_000;
 const SAMPLE_EVERY_MS = 50;
 const OVERDUE_MS_MAX = 1_000;
 
 /** A period of true time in which one tick was due at one leader. */
 interface Overdue {
   readonly what: string;
+  /** The leader, if it depends on the reply to a call, which the network may have dropped. */
+  readonly caller?: number;
   readonly fromMs: number;
   untilMs: number;
 }
@@ -37,12 +43,14 @@ export class OverdueSchedules implements Checker {
     return this.#violations.list;
   }
 
-  stepped(_node: NodeView, nowMs: number): void {
+  stepped(node: NodeView, nowMs: number): void {
+    this.#markMissedTicks(node);
     if (nowMs < this.#sampledMs + SAMPLE_EVERY_MS) return;
     this.#sampledMs = nowMs;
     const open = new Map<string, Overdue>();
-    for (const what of this.#due()) {
-      const period = this.#open.get(what) ?? { what, fromMs: nowMs, untilMs: nowMs };
+    for (const due of this.#due()) {
+      const { what } = due;
+      const period = this.#open.get(what) ?? { fromMs: nowMs, untilMs: nowMs, ...due };
       if (!this.#open.has(what)) this.#periods.push(period);
       period.untilMs = nowMs;
       open.set(what, period);
@@ -52,22 +60,32 @@ export class OverdueSchedules implements Checker {
 
   ended(): void {
     for (const period of this.#periods) {
-      const calm = this.#calm.within(period, undefined);
+      const calm = this.#calm.within(period, period.caller);
       if (calm.some(({ fromMs, untilMs }) => untilMs - fromMs >= OVERDUE_MS_MAX))
         this.#violations.report(`${period.what} from ${period.fromMs} to ${period.untilMs}`);
     }
   }
 
-  *#due(): Iterable<string> {
+  /** No log entry shows the wall clock by which a leader withdraws a tick. */
+  #markMissedTicks({ id }: NodeView): void {
     const { cluster, audits } = this.#groups;
-    for (const [group, { auditor }] of audits) {
-      for (const queue of auditor.rules.queues.values()) {
-        for (const [name, { isPaused, nextTickMs, version }] of queue.jobs.schedules) {
-          const leader = isPaused ? undefined : cluster.leader(group);
-          if (leader === undefined || cluster.wallMs(leader) < nextTickMs) continue;
-          yield `tick ${nextTickMs} of ${name} (version ${version}) in ${queue.name} was due at node ${leader}`;
-        }
-      }
+    for (const run of audits.get(METADATA_GROUP)?.auditor.schedules.pending.values() ?? []) {
+      run.mayBeWithdrawn ||=
+        run.mode !== "manual" && cluster.wallMs(id) >= run.wallMs + MISSED_AFTER_MS;
+    }
+  }
+
+  *#due(): Iterable<Pick<Overdue, "what" | "caller">> {
+    const { cluster, audits } = this.#groups;
+    const rules = audits.get(METADATA_GROUP)?.auditor.schedules;
+    const leader = cluster.leader(METADATA_GROUP);
+    if (rules === undefined || leader === undefined) return;
+    for (const [number, { key }] of rules.pending)
+      yield { what: `run ${number} of ${key} was pending at node ${leader}`, caller: leader };
+    for (const [key, { isPaused, nextTickMs, version }] of rules.schedules) {
+      const isWaiting = isPaused || rules.pendingOf(key).some(({ mode }) => mode !== "manual");
+      if (isWaiting || cluster.wallMs(leader) < nextTickMs) continue;
+      yield { what: `tick ${nextTickMs} of ${key} (version ${version}) was due at node ${leader}` };
     }
   }
 }

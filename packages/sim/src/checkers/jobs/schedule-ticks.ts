@@ -2,9 +2,11 @@
  * Checks that each tick of a schedule sends exactly one message, through failovers and jumps of the wall clock. The
  * ticks that leaders propose must follow each other without a gap, and none may be early. Only a tick that is a minute
  * late may be left out. The queue must store a message for exactly the ticks that the model accepts.
+ * Whatever its partitions, each run ends with the decision of one partition, and group 0 logs that decision.
  */
-import type { FiredTick } from "../../auditor/jobs/job-model.ts";
+import type { Run } from "../../auditor/jobs/schedule-rules.ts";
 import { CALENDAR } from "../../cluster/calendar.ts";
+import { messageIdOf } from "../../workload/response.ts";
 import type { JobCheck, JobQueue } from "./job-facts.ts";
 
 const MISSED_AFTER_MS = 60_000;
@@ -17,25 +19,58 @@ const TICK_PREFIX = "tick-";
 export const scheduleTicks: JobCheck = {
   name: "schedule-ticks",
   promise: "each tick of a schedule sends exactly one message",
-  *check({ queues }) {
+  *check({ queues, runs }) {
+    /** The last tick that sent a message, for each schedule since its creation. */
+    const lastSent = new Map<string, number>();
+    for (const run of runs) {
+      const where = `at index ${run.index}, tick ${run.tickMs} of ${run.key}`;
+      for (const what of checkDecisions(run, queues)) yield `${where} ${what}`;
+      if (run.mode === "manual") continue;
+      const key = `${run.key} ${run.createdAt}`;
+      const isRepeated = run.tickMs <= (lastSent.get(key) ?? 0);
+      const what = isRepeated ? "is not after the last one that was sent" : checkStep(run);
+      if (what !== undefined) yield `${where} ${what}`;
+      if (isSent(run)) lastSent.set(key, run.tickMs);
+    }
+    const numbers = new Set(runs.flatMap(({ results }) => [...results.keys()]));
     for (const queue of queues) {
-      /** The last tick that sent a message, for each schedule since its creation. */
-      const lastSent = new Map<string, number>();
-      for (const tick of queue.model.jobs.ticks) {
-        if (tick.mode === "manual" || tick.tickMs === 0) continue;
-        const key = `${tick.name} ${tick.createdAt}`;
-        const isRepeated = tick.tickMs <= (lastSent.get(key) ?? 0);
-        const what = isRepeated ? "is not after the last one that was sent" : checkStep(tick);
-        if (what !== undefined)
-          yield `at index ${tick.index}, tick ${tick.tickMs} of ${tick.name} ${what}`;
-        if (tick.sent !== undefined) lastSent.set(key, tick.tickMs);
-      }
       yield* checkMessages(queue);
+      for (const number of queue.model.jobs.runDecisions.keys()) {
+        if (!numbers.delete(number))
+          yield `${queue.model.name} decided on run ${number}, which is unknown or was offered to two partitions`;
+      }
     }
   },
 };
 
-function checkStep({ definition, message, tickMs, nextMs, wallMs }: FiredTick): string | undefined {
+function isSent({ results }: Run): boolean {
+  return [...results.values()].some((result) => result !== "skipped" && result !== "moved");
+}
+
+function* checkDecisions(run: Run, queues: readonly JobQueue[]): Iterable<string> {
+  if (([...run.results.values()].at(-1) ?? "moved") === "moved") yield "never reached its queue";
+  for (const [number, result] of run.results) {
+    const model = queues.find((each) => each.model.jobs.runDecisions.has(number))?.model;
+    const decision = model?.jobs.runDecisions.get(number);
+    if (model === undefined || decision?.result !== result) {
+      yield `has the result ${result}, but its partition decided on ${decision?.result}`;
+      continue;
+    }
+    const { action, message, previous } = decision;
+    if (action === "skip" && !run.mayBeWithdrawn) yield "was withdrawn without a reason";
+    const expected = { ...run.definition.options, body: run.message?.body };
+    if (
+      message !== undefined &&
+      JSON.stringify({ ...message, ...expected }) !== JSON.stringify(message)
+    )
+      yield "was offered with another body or other options";
+    const isPreviousHere = String(run.previous).startsWith(`${model.id}/`);
+    if (isPreviousHere ? messageIdOf(model.id, previous) !== run.previous : previous !== 0)
+      yield `was checked for an overlap with message ${previous} instead of ${run.previous}`;
+  }
+}
+
+function checkStep({ definition, message, tickMs, nextMs, wallMs }: Run): string | undefined {
   const { everyMs, cron, timeZone, skipsMissed } = definition;
   if (message === undefined) {
     // The entry's wall clock may have been set back since the step, but hardly into the minute after the tick.

@@ -24,8 +24,7 @@ export function startJobClients(
   for (let i = 0; i < workers; i++) new JobWorker(context, ...withMaker()).run();
   for (let i = 0; i < plan.operators; i++) new JobOperator(context, newClient()).run();
   for (const queue of plan.schedules > 0 ? context.workQueues : []) {
-    if (queue.jobs?.isPartitionable === false)
-      new JobScheduler(context, ...withMaker(), queue).run();
+    new JobScheduler(context, ...withMaker(), queue).run();
   }
   liftLimits(context, newClient());
   return started;

@@ -14,7 +14,7 @@ export interface JobQueuePlan {
   readonly settings: JobSettings;
   /** The number of message groups. A standard queue also has messages without a group. */
   readonly groups: number;
-  /** If true, the queue has no slots, limits, holds, maximum length or schedules, which partitions do not support. */
+  /** If true, the queue has no queue-wide limit or maximum length, which partitions do not support. */
   readonly isPartitionable: boolean;
   /** If true, the queue is created in group 0, like the queues of a cluster that was upgraded. */
   readonly isInGroup0?: boolean;

@@ -2,12 +2,14 @@
  * A simulated client that creates, replaces, pauses, resumes, runs and deletes the schedules of one queue. When the
  * workload stops sending, it deletes them all, so that the queue can drain.
  */
+
 import {
   encodeChangeSchedule,
   encodeFireSchedule,
   encodePutSchedule,
   type ScheduleView,
 } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { cronEvery } from "../../cluster/calendar.ts";
 import { WALL_EPOCH_MS } from "../../cluster/clocks.ts";
 import { crc32 } from "../../digests.ts";
@@ -36,7 +38,8 @@ export class JobScheduler {
     this.#context = context;
     this.#client = client;
     this.#maker = maker;
-    this.#queue = queue;
+    // Group 0 stores the schedules of every queue.
+    this.#queue = { ...queue, group: METADATA_GROUP };
   }
 
   run(): void {

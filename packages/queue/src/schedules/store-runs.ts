@@ -1,0 +1,68 @@
+/**
+ * Applies `storeRuns` in the group of a queue or partition. Each command starts with the oldest run of the partition's
+ * lane, which proves that group 0 has logged the results of all lower numbers. The partition therefore needs only the
+ * decisions from that number on to give a repeated offer its first result.
+ */
+import type { Core } from "../core.ts";
+import { sequence } from "../ids.ts";
+import { countEvent } from "../jobs/job-events.ts";
+import { locate } from "../jobs/job-index.ts";
+import { exceedsHardLimits, exceedsLength, storeMessage } from "../jobs/store-message.ts";
+import { type Call, finishJob, queueOf } from "../operations/call.ts";
+import { STATE } from "../pages/page.ts";
+import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
+import { jobsOf, type QueueState } from "../queue.ts";
+import { type LocatedOffer, readStoreRuns, SKIPPED_SEQUENCE } from "./run-commands.ts";
+import { RunDecision } from "./run-records.ts";
+
+/** Applies `storeRuns`. The outcome has the result of each offer in place of a sequence number. */
+export function applyStoreRuns(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  const offers = readStoreRuns(call.reader());
+  const first = offers[0]?.number ?? 0;
+  const { runDecisions } = jobsOf(core, queue);
+  const kept = [...runDecisions.values()];
+  if (kept.length > 0 && kept.every(({ key }) => key > first)) {
+    finishJob(core, call, "stale");
+    return;
+  }
+  for (const decision of kept) if (decision.key < first) runDecisions.remove(decision);
+  const messages = offers.map((offer) => {
+    let decision = runDecisions.get(offer.number);
+    if (decision === undefined) {
+      decision = new RunDecision(offer.number, decide(core, queue, offer));
+      runDecisions.add(decision);
+    }
+    core.chain.number(decision.result);
+    return { queueId: queue.id, sequence: sequence(decision.result) };
+  });
+  finishJob(core, call, "sent", messages);
+}
+
+function decide(
+  core: Core,
+  queue: QueueState,
+  { action, previous, message }: LocatedOffer,
+): number {
+  if (action === "skip" || holdsMessage(queue, previous)) {
+    countEvent(queue, "tickSkipped");
+    return SKIPPED_SEQUENCE;
+  }
+  if (message === undefined || turnsMessageAway(core, queue, message.options))
+    return MOVED_SEQUENCE;
+  if (exceedsHardLimits(queue, [message]) || exceedsLength(core, queue, [message])) {
+    countEvent(queue, action === "manual" ? "refused" : "tickSkipped");
+    return SKIPPED_SEQUENCE;
+  }
+  core.touch(queue);
+  countEvent(queue, "scheduled");
+  return storeMessage(core, queue, message);
+}
+
+/** Whether the message with this sequence number is waiting or in flight. */
+export function holdsMessage(queue: QueueState, number: number): boolean {
+  const found = locate(queue, number);
+  const state = found?.page.state(found.slot) ?? STATE.dead;
+  return state !== STATE.dead && state !== STATE.outbox;
+}
