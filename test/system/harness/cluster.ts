@@ -2,11 +2,11 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Links } from "../lab/links.ts";
+import type { Links, LinksFactory } from "../lab/links.ts";
 import { httpRequest } from "./http-request.ts";
 import { Program } from "./node-process.ts";
 import { freePorts } from "./ports.ts";
-import { call, listAt, numberAt, textAt } from "./rpc.ts";
+import { type CallOptions, call, listAt, numberAt, textAt } from "./rpc.ts";
 import { until } from "./until.ts";
 
 /** The settings of a test cluster. */
@@ -20,13 +20,13 @@ export interface ClusterOptions {
   /** Returns the nodes' environment variables, given the cluster's folder. */
   readonly env?: (folder: string) => Readonly<Record<string, string>>;
   /** Creates a network with fault injection. It is called once per cluster. By default all nodes use loopback. */
-  readonly links?: (
-    peers: readonly { readonly id: number; readonly port: number }[],
-  ) => Promise<Links>;
+  readonly links?: LinksFactory | undefined;
   /** Returns the data directory of node `id`. By default it is in the cluster's folder. */
   readonly directory?: (id: number) => string;
   /** A folder created by `kqueuey certs`. If it is set, clients connect over HTTPS. */
   readonly certificates?: string;
+  /** The access key with which the harness calls the native API, if the nodes require one. */
+  readonly accessKey?: CallOptions["accessKey"];
 }
 
 /** The addresses and the data directory of one node. */
@@ -87,6 +87,7 @@ export class Cluster {
   readonly #env: Readonly<Record<string, string>>;
   readonly #certificates: string | undefined;
   readonly #ca: Buffer | undefined;
+  readonly #callOptions: CallOptions;
   readonly #programs = new Map<number, Program>();
   /** The entry file of each node that runs a version other than the current one. */
   readonly #versions = new Map<number, string>();
@@ -103,6 +104,7 @@ export class Cluster {
     const { certificates } = options;
     this.#certificates = certificates;
     this.#ca = certificates === undefined ? undefined : readFileSync(join(certificates, "ca.crt"));
+    this.#callOptions = { timeoutMs: 2_000, ca: this.#ca, accessKey: options.accessKey };
     // Use the smallest WAL segments, so that tests do not wait for their preallocation.
     this.#flags = ["--wal-segment-bytes", "16MiB", ...(options.flags ?? [])];
   }
@@ -131,9 +133,7 @@ export class Cluster {
   /** Returns the `serve` flags of node `id`. */
   flagsOf(id: number): string[] {
     const node = this.node(id);
-    const peers = this.nodes.map(
-      (one) => `${one.id}@${this.#peerAddress(node, one)}=${one.clientUrl}`,
-    );
+    const peers = this.nodes.map((one) => `${one.id}@${one.host}:${one.peerPort}=${one.clientUrl}`);
     return [
       ...["--cluster-id", this.id, "--node-id", String(id)],
       ...["--client-listen", `${node.host}:${node.clientPort}`],
@@ -197,15 +197,7 @@ export class Cluster {
 
   /** Returns the cluster status as node `id` reports it. */
   async status(id: number): Promise<Status> {
-    const response = await call(
-      this.url(id),
-      "ClusterService/Status",
-      {},
-      {
-        timeoutMs: 2_000,
-        ca: this.#ca,
-      },
-    );
+    const response = await call(this.url(id), "ClusterService/Status", {}, this.#callOptions);
     return {
       leader: numberAt(response, "leader"),
       term: numberAt(response, "term"),
@@ -228,8 +220,12 @@ export class Cluster {
     return await until(
       async () => {
         const url = this.url(ids[attempts++ % ids.length] ?? 0);
-        const options = { timeoutMs: 2_000, ca: this.#ca };
-        const response = await call(url, "QueueService/DescribeQueue", { queue }, options);
+        const response = await call(
+          url,
+          "QueueService/DescribeQueue",
+          { queue },
+          this.#callOptions,
+        );
         return numberAt(response, "raftGroup");
       },
       { what: `the group of queue ${queue}` },
@@ -309,12 +305,6 @@ export class Cluster {
     await Promise.all([...this.#programs.values()].map((program) => program.kill()));
     await this.links?.close();
     rmSync(this.folder, { recursive: true, force: true });
-  }
-
-  /** Returns the address at which node `from` connects to node `to`. */
-  #peerAddress(from: NodeLayout, to: NodeLayout): string {
-    if (this.links === undefined || from.id === to.id) return `${to.host}:${to.peerPort}`;
-    return this.links.peerAddress({ from: from.id, to: to.id }, to.peerPort);
   }
 
   /** Returns the last lines of every node's output, for diagnosing a failed test. */

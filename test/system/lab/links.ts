@@ -39,3 +39,16 @@ export interface Links {
   /** Releases all resources. Call it after every node has stopped. */
   close(): Promise<void>;
 }
+
+/** Creates the network for nodes that listen for their peers on the given ports. */
+export type LinksFactory = (
+  peers: readonly { readonly id: number; readonly port: number }[],
+) => Promise<Links>;
+
+/** Cuts both directions of the links between node `id` and each of `peers`. */
+export async function cutLinks(links: Links, id: number, peers: readonly number[]): Promise<void> {
+  for (const peer of peers) {
+    await links.setLink({ from: id, to: peer }, { cut: true });
+    await links.setLink({ from: peer, to: id }, { cut: true });
+  }
+}

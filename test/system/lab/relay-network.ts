@@ -4,7 +4,6 @@
  * notified, as with an unplugged cable.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { freePorts } from "../harness/ports.ts";
 import type { Direction, LinkFault, Links, Slowdown } from "./links.ts";
 
 const LOOPBACK = "127.0.0.1";
@@ -18,6 +17,14 @@ interface Flow {
   readonly into: Socket;
 }
 
+/** The relay through which node `from` reaches the peer that listens on `targetPort`. */
+interface Relay {
+  readonly from: number;
+  readonly targetPort: number;
+  readonly port: number;
+  readonly server: Server;
+}
+
 interface PeerPort {
   readonly id: number;
   readonly port: number;
@@ -27,7 +34,7 @@ interface PeerPort {
 export class RelayNetwork implements Links {
   readonly kind = "relays";
   readonly unsupported: readonly string[];
-  readonly #relays = new Map<string, { readonly port: number; readonly server: Server }>();
+  readonly #relays = new Map<string, Relay>();
   readonly #cut = new Set<string>();
   readonly #delayMs = new Map<number, number>();
   readonly #flows = new Set<Flow>();
@@ -38,17 +45,13 @@ export class RelayNetwork implements Links {
     ];
   }
 
-  /** Creates a relay for each ordered pair of `peers`. `reason` explains why namespaces are unavailable. */
+  /** Creates a relay for each ordered pair of `peers`. `reason` explains why namespaces are not used. */
   static async create(peers: readonly PeerPort[], reason: string): Promise<RelayNetwork> {
     const network = new RelayNetwork(reason);
     const pairs = peers.flatMap((from) =>
       peers.filter((to) => to.id !== from.id).map((to) => ({ from, to })),
     );
-    const ports = await freePorts(pairs.length);
-    for (const [index, { from, to }] of pairs.entries()) {
-      const direction = { from: from.id, to: to.id };
-      await network.#listen(direction, { dialled: ports[index] ?? 0, target: to.port });
-    }
+    for (const { from, to } of pairs) await network.#listen({ from: from.id, to: to.id }, to.port);
     return network;
   }
 
@@ -56,8 +59,13 @@ export class RelayNetwork implements Links {
     return LOOPBACK;
   }
 
-  enter(): readonly string[] {
-    return [];
+  /** Returns a prefix that makes a Node program dial the relays of node `id` instead of its peers' ports. */
+  enter(id: number): readonly string[] {
+    const preload = new URL("./redirect-ports.mjs", import.meta.url);
+    for (const { from, targetPort, port } of this.#relays.values()) {
+      if (from === id) preload.searchParams.set(String(targetPort), String(port));
+    }
+    return ["sh", "-c", 'export NODE_OPTIONS="$NODE_OPTIONS --import $0"; exec "$@"', preload.href];
   }
 
   peerAddress(direction: Direction): string {
@@ -98,13 +106,10 @@ export class RelayNetwork implements Links {
     await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
   }
 
-  async #listen(
-    direction: Direction,
-    ports: { readonly dialled: number; readonly target: number },
-  ): Promise<void> {
+  async #listen(direction: Direction, targetPort: number): Promise<void> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (near) => {
       // Connect to the peer immediately. If it is down, the connection closes.
-      const far = connect({ host: LOOPBACK, port: ports.target, allowHalfOpen: true });
+      const far = connect({ host: LOOPBACK, port: targetPort, allowHalfOpen: true });
       this.#pipe({ direction, from: near, into: far });
       this.#pipe({
         direction: { from: direction.to, to: direction.from },
@@ -112,10 +117,18 @@ export class RelayNetwork implements Links {
         into: near,
       });
     });
-    this.#relays.set(keyOf(direction), { port: ports.dialled, server });
     await new Promise<void>((resolve, reject) => {
       server.once("error", reject);
-      server.listen(ports.dialled, LOOPBACK, resolve);
+      // An ephemeral port cannot be one of the ports that were chosen for the nodes, which do not listen yet.
+      server.listen(0, LOOPBACK, resolve);
+    });
+    const address = server.address();
+    if (address === null || typeof address === "string") throw new Error("a relay has no TCP port");
+    this.#relays.set(keyOf(direction), {
+      from: direction.from,
+      targetPort,
+      port: address.port,
+      server,
     });
   }
 
