@@ -7,6 +7,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
+import type { LinksFactory } from "../../../test/system/lab/links.ts";
 import type { Target, Tuning } from "../load-protocol.ts";
 import type { RunningSystem, System } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
@@ -17,9 +18,15 @@ const TUNINGS: readonly Tuning[] = [
   { batch: 500, senders: 8, receivers: 2 },
 ];
 
+/** NATS with its default settings and its official client. */
+export const defaultNats: System = natsSystem("3 replicas, no fsync, official client", {
+  driver: "nats",
+  fsync: false,
+});
+
 /** The measured combinations of NATS sync mode and client. */
 export const natsSystems: readonly System[] = [
-  natsSystem("3 replicas, no fsync, official client", { driver: "nats", fsync: false }),
+  defaultNats,
   natsSystem("3 replicas, no fsync, lean client", { driver: "nats-lean", fsync: false }),
   natsSystem("3 replicas, fsync, lean client", { driver: "nats-lean", fsync: true }),
 ];
@@ -36,7 +43,7 @@ function natsSystem(
     startSeconds: 3,
     tunings: TUNINGS,
     unavailableReason: () => unavailableReason(program),
-    start: (folder) => start(program ?? "nats-server", folder, options),
+    start: (folder, createLinks) => start(program ?? "nats-server", folder, options, createLinks),
   };
 }
 
@@ -52,9 +59,14 @@ async function start(
   program: string,
   folder: string,
   options: { readonly driver: Target["driver"]; readonly fsync: boolean },
+  createLinks: LinksFactory | undefined,
 ): Promise<RunningSystem> {
-  const ports = await freePorts(9);
-  const routes = [1, 4, 7].map((index) => `nats-route://127.0.0.1:${ports[index]}`).join(",");
+  const [unusedPort = 0, ...ports] = await freePorts(10);
+  const routes = await routeSettings(
+    [1, 4, 7].map((index) => ports[index] ?? 0),
+    unusedPort,
+    createLinks,
+  );
   const nodes = [0, 1, 2].map((i) => {
     const [client, route, monitor] = ports.slice(3 * i, 3 * i + 3);
     const store = join(folder, `nats-${i}`);
@@ -65,7 +77,7 @@ async function start(
       config,
       `server_name: n${i}\nlisten: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\n` +
         `jetstream { store_dir: "${store}", max_file: 50GB, max_mem: 1GB\n${sync} }\n` +
-        `cluster { name: bench, listen: 127.0.0.1:${route}, routes: [${routes}] }\n`,
+        `cluster { name: bench, listen: 127.0.0.1:${route}, ${routes[i]} }\n`,
     );
     const launch = (): ReturnType<typeof startServer> =>
       startServer(program, ["-c", config], { log: join(folder, `nats-${i}.log`) });
@@ -91,13 +103,12 @@ async function start(
       return nodes.map((node) => node.process.pid ?? 0);
     },
     folder,
+    leaderIndex: (queue) => leaderIndex(nodes[0]?.monitor ?? 0, queue),
     killLeader: async (queue) => {
-      const url = `http://127.0.0.1:${nodes[0]?.monitor}/jsz?streams=true&accounts=true`;
-      const text = await (await fetch(url)).text();
-      const leader = leaderOf(JSON.parse(text), queue) ?? "n0";
-      const node = nodes[Number(leader.slice(1))];
+      const leader = await leaderIndex(nodes[0]?.monitor ?? 0, queue);
+      const node = nodes[leader];
       if (node !== undefined) await stopServer(node.process, "SIGKILL");
-      return leader;
+      return `n${leader}`;
     },
     restart: async () => {
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
@@ -110,6 +121,33 @@ async function start(
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
     },
   };
+}
+
+/** Returns each server's settings for reaching the others, which listen on `ports`. */
+async function routeSettings(
+  ports: readonly number[],
+  unusedPort: number,
+  createLinks: LinksFactory | undefined,
+): Promise<string[]> {
+  const servers = ports.map((port, index) => ({ id: index + 1, port }));
+  const links = await createLinks?.(servers);
+  return servers.map(({ id: from }) => {
+    if (links === undefined)
+      return `routes: [${ports.map((port) => `nats-route://127.0.0.1:${port}`).join()}]`;
+    const routes = servers
+      .filter(({ id }) => id !== from)
+      .map(({ id: to, port }) => `nats-route://${links.peerAddress({ from, to }, port)}`);
+    // Servers also dial the addresses that their peers advertise. A real address would let them bypass a cut link.
+    return `routes: [${routes.join()}], advertise: "127.0.0.1:${unusedPort}"`;
+  });
+}
+
+async function leaderIndex(monitorPort: number, queue: string): Promise<number> {
+  const url = `http://127.0.0.1:${monitorPort}/jsz?streams=true&accounts=true`;
+  const name = await eventually(`a leader of stream ${queue}`, async () =>
+    leaderOf(JSON.parse(await (await fetch(url)).text()), queue),
+  );
+  return Number(name.slice(1));
 }
 
 interface StreamDetail {

@@ -4,8 +4,10 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "../../../test/system/harness/ports.ts";
+import type { LinksFactory } from "../../../test/system/lab/links.ts";
+import { type ErlangNode, startPortMappers } from "./erlang-port-mappers.ts";
 import type { RunningSystem, System } from "./system.ts";
-import { eventually, findProgram, startServer } from "./system.ts";
+import { acceptsConnections, eventually, findProgram, startServer } from "./system.ts";
 
 const run = promisify(execFile);
 const SBIN = "/usr/lib/rabbitmq/bin";
@@ -29,28 +31,23 @@ export const rabbitmq: System = {
   start,
 };
 
-interface RabbitNode {
-  readonly name: string;
+interface RabbitNode extends ErlangNode {
   readonly port: number;
   readonly env: Readonly<Record<string, string>>;
   readonly pidFile: string;
+  readonly configFile: string;
 }
 
-async function start(folder: string): Promise<RunningSystem> {
+async function start(folder: string, createLinks?: LinksFactory): Promise<RunningSystem> {
   const server = findProgram("rabbitmq-server", SBIN) ?? "rabbitmq-server";
-  const ports = await freePorts(6);
-  const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(2 * i, 2 * i + 2)));
+  const ports = await freePorts(9);
+  const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(3 * i, 3 * i + 3)));
+  const links = await createLinks?.(nodes.map(({ id, distPort }) => ({ id, port: distPort })));
+  const stopPortMappers = await startPortMappers(nodes, folder, links);
   const launch = (node: RabbitNode): void => {
     startServer(server, [], { log: join(folder, `${node.name}.log`), env: node.env });
   };
-  for (const node of nodes) launch(node);
-  for (const node of nodes) await awaitStart(node);
-  const [first, ...others] = nodes;
-  for (const node of others) {
-    await rabbitmqctl(node, "stop_app");
-    await rabbitmqctl(node, "join_cluster", first?.name ?? "");
-    await rabbitmqctl(node, "start_app");
-  }
+  await formCluster(nodes, launch);
   return {
     target: {
       driver: "rabbitmq",
@@ -61,6 +58,7 @@ async function start(folder: string): Promise<RunningSystem> {
       return nodes.map(pidOf);
     },
     folder,
+    leaderIndex: async (queue) => ((await leaderOf(nodes, queue))?.id ?? 0) - 1,
     killLeader: async (queue) => {
       const leader = await leaderOf(nodes, queue);
       if (leader !== undefined) process.kill(pidOf(leader), "SIGKILL");
@@ -75,29 +73,55 @@ async function start(folder: string): Promise<RunningSystem> {
     },
     stop: () => {
       for (const node of nodes) killQuietly(pidOf(node));
-      return Promise.resolve();
+      return stopPortMappers();
     },
   };
+}
+
+/** Starts the first node, and then the others, which join it as they boot. `join_cluster` would boot them twice. */
+async function formCluster(
+  [first, ...others]: readonly RabbitNode[],
+  launch: (node: RabbitNode) => void,
+): Promise<void> {
+  if (first === undefined) return;
+  launch(first);
+  await awaitListener(first);
+  for (const node of others) {
+    const peers = `{['${first.name}', '${node.name}'], disc}`;
+    writeFileSync(node.configFile, `[{rabbit, [{cluster_nodes, ${peers}}]}].\n`);
+    launch(node);
+  }
+  await Promise.all(others.map(awaitListener));
+  await rabbitmqctl(first, "await_online_nodes", String(1 + others.length), "--timeout", "60");
 }
 
 /** Creates a node's directories and an environment that isolates it from other RabbitMQ nodes on the machine. */
 function prepareNode(
   folder: string,
   index: number,
-  [port = 0, distPort = 0]: number[],
+  [port = 0, distPort = 0, mapperPort = 0]: number[],
 ): RabbitNode {
   const home = join(folder, `rabbit-${index}`);
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, ".erlang.cookie"), COOKIE, { mode: 0o400 });
   writeFileSync(join(home, "enabled_plugins"), "[].\n");
   const pidFile = join(home, "pid");
+  const configFile = join(home, "rabbitmq.config");
+  writeFileSync(configFile, "[].\n");
   const name = `bench${index}-${process.pid}@localhost`;
   return {
+    id: index + 1,
     name,
     port,
+    distPort,
+    mapperPort,
     pidFile,
+    configFile,
     env: {
       HOME: home,
+      // This makes the start script replace itself with the server, so that an interrupted run leaves no node behind.
+      RUNNING_UNDER_SYSTEMD: "true",
+      ERL_EPMD_PORT: String(mapperPort),
       RABBITMQ_NODENAME: name,
       RABBITMQ_NODE_PORT: String(port),
       RABBITMQ_NODE_IP_ADDRESS: "127.0.0.1",
@@ -106,7 +130,7 @@ function prepareNode(
       RABBITMQ_LOG_BASE: join(home, "log"),
       RABBITMQ_PID_FILE: pidFile,
       RABBITMQ_ENABLED_PLUGINS_FILE: join(home, "enabled_plugins"),
-      RABBITMQ_CONFIG_FILE: join(home, "none"),
+      RABBITMQ_CONFIG_FILE: configFile,
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-setcookie ${COOKIE}`,
       RABBITMQ_CTL_ERL_ARGS: `-setcookie ${COOKIE}`,
     },
@@ -118,6 +142,11 @@ async function rabbitmqctl(node: RabbitNode, ...args: string[]): Promise<string>
   const env = { ...process.env, ...node.env };
   const { stdout } = await run(program, ["-n", node.name, ...args], { env });
   return stdout;
+}
+
+/** Waits for the node's client port. This is much cheaper than `awaitStart`, which starts an Erlang VM. */
+async function awaitListener(node: RabbitNode): Promise<void> {
+  await eventually(`RabbitMQ node ${node.name} to listen`, () => acceptsConnections(node.port));
 }
 
 async function awaitStart(node: RabbitNode): Promise<void> {
@@ -132,10 +161,13 @@ async function leaderOf(
 ): Promise<RabbitNode | undefined> {
   const [first] = nodes;
   if (first === undefined) return undefined;
-  const text = await rabbitmqctl(first, "list_queues", "--quiet", "name", "leader");
-  const line = text.split("\n").find((each) => each.startsWith(`${queue}\t`));
-  const name = line?.split("\t")[1]?.trim();
-  return nodes.find((each) => each.name === name) ?? first;
+  // `list_queues` would need every node to connect to rabbitmqctl, which only the first node's port mapper knows.
+  const text = await rabbitmqctl(
+    first,
+    "eval",
+    `element(3, ra:members({'%2F_${queue}', node()})).`,
+  );
+  return nodes.find(({ name }) => text.includes(name));
 }
 
 function pidOf(node: RabbitNode): number {

@@ -8,6 +8,7 @@ import { existsSync, openSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
+import type { LinksFactory } from "../../../test/system/lab/links.ts";
 import type { Assignment, Report, Target, Tuning } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
@@ -19,6 +20,8 @@ export interface RunningSystem {
   readonly folder: string;
   /** Kills the leader of `queue` with SIGKILL and returns its name. Only `failover` needs it. */
   killLeader?(queue: string): Promise<string>;
+  /** Returns the position of the leader of `queue` in `pids`, or -1. Only `bench:failover` needs it. */
+  leaderIndex?(queue: string): Promise<number>;
   /** Kills and restarts all servers, and returns the ms until the system is available. Only `backlog` needs it. */
   restart?(): Promise<number>;
   /** Starts the system's own load process instead of `load.ts`, for a client that does not run on Node. */
@@ -44,7 +47,11 @@ export interface System {
   unavailableReason(): string | undefined;
   /** Downloads the system if necessary. Returns the reason for a failure, or undefined if the system is ready. */
   install?(): Promise<string | undefined>;
-  start(folder: string): Promise<RunningSystem>;
+  /**
+   * Starts the servers. With `createLinks`, NATS and RabbitMQ connect their servers through that network, in which the
+   * servers are numbered from 1.
+   */
+  start(folder: string, createLinks?: LinksFactory): Promise<RunningSystem>;
 }
 
 /** Searches `folders` and then PATH for a program, and returns its path. */

@@ -3,6 +3,7 @@ import { Agent, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
+import { startedEdges } from "../harness/log-events.ts";
 import { until } from "../harness/until.ts";
 
 /** An access key and its secret. */
@@ -24,8 +25,7 @@ export function isAlive(pid: number): boolean {
 export function edgesOf(cluster: Cluster, id: number, count: number): Promise<readonly number[]> {
   return until(
     () => {
-      const logged = cluster.program(id).stdout.matchAll(/edge\.started .*pid=(\d+)/g);
-      const pids = [...logged].map(([, pid]) => Number(pid)).filter(isAlive);
+      const pids = startedEdges(cluster, id).filter(isAlive);
       return pids.length === count && pids;
     },
     { what: `${count} edges of node ${id}` },
