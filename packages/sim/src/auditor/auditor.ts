@@ -32,7 +32,7 @@ import { Fifo, type Grant, Queue, type Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
-import { callerKeyOf, RequestTable } from "./request-table.ts";
+import { callerKeyOf, hasUnclaimedKey, RequestTable } from "./request-table.ts";
 import { Rules } from "./rules.ts";
 import { Transfers } from "./transfers.ts";
 
@@ -354,6 +354,7 @@ export class Auditor {
           this.#raiseLevel(UNIFORM_LEVEL);
           for (const { number } of command.offers) this.#offeredTo.set(number, queue.id);
         }
+        if (queue.isSealed && hasUnclaimedKey(command)) return rejected("moved");
         return this.#jobOperations.execute(queue, command, at);
       case "tombstone":
       case "extend":

@@ -3,7 +3,9 @@
  * standalone request id is kept for 60 to 120 seconds of cluster time, in two maps that rotate every 60 seconds. A
  * request within a session is kept while its sequence number is among the session's latest 64.
  */
+
 import type { AuditedCommand, Counted } from "./entry-reader.ts";
+import type { JobCommand } from "./jobs/job-commands.ts";
 import type { AuditedOutcome } from "./outcome.ts";
 
 const WINDOW_MS = 60_000;
@@ -72,4 +74,13 @@ export function callerKeyOf(storedKey: string, distance: number): string {
   const byte = Number.parseInt(storedKey.slice(0, 2), 16) ^ (distance % 256);
   const rest = callerKeyOf(storedKey.slice(2), Math.floor(distance / 256));
   return byte.toString(16).padStart(2, "0") + rest;
+}
+
+/** Whether a command sends jobs under a deduplication key, whose hash ends with "key!", without having claimed it. */
+export function hasUnclaimedKey(
+  command: JobCommand & { readonly requestKey: string | undefined },
+): boolean {
+  if (command.step !== "sendJobs" || command.requestKey?.endsWith("6b657921") !== true)
+    return false;
+  return command.messages.every(({ deduplicationId }) => deduplicationId === "");
 }

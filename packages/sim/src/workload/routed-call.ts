@@ -5,6 +5,7 @@
  */
 import type { GroupId, Prng } from "@kqueuey/base";
 import {
+  claimedFingerprint,
   isKeyHash,
   MOVED_SEQUENCE,
   PARTITIONED,
@@ -96,6 +97,7 @@ function wasTurnedAway(reply: EngineReply): boolean {
   if (reply.kind !== "outcome") return false;
   const { outcome } = reply;
   if (outcome.kind === "rejected") return outcome.reason === "moved";
+  if (claimedFingerprint(outcome) !== undefined) return true;
   return outcome.kind === "sent" && outcome.sequences?.includes(MOVED_SEQUENCE) === true;
 }
 

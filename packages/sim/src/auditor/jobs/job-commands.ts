@@ -86,6 +86,7 @@ export type JobCommand =
       readonly step: "holdGroups";
       readonly holds: readonly { readonly group: string; readonly ms: number }[];
     }
+  | { readonly step: "claimKey" }
   | Completion
   | MessageChange
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
@@ -140,6 +141,10 @@ export function readJobCommand(
       const message = reader.u8() === 1 ? reader.text() : reader.u48();
       return { step: "changeMessage", action, delayMs, message };
     }
+    case 53:
+      // The fingerprint only tells the sender where to look for the message.
+      reader.skip(4);
+      return { step: "claimKey" };
     case 52: {
       const length = reader.remaining / (KEY_BYTES + 4);
       const holds = Array.from({ length }, () => ({

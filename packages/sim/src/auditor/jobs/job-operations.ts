@@ -51,6 +51,8 @@ export class JobOperations {
         const hasLeft = result === "gone" && queue.isSealed && typeof command.message === "string";
         return hasLeft ? rejected("moved") : jobOutcome(result);
       }
+      case "claimKey":
+        return queue.isSealed ? rejected("moved") : { kind: "sent", messageIds: [] };
       case "holdGroups":
         for (const hold of command.holds) {
           if (!(queue.keepsGroups && queue.turnsAway(hold, at)))

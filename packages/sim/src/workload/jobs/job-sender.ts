@@ -3,10 +3,13 @@ import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import { type KnownQueue, type Request, sendFifoRequest, sendRequest } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
+import { asKeyId } from "../request-ids.ts";
 import { WINDOW_MARGIN_MS } from "../sender.ts";
 import type { JobMaker } from "./job-maker.ts";
 import { type NewJob, sendJobsRequest } from "./job-requests.ts";
 
+/** A send with a deduplication key gives up after this time, because the one that claimed the key may have hung up. */
+const KEYED_MS = 1_000;
 const RESULT_WAITS_MS = [0, 200, 1_500, 1_500];
 /** The pauses before each lookup of one result. The last may come after the result has expired. */
 const LOOKUP_PAUSES_MS = [0, 300];
@@ -33,6 +36,9 @@ export class JobSender {
     const jobs = Array.from({ length }, () => this.#maker.make(queue, "send"));
     const retryMs = context.plan.partitions?.drainWindows?.retryMs ?? Number.POSITIVE_INFINITY;
     const untilMs = context.cluster.world.nowMs + retryMs - WINDOW_MARGIN_MS;
+    const keyed = context.plan.partitions?.keyed ?? 0;
+    if (keyed > 0 && queue.fifo === undefined && random.chance(keyed, 10_000))
+      this.#sendKeyed(queue, untilMs);
     context.busy += 1;
     context.submit(
       this.#client,
@@ -47,6 +53,24 @@ export class JobSender {
       },
       { untilMs },
     );
+  }
+
+  /** Sends one body twice with a deduplication key, but with options that may lead to different partitions. */
+  #sendKeyed(queue: KnownQueue, untilMs: number): void {
+    const context = this.#context;
+    const id = asKeyId(this.#client.ids.next());
+    const first = this.#maker.make(queue, "send");
+    for (const job of [first, { ...this.#maker.make(queue, "send"), body: first.body }]) {
+      const done = (): void => {
+        context.busy -= 1;
+      };
+      const repetition = {
+        afterMs: KEYED_MS / 2,
+        untilMs: Math.min(untilMs, context.cluster.world.nowMs + KEYED_MS),
+      };
+      context.busy += 1;
+      context.submit(this.#client, sendJobsRequest(queue, [job], id), done, repetition);
+    }
   }
 
   /** Like the broker, the client uses the older commands if no message has a job option. */
