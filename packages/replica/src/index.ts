@@ -43,6 +43,7 @@ export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export { isRetryTime } from "./jobs/ticks.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
+export { isCollision } from "./leader/retry-marker.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
 export {
   areGroupsPending,

@@ -110,10 +110,12 @@ interface Conditional {
    */
   readonly precondition?: number | undefined;
   /**
-   * True if the caller states that the command is not a retry. If the leader knows its request id, it executes nothing
-   * and replies with `known`. It is set only for data groups.
+   * True if the caller states that the command is not a retry. If another call has used its id, the leader executes
+   * nothing and replies with `known`. It is set only for data groups.
    */
   readonly isFirstTry?: boolean | undefined;
+  /** True if the caller states that the command is a retry, whose marked first attempt may still arrive. */
+  readonly isRetry?: boolean | undefined;
   /**
    * For a partitioned queue, a 32-bit hash of the caller's request id. It selects the partition that stores a standard
    * send, and the one that a receive prefers. It is absent if the caller gave no request id.

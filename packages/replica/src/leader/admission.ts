@@ -15,7 +15,6 @@ import type {
 } from "@kqueuey/queue";
 import {
   commandSpec,
-  isKeyHash,
   JOBS_LEVEL,
   KEY_WINDOW_MS,
   leasesOf,
@@ -43,6 +42,7 @@ import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { PendingReads } from "./pending-reads.ts";
 import type { PendingCommand } from "./proposals.ts";
+import { isCollision, markerFor } from "./retry-marker.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps {
@@ -288,6 +288,7 @@ export class RequestAdmission {
       );
       return;
     }
+    if (request.isRetry === true) this.#markRetry(command);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
       settled: (outcome) => {
@@ -385,6 +386,7 @@ export class RequestAdmission {
     }
     if (this.#collides(ticket, request) || this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, valid.queueId, request)) return;
+    if (request.isRetry === true) this.#markRetry(command);
     this.#deps.receives.submit(ticket, {
       command,
       queue: valid.queueId,
@@ -394,18 +396,20 @@ export class RequestAdmission {
     });
   }
 
-  /**
-   * Returns true if a first attempt has a known request id, which is a collision with another caller. The caller is
-   * asked to use another id. Deduplication keys are exempt, because different calls share them.
-   */
+  #markRetry(command: Uint8Array): void {
+    const marker = markerFor(this.#deps.machine(), command);
+    if (marker !== undefined) this.#deps.propose(marker, 1, undefined);
+  }
+
+  /** Returns true if another call has used the request id of a first attempt. The caller is asked for another id. */
   #collides(
     ticket: Ticket,
     request: Extract<EngineRequest, { kind: "command" | "receive" }>,
   ): boolean {
     const hash =
       request.isFirstTry === true ? requestIdBytes(request.command)?.subarray(1) : undefined;
-    if (hash === undefined || isKeyHash(hash)) return false;
-    if (!this.#deps.machine().isKnownRequestHash(hash)) return false;
+    if (hash === undefined) return false;
+    if (!isCollision(hash, (id) => this.#deps.machine().isKnownRequestHash(id))) return false;
     ticket.reply({ kind: "known", isKnown: true });
     return true;
   }

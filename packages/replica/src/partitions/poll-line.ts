@@ -279,7 +279,7 @@ export class PollLine {
 
   #send(poll: Poll, source: Source): void {
     const { group, queueId } = source.partition;
-    const { precondition, caller } = poll.request;
+    const { precondition, isRetry, caller } = poll.request;
     // The only partition can hold the long poll itself, and grant it in the same entry as a send.
     const isOnly = this.#sources.all.length === 1;
     const waitMs = isOnly ? Math.max(0, Math.round(poll.untilMs - this.#nowMs)) : 0;
@@ -288,7 +288,15 @@ export class PollLine {
     source.expected = Math.max(0, source.expected - poll.maxMessages);
     poll.at = source;
     poll.tried.add(source);
-    const request = { kind: "receive", command, waitMs, precondition, isFirstTry, caller } as const;
+    const request = {
+      kind: "receive",
+      command,
+      waitMs,
+      precondition,
+      isFirstTry,
+      isRetry,
+      caller,
+    } as const;
     poll.call.inner.call(group, request, (reply) => {
       if (waitMs > 0 && reply.kind === "granted") poll.untilMs = 0;
       poll.hasWaited ||= isRejected(reply, "queue-deleted");

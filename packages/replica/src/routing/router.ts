@@ -415,6 +415,8 @@ export class Router {
         else this.#retryLater(call);
         return;
       }
+      const dropsMark =
+        "isRetry" in request && request.isRetry && !this.#deps.understands(leader, LEVEL_6);
       const frame = controlFrame({
         kind: "request",
         serial: call.serial,
@@ -422,7 +424,7 @@ export class Router {
         precondition: "precondition" in request ? request.precondition : undefined,
         callId:
           this.#deps.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
-        request: encodeRequest(request),
+        request: encodeRequest(dropsMark ? { ...request, isRetry: false } : request),
       });
       if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);

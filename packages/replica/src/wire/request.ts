@@ -12,6 +12,9 @@ const RECEIVE = 2;
 /** This tag and the next one need the feature `level-3`. */
 const FIRST_COMMAND = 17;
 const FIRST_RECEIVE = 18;
+/** This tag and the next one need the feature `level-6`. */
+const RETRIED_COMMAND = 30;
+const RETRIED_RECEIVE = 31;
 /** Precedes a command or a receive for a partitioned queue, from `level-4` on: u8 flags · u32 route · the request. */
 const ROUTED = 23;
 const HAS_ROUTE = 1;
@@ -47,11 +50,13 @@ export function encodeRequest(request: EngineRequest): Uint8Array {
 export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
   if (request.kind === "command") {
     encodeRouting(writer, request);
-    writer.u8(request.isFirstTry === true ? FIRST_COMMAND : COMMAND);
+    if (request.isRetry === true) writer.u8(RETRIED_COMMAND);
+    else writer.u8(request.isFirstTry === true ? FIRST_COMMAND : COMMAND);
     writer.raw(request.command);
   } else if (request.kind === "receive") {
     encodeRouting(writer, request);
-    writer.u8(request.isFirstTry === true ? FIRST_RECEIVE : RECEIVE);
+    if (request.isRetry === true) writer.u8(RETRIED_RECEIVE);
+    else writer.u8(request.isFirstTry === true ? FIRST_RECEIVE : RECEIVE);
     writer.u32(request.waitMs);
     writer.raw(request.command);
   } else QUERY.write(writer, request);
@@ -92,17 +97,25 @@ function readCommand(
   const kind = reader.u8();
   switch (kind) {
     case COMMAND:
+    case RETRIED_COMMAND:
     case FIRST_COMMAND: {
       const command = reader.raw(reader.remaining);
       const isFirstTry = kind === FIRST_COMMAND ? true : undefined;
-      return reader.ok ? { kind: "command", command, precondition, isFirstTry } : undefined;
+      const isRetry = kind === RETRIED_COMMAND ? true : undefined;
+      return reader.ok
+        ? { kind: "command", command, precondition, isFirstTry, isRetry }
+        : undefined;
     }
     case RECEIVE:
+    case RETRIED_RECEIVE:
     case FIRST_RECEIVE: {
       const waitMs = reader.u32();
       const command = reader.raw(reader.remaining);
       const isFirstTry = kind === FIRST_RECEIVE ? true : undefined;
-      return reader.ok ? { kind: "receive", command, waitMs, precondition, isFirstTry } : undefined;
+      const isRetry = kind === RETRIED_RECEIVE ? true : undefined;
+      return reader.ok
+        ? { kind: "receive", command, waitMs, precondition, isFirstTry, isRetry }
+        : undefined;
     }
     default:
       return undefined;

@@ -22,9 +22,11 @@ export interface CallContext {
   readonly requestId?: string;
   /**
    * True if the caller states that this call is not a retry. Any earlier call with the same request id is then treated
-   * as a different call.
+   * as a different call, unless it was marked with `isRetry`.
    */
   readonly isFirstTry?: boolean;
+  /** True if a caller that marks its first attempts states that this call is a later attempt. */
+  readonly isRetry?: boolean;
   /**
    * True if the caller states that a receive is not a retry. A partitioned queue then need not ask every partition for
    * an earlier attempt. Unlike `isFirstTry`, it does not change which calls count as the same.

@@ -270,8 +270,15 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   ): Promise<(Done & { readonly wasResent?: true }) | SentEach | PreconditionFailed> {
     const { command, precondition } = conditional;
     const isFirstTry = isFirstTryAt(group, context);
-    const { signal: caller } = context;
-    const request = { kind: "command", command, precondition, isFirstTry, caller } as const;
+    const { signal: caller, isRetry } = context;
+    const request = {
+      kind: "command",
+      command,
+      precondition,
+      isFirstTry,
+      isRetry,
+      caller,
+    } as const;
     const staysHere = conditional.excludesPartitions === true && group !== PARTITIONED;
     const reply = await (staysHere
       ? callEngine(this.engine, group, request)
@@ -295,7 +302,8 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   ): Promise<CommandOutcome> {
     // A move task is named after the request id that started it, so that id cannot be replaced.
     const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
-    const request = { kind: "command", command, isFirstTry, caller: context.signal } as const;
+    const { signal: caller, isRetry } = context;
+    const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;

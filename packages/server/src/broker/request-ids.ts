@@ -13,7 +13,7 @@ import {
   requestIdBytes,
   withContent,
 } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { isCollision, METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "./broker.ts";
 import { digestOf } from "./digests.ts";
 import { hasJobOptions, storedOptionsOf } from "./jobs/job-options.ts";
@@ -45,9 +45,8 @@ export class RequestIds {
     const text = `${principal}\0${action}\0${queue}\0${requestId}`;
     const plain = digestOf(text, ID_BYTES);
     const hash = withContent(plain, content(crc32));
-    // A first attempt cannot be a duplicate, so a known id is a collision with another caller.
     if (isFirstTry === true) {
-      return { kind: "hash", hash: this.#isKnown(hash) ? this.#draw() : hash };
+      return { kind: "hash", hash: isCollision(hash, this.#isKnown) ? this.#draw() : hash };
     }
     // The first attempt may have gone through an older version, whose ids do not cover the content.
     return { kind: "hash", hash: this.#isKnown(plain) ? plain : hash };

@@ -42,7 +42,9 @@ export interface RemoteCaller extends Pick<CallContext, "principal" | "from" | "
 }
 
 /** A `CallContext` as plain data. Calls that share one context have the same `id`. */
-export interface RemoteContext extends RemoteCaller, Pick<CallContext, "requestId" | "isFirstTry"> {
+export interface RemoteContext
+  extends RemoteCaller,
+    Pick<CallContext, "requestId" | "isFirstTry" | "isRetry"> {
   readonly id: number;
   readonly callId: string | undefined;
 }

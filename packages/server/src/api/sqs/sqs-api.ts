@@ -182,6 +182,9 @@ async function namesMissingQueue(call: SqsCall, input: Members): Promise<boolean
 function contextOf(request: PlainRequest, signer: Signer | undefined, callId: string): CallContext {
   const invocation = request.header("amz-sdk-invocation-id");
   const isUsable = invocation !== undefined && /^[!-~]{1,64}$/.test(invocation);
+  const attempt = Number(
+    /\battempt=(\d+)\b/.exec(request.header("amz-sdk-request") ?? "")?.[1] ?? 0,
+  );
   return {
     principal: signer?.principal ?? senderOf(request),
     currentPrincipal: signer?.currentPrincipal,
@@ -189,7 +192,8 @@ function contextOf(request: PlainRequest, signer: Signer | undefined, callId: st
     isEncrypted: request.origin.startsWith("https:"),
     // The SDK uses one invocation id for a call and all its retries, so it serves as the request id for deduplication.
     ...(isUsable ? { requestId: invocation } : {}),
-    isFirstTry: /\battempt=1\b/.test(request.header("amz-sdk-request") ?? ""),
+    isFirstTry: attempt === 1,
+    isRetry: isUsable && attempt > 1,
     signal: new IdentifiedSignal(request.signal, callId),
   };
 }

@@ -123,6 +123,7 @@ export class Receiver {
         waitMs: leftMs,
         precondition,
         isFirstTry: poll.isFirstTry,
+        isRetry: context.isRetry,
         caller: context.signal,
       } as const;
       const reply = await this.#calls.callMessages(context, location.group, request);

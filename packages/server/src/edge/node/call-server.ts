@@ -6,11 +6,12 @@
 import type { ByteReader, GroupId, MonotonicMs } from "@kqueuey/base";
 import { RecentMap, TransientMap } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import { isKeyHash, type QueueId, queueId, requestIdBytes } from "@kqueuey/queue";
+import { type QueueId, queueId, requestIdBytes } from "@kqueuey/queue";
 import {
   type EngineReply,
   encodeReply,
   type Granted,
+  isCollision,
   LARGE_RESPONSE_BYTES,
   METADATA_GROUP,
   type RequestHandle,
@@ -130,17 +131,19 @@ export class CallServer {
     if (!("command" in request)) return { caller: ticket, ...request };
     // A long poll keeps its command, which must not keep the whole batch in memory.
     let command = request.kind === "receive" ? request.command.slice() : request.command;
-    if (group === METADATA_GROUP && ticket.isFirstTry && this.#isKnown(command)) {
+    if (group === METADATA_GROUP && ticket.isFirstTry && this.#collides(command)) {
       command = withRandomRequestId(command);
     }
     return { caller: ticket, ...request, command };
   }
 
   /** The leader of a data group detects two callers with the same request id. For group 0, the local replica does. */
-  #isKnown(command: Uint8Array): boolean {
+  #collides(command: Uint8Array): boolean {
     const hash = requestIdBytes(command)?.subarray(1);
-    if (hash === undefined || isKeyHash(hash)) return false;
-    return this.#deps.engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(hash) === true;
+    const machine = this.#deps.engine.replica(METADATA_GROUP)?.machine;
+    return (
+      hash !== undefined && isCollision(hash, (id) => machine?.isKnownRequestHash(id) === true)
+    );
   }
 
   /** Authorizes a receive again, because its key or the queue's policy may have changed while it waited. */
