@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "03cb893f8933047c",
+    schemas: "235e507097b453a1",
     summary: "Messages in transit in queue descriptions.",
   },
 ];
