@@ -1,6 +1,6 @@
 /**
- * Keeps a stall of this process from being blamed on its peers. Their messages may still be unread, and nodes that share
- * a machine stall together. A timeout that expired during a stall is therefore extended, but only once, so that a node
+ * Keeps a stall of this process from being blamed on its peers. Their messages may still be unread, and nodes on
+ * one machine stall together. A timeout that expired during a stall is therefore extended, but only once, so a node
  * that stalls continually still detects failures.
  */
 import type { RaftCore } from "./state.ts";

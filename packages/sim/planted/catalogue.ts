@@ -7,6 +7,7 @@ import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
+import { LEADERSHIP_BUGS } from "./catalogue/leadership.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
 import { PARTITIONED_JOB_BUGS } from "./catalogue/partitioned-jobs.ts";
 import { PARTITION_BUGS } from "./catalogue/partitions.ts";
@@ -35,6 +36,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...DATA_GROUP_BUGS,
   ...PARTITION_BUGS,
   ...JOB_BUGS,
+  ...LEADERSHIP_BUGS,
   ...SCHEDULE_BUGS,
   ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,

@@ -5,7 +5,7 @@ import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { Replica } from "../replica.ts";
 import { AddressBook, withoutAddresses } from "./address-book.ts";
 
-/** The parts of the engine that the address book uses. The replica and the storage are undefined until they are open. */
+/** The parts of the engine that the address book uses. The replica and the storage are undefined during startup. */
 export interface NodeAddressBookDeps {
   metadata(): Replica | undefined;
   storage(): NodeStorage | undefined;

@@ -18,7 +18,7 @@ const FAILOVER_MS = 100;
 /** Long enough to count as a stall, and too short to start an election. */
 const STALL_MS = 350;
 
-/** Cuts a link of a leader in both directions and in each one. If possible, the other end has no replica of the group. */
+/** Cuts a link of a leader in both directions and in each one. If possible, the other end has no replica. */
 export const cutLink: Scenario = (cluster) => {
   const { world, network } = cluster;
   for (const group of [GROUP, firstDataGroup(cluster)]) {
@@ -74,7 +74,7 @@ export const killedLeader: Scenario = (cluster) => {
     if (random.chance(1, 2)) proposeFiller(cluster, victim, 1);
     world.runFor(5);
     heal();
-    const elections = countElections(cluster, () => {
+    const failOver = (): void => {
       cluster.crash(victim, "process");
       for (let slice = 0; slice < 3; slice++) {
         world.runFor(random.between(0, 2));
@@ -85,7 +85,9 @@ export const killedLeader: Scenario = (cluster) => {
         );
       }
       world.runFor(FAILOVER_MS);
-    });
+    };
+    // Another group may be returning to its preferred leader, which the previous round killed.
+    const elections = countElections(cluster, failOver, led);
     const leaderless = led.filter((group) => cluster.leader(group) === undefined);
     cluster.start(victim);
     if (leaderless.length === 0 && elections === led.length) continue;
@@ -152,11 +154,15 @@ function stall(cluster: SimCluster, nodes: readonly NodeId[], durationMs: number
   for (const id of nodes) cluster.resume(id);
 }
 
-/** Returns the number of terms that all groups together begin during `run`. */
-function countElections(cluster: SimCluster, run: () => void): number {
+/** Returns the number of terms that the groups together begin during `run`. */
+function countElections(
+  cluster: SimCluster,
+  run: () => void,
+  groups = cluster.activeGroups,
+): number {
   const termOf = (group: GroupId): number =>
     Math.max(...cluster.views(group).map(({ replica }) => replica.role.term));
-  const total = (): number => cluster.activeGroups.reduce((sum, group) => sum + termOf(group), 0);
+  const total = (): number => groups.reduce((sum, group) => sum + termOf(group), 0);
   const before = total();
   run();
   return total() - before;
