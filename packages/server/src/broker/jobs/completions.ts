@@ -20,7 +20,7 @@ import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
 import type { QueueCall } from "../message-finder.ts";
 import { NO_LEASE } from "../messages/duplicates.ts";
 import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
-import { hasDrained, holderOf, isDraining } from "../messages/receipt-holders.ts";
+import { hasDrained, holderOf, wasRemovedAfterDraining } from "../messages/receipt-holders.ts";
 import type { SenderDeps } from "../messages/sender.ts";
 import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
@@ -162,7 +162,12 @@ export class Completions {
     );
     if (outcome.kind !== "rejected") return this.#completed(asJobOutcome(outcome));
     const { reason } = outcome;
-    if (reason === "queue-not-found" && isDraining(location, holder)) return GONE;
+    const partition = { id: holder.queueId, signal: context.signal };
+    if (
+      reason === "queue-not-found" &&
+      (await wasRemovedAfterDraining(this.#calls.directory, location, partition))
+    )
+      return GONE;
     if (reason === "queue-full") {
       const text =
         "the queue of a follow-up message has reached its maximum number of messages, so the delivery was not acknowledged: try again once workers have caught up, or raise the maximum";

@@ -39,7 +39,7 @@ import {
   type ReceiptAction,
   type ReceiptCommand,
 } from "./receipt-commands.ts";
-import { hasDrained, holderOf, isDraining } from "./receipt-holders.ts";
+import { hasDrained, holderOf, wasRemovedAfterDraining } from "./receipt-holders.ts";
 
 /** One attempt of a call with receipts. */
 interface ReceiptCall {
@@ -285,7 +285,9 @@ export class ReceiptActions {
       return settled(outcome ?? (await this.#calls.command(context, to, fallback())));
     } catch (error) {
       const isNotFound = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
-      if (isNotFound && isDraining(location, holder)) return "gone";
+      const partition = { id: holder.queueId, signal: context.signal };
+      if (isNotFound && (await wasRemovedAfterDraining(this.#calls.directory, location, partition)))
+        return "gone";
       throw error;
     }
   }

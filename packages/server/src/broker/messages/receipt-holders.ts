@@ -27,7 +27,15 @@ export async function hasDrained(
   return (await directory.locate(id, signal)) === undefined;
 }
 
-/** Returns true if a partition is deleted once it has drained, so that its absence means that its messages are gone. */
-export function isDraining({ partitions }: QueueLocation, { queueId }: Holder): boolean {
-  return partitions?.some((each) => each.queueId === queueId && each.stage !== "open") === true;
+/**
+ * Returns true if a partition that its group does not have was removed after draining, so that its messages are gone.
+ * The location may be stale, so the leader is asked whether the whole queue was deleted instead.
+ */
+export async function wasRemovedAfterDraining(
+  directory: Pick<QueueDirectory, "locate">,
+  { queueId, partitions = [] }: QueueLocation,
+  { id, signal }: { readonly id: QueueId; readonly signal: CallSignal },
+): Promise<boolean> {
+  const isDraining = partitions.some((each) => each.queueId === id && each.stage !== "open");
+  return isDraining && (await directory.locate(queueId, signal)) !== undefined;
 }
