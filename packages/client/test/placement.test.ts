@@ -5,7 +5,7 @@ import { startJobCluster } from "./job-cluster.ts";
 const deadLetter = { queue: "other", maximumReceives: 1 };
 
 describe.each([1, 3])("on %i nodes", (nodes) => {
-  test("a FIFO follow-up message keeps its deduplication id", async () => {
+  test("a FIFO follow-up message keeps its deduplication id and has a status", async () => {
     const { client, queue } = await startJobCluster({}, { nodes });
     await client.ensureQueue("next.fifo");
     await queue.send("first");
@@ -13,6 +13,7 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
     for (const message of await queue.receive()) await queue.complete(message, { send });
     const [followUp] = await client.queue("next.fifo").receive();
     expect(followUp?.deduplicationId).toBe("k");
+    expect((await client.queue("next.fifo").result(followUp?.id ?? "")).status).toBe("running");
   });
 
   test("an explanation tells an acknowledgement from an expiry in the dead-letter queue", async () => {
@@ -41,4 +42,25 @@ test("the age of a queue includes an old dead letter that arrived after a newer 
   await queue.receive();
   const { queues } = await client.listQueueStats({ queues: ["other"] });
   expect(queues[0]?.oldestMs).toBeGreaterThanOrEqual(11_000);
+});
+
+test("a move task stays listed with its counts after its partitions have been removed", async () => {
+  const { kq, client, queue } = await startJobCluster({ partitions: 3 });
+  for (let count = 0; count < 6; count++) await queue.send("message");
+  await client.startMoveTask("q", { destination: "other" });
+  await kq.advance("1s");
+  const before = await client.listMoveTasks("q");
+  expect(before).toMatchObject([{ status: "completed", moved: 6, toMove: 6 }]);
+  await client.setQueueAttributes("q", { partitions: 1 });
+  await kq.advance("320s");
+  expect((await client.describeQueue("q")).partitions).toHaveLength(1);
+  expect(await client.listMoveTasks("q")).toEqual(before);
+});
+
+test("the statistics of a partitioned queue name the limit that holds messages back", async () => {
+  const { client, queue } = await startJobCluster({ partitions: 2, groupLimit: { inFlight: 1 } });
+  await queue.sendBatch(["first", "second"].map((body) => ({ body, groupId: "a" })));
+  await queue.receive({ maxMessages: 2 });
+  const { queues } = await client.listQueueStats({ queues: ["q"] });
+  expect(queues[0]?.limitedBy).toBe("group");
 });

@@ -45,6 +45,7 @@ export { isRetryTime } from "./jobs/ticks.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { isCollision } from "./leader/retry-marker.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
+export { mergePartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./metadata/partition-tasks.ts";
 export {
   areGroupsPending,
   candidateGroups,

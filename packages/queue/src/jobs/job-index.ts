@@ -115,17 +115,20 @@ export function isSuccessor(page: QueuePage, slot: number): boolean {
   return slotMates(page, slot)?.[1] === page.firstSequence + slot;
 }
 
-/** Whether the queue is a partition to which a dead letter of an older partition can return. */
-export function takesReturnedMessages(core: Core, queue: QueueState): boolean {
-  return core.level >= UNIFORM_LEVEL && queue.id !== queue.publicId;
+/**
+ * Whether a queue reports on messages whose ids come from elsewhere, unless they are its dead letters. These are
+ * follow-up messages from other Raft groups, and dead letters that were moved here or left an older partition.
+ */
+export function reportsForeignIds(core: Core): boolean {
+  return core.level >= UNIFORM_LEVEL;
 }
 
 /** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
 export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
   const origin = page.originQueue(slot);
   if (origin === 0) return page.firstSequence + slot;
-  const hasReturned = takesReturnedMessages(core, page.queue) && page.sourceQueue(slot) === 0;
-  return origin === page.queue.id || hasReturned ? page.originSequence(slot) : 0;
+  const isReported = reportsForeignIds(core) && page.sourceQueue(slot) === 0;
+  return origin === page.queue.id || isReported ? page.originSequence(slot) : 0;
 }
 
 /** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */

@@ -14,7 +14,7 @@ import { RegistryView } from "../schedules/registry-view.ts";
 import type { ScheduleSet } from "../schedules/schedule-registry.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
-import { firstSequenceOf, takesReturnedMessages } from "./job-index.ts";
+import { firstSequenceOf, reportsForeignIds } from "./job-index.ts";
 import type { EndedMessage } from "./queue-jobs.ts";
 import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
 
@@ -138,7 +138,7 @@ export class JobsView {
     const queue = core.queues.get(queueId);
     if (queue === undefined) return undefined;
     const own = ownSequence(core, queue, id);
-    if (own === undefined && !takesReturnedMessages(core, queue)) return UNKNOWN;
+    if (own === undefined && !reportsForeignIds(core)) return UNKNOWN;
     const record = queue.jobs?.results.get(own ?? toHex(id));
     const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
     // A message with any other result may have become a dead letter, which can come back.

@@ -5,8 +5,15 @@
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import type { DrainStep, Partition, QueueId } from "@kqueuey/queue";
-import { encodeAdvancePartition, encodeSyncQueue } from "@kqueuey/queue";
+import {
+  encodeAdvancePartition,
+  encodeSetQueue,
+  encodeSyncQueue,
+  NO_REQUEST_ID,
+  UNIFORM_LEVEL,
+} from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import { archiveTasks, type PartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./partition-tasks.ts";
 import type { ReconcilerDeps } from "./reconciler.ts";
 
 const RUN_EVERY_MS = 100;
@@ -47,18 +54,73 @@ export class DrainMonitor {
   }
 
   #step(partition: Partition): void {
-    const { queueId, group, stage } = partition;
+    const { queueId, stage } = partition;
     // Only the partition knows whether it has stored the runs of schedules that still wait for its results.
     if (stage === "finished" && this.#deps.machine().jobs.registry.hasLane(queueId)) {
-      this.#dueMs.set(queueId, this.#nowMs + ASK_EVERY_MS);
+      this.#pause(queueId);
       return;
     }
     this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
-    this.#deps.call(group, this.#requestFor(partition), (reply) =>
+    this.#ask(partition, this.#requestFor(partition), (reply) => {
+      const step = stepOf(partition, reply);
+      if (step === "finished" && this.#deps.machine().level >= UNIFORM_LEVEL)
+        this.#finish(partition);
+      else this.#record(queueId, step);
+    });
+  }
+
+  #ask({ group }: Partition, request: EngineRequest, done: (reply: EngineReply) => void): void {
+    this.#deps.call(group, request, (reply) =>
       this.#deps.later(() => {
-        if (!this.#isStopped) this.#record(queueId, stepOf(partition, reply));
+        if (!this.#isStopped) done(reply);
       }),
     );
+  }
+
+  /** Records that a partition is finished, once its move tasks are in the queue's archive. */
+  #finish(partition: Partition): void {
+    const { queueId } = partition;
+    this.#ask(partition, { kind: "moveTasks", queueId }, (reply) => {
+      const tasks = reply.kind === "tasks" ? (reply.tasks ?? []) : undefined;
+      if (tasks === undefined || tasks.some(({ status }) => status === "running"))
+        this.#pause(queueId);
+      else this.#archive({ queueId, tasks });
+    });
+  }
+
+  #archive(part: PartitionTasks): void {
+    const machine = this.#deps.machine();
+    const parent = machine.remoteQueues.parentOf(part.queueId) ?? part.queueId;
+    const before = machine.extraAttribute(parent, TASK_ARCHIVE_ATTRIBUTE);
+    const after = archiveTasks(before, part);
+    if (after === undefined) {
+      this.#record(part.queueId, "finished");
+      return;
+    }
+    const writer = new ByteWriter();
+    encodeSetQueue(writer, {
+      requestId: NO_REQUEST_ID,
+      queueId: parent,
+      attributes: {},
+      tags: new Map(),
+      extra: new Map([[TASK_ARCHIVE_ATTRIBUTE, after]]),
+      expected: new Map([[TASK_ARCHIVE_ATTRIBUTE, before]]),
+    });
+    this.#deps.propose(writer.take(), 1, {
+      settled: (outcome) =>
+        this.#deps.later(() => {
+          if (this.#isStopped) return;
+          // Another partition may have been archived first. No other rejection may keep the partition for ever.
+          if (outcome.kind === "rejected" && outcome.reason === "not-as-expected")
+            this.#dueMs.delete(part.queueId);
+          else this.#record(part.queueId, "finished");
+        }),
+      lost: () => this.#pause(part.queueId),
+    });
+  }
+
+  #pause(queueId: QueueId): void {
+    this.#dueMs.set(queueId, this.#nowMs + ASK_EVERY_MS);
   }
 
   #requestFor({ queueId, stage }: Partition): EngineRequest {
@@ -71,7 +133,7 @@ export class DrainMonitor {
   }
 
   #record(queueId: QueueId, step: DrainStep | undefined): void {
-    const pause = (): void => void this.#dueMs.set(queueId, this.#nowMs + ASK_EVERY_MS);
+    const pause = (): void => this.#pause(queueId);
     if (step === undefined) {
       pause();
       return;

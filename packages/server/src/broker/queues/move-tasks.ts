@@ -20,7 +20,7 @@ import {
   NO_REQUEST_ID,
   requestIdAtPartition,
 } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { METADATA_GROUP, mergePartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "@kqueuey/replica";
 import type { Broker, CallContext, MoveTask } from "../broker.ts";
 import {
   callEngine,
@@ -39,7 +39,6 @@ import {
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
 } from "./move-destinations.ts";
-import { mergeTasks } from "./partition-tasks.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
@@ -204,9 +203,13 @@ export class MoveTasks {
       const reply = await callEngine(this.#calls.engine, group, request);
       if (reply.kind !== "tasks") throw unexpectedReply(reply);
       if (reply.tasks === undefined) throw queueNotFound(queue);
-      return reply.tasks;
+      return { queueId, tasks: reply.tasks };
     });
-    return mergeTasks(await Promise.all(lists));
+    const parts = await Promise.all(lists);
+    const view =
+      location.partitions &&
+      (await this.#calls.directory.definitionAtLeader(location, context.signal));
+    return mergePartitionTasks(view?.extra.get(TASK_ARCHIVE_ATTRIBUTE), parts);
   }
 
   /**

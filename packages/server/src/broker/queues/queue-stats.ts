@@ -148,7 +148,9 @@ function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats>
     const sum = totalOf([known, stats]);
     // One worker visits many partitions, but each waiting receive is reported to only one of them.
     const workers = Math.max(known.workers, stats.workers, sum.receivesWaiting);
-    sums.set(queue, { ...sum, queue, isPaused, deadLetterQueue, workers });
+    const limitedBy = known.limitedBy ?? stats.limitedBy;
+    const limit = limitedBy === undefined ? {} : { limitedBy };
+    sums.set(queue, { ...sum, ...limit, queue, isPaused, deadLetterQueue, workers });
   }
   return sums;
 }

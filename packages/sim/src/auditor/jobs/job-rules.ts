@@ -158,10 +158,10 @@ export function storeResult(
   message.queue.jobs.results.set(message.id, { progress, failure, expiresAt, ...result });
 }
 
-/** A partition also keeps the result of a dead letter that has returned to it from an older partition. */
+/** A queue also keeps the result of a message that was sent to another queue, unless it is a dead letter. */
 function keepsResult({ job, id, queue, source }: Message): boolean {
   if (job === undefined || job.keepResultMs === 0) return false;
-  return String(id).startsWith(`${queue.id}/`) || (queue.id !== queue.publicId && source === 0);
+  return String(id).startsWith(`${queue.id}/`) || source === 0;
 }
 
 function statusOf({ state, job, failure }: Message): MessageStatus {
