@@ -9,6 +9,7 @@ const PROGRAMS = [
   "bench/src/maintenance.ts",
   "bench/src/compare-versions.ts",
   "test/fuzz/src/main.ts",
+  "test/fuzz/src/equivalence/main.ts",
   "test/mutation/src/main.ts",
   "packages/sim/planted/main.ts",
   "packages/sim/src/main.ts",

@@ -39,6 +39,9 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/sim/test/requests/",
   "packages/sim/test/storage/",
   "packages/sim/test/upgrades/feature-levels.property.test.ts",
+  "test/fuzz/src/equivalence/campaign.test.ts",
+  "test/fuzz/src/equivalence/planted-bugs.test.ts",
+  "test/fuzz/src/equivalence/regressions.test.ts",
   // These repeat their cases on many clusters.
   "packages/cli/src/commands/cluster/members.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",

@@ -1,0 +1,120 @@
+/** Draws the options of messages and the attributes of queues. A new property of either is added here. */
+import type {
+  MessageOptions,
+  NewQueueAttributes,
+} from "../../../../../packages/client/src/index.ts";
+import { withoutOneOption } from "../step.ts";
+import type { Choices } from "./choices.ts";
+import type { QueueRole } from "./queue-roles.ts";
+
+/** A message to send. Its body is its label. */
+export interface LabelledMessage extends MessageOptions {
+  readonly body: string;
+}
+
+const GROUPS = ["a", "b", "c"];
+const KEYS = ["k1", "k2", "k3"];
+/** Every message of this slot has a delay, so none takes over the id of the message that it replaces. */
+const DEBOUNCED = "debounced";
+/** The names of the slots that programs use. */
+export const SLOTS: readonly string[] = ["s1", "s2", DEBOUNCED];
+
+/** Draws a message that has only the options that its queue needs. */
+export function plainMessage(choices: Choices, { kind }: QueueRole): LabelledMessage {
+  const body = choices.newLabel();
+  return kind === "fifo" || kind === "grouped"
+    ? { body, groupId: choices.random.pick(GROUPS) }
+    : { body };
+}
+
+/** Draws a message with the options that a follow-up message may have. */
+export function followUpMessage(choices: Choices, queue: QueueRole): LabelledMessage {
+  const sharesIds = choices.has("follow-up-ids");
+  const key = choices.random.pick(sharesIds ? KEYS : ["f1", "f2"]);
+  return {
+    ...jobMessage(choices, queue, sharesIds ? SLOTS : [DEBOUNCED]),
+    ...(queue.kind === "fifo" && choices.uses("keys") && { key }),
+  };
+}
+
+function jobMessage(choices: Choices, queue: QueueRole, slots: readonly string[]): LabelledMessage {
+  const slot = choices.random.pick(slots);
+  const { random } = choices;
+  const isStandard = queue.kind !== "fifo";
+  return {
+    ...plainMessage(choices, queue),
+    ...(random.chance(1, 3) && { groupId: random.pick(GROUPS) }),
+    ...(random.chance(1, 8) && { attributes: { colour: "red" }, traceHeader: "Root=1" }),
+    ...(choices.uses("expiry", 5) && { ttlMs: choices.duration("ttl") }),
+    ...(isStandard && choices.uses("delays", 5) && { delayMs: choices.duration("delay") }),
+    ...(isStandard &&
+      choices.uses("priorities") && { priority: random.pick(["high", "low"] as const) }),
+    ...(isStandard &&
+      choices.uses("slots") && {
+        slot,
+        ...(queue.kind === "grouped" &&
+          !choices.has("slots-across-groups") && { groupId: GROUPS[SLOTS.indexOf(slot)] }),
+        ...(slot === DEBOUNCED
+          ? { delayMs: choices.duration("delay") }
+          : choices.uses("delays") && { maxDelayMs: choices.duration("delay") }),
+      }),
+  };
+}
+
+/** Draws a message with any options. */
+export function anyMessage(choices: Choices, queue: QueueRole): LabelledMessage {
+  return {
+    ...jobMessage(choices, queue, SLOTS),
+    ...(choices.uses("keys", 5) && { key: choices.random.pick(KEYS) }),
+    ...(choices.uses("results", 2) && { keepResultMs: choices.duration("keepResult") }),
+  };
+}
+
+/** Returns the versions of a message that each lack one option. */
+export function simplerMessages(message: LabelledMessage): LabelledMessage[] {
+  return withoutOneOption(message, ["body"]);
+}
+
+/** Draws attributes that can be set at any time. */
+export function changeableAttributes(
+  choices: Choices,
+  { kind, deadLetters }: QueueRole,
+): Omit<NewQueueAttributes, "deadLetter"> {
+  const { random } = choices;
+  const visibilityTimeoutMs = choices.duration("lease");
+  if (deadLetters === undefined) return { visibilityTimeoutMs };
+  const rate = { count: 2, burst: 2, perMs: choices.duration("ratePeriod") };
+  const limit = random.pick([{ inFlight: 1 }, { inFlight: 2 }, { rate }]);
+  // The jitter is a hash of the sequence number, which is a freedom.
+  const retry = { initialMs: choices.duration("delay"), factor: 1, jitterPercent: 0 };
+  return {
+    visibilityTimeoutMs,
+    ...(choices.uses("delays") && { retry }),
+    ...(choices.uses("delays", 12) && { delayMs: choices.duration("delay") }),
+    ...(choices.uses("retention") && { retentionMs: choices.duration("retention") }),
+    ...(choices.uses("expiry") && { deadLetterExpired: true }),
+    ...(kind !== "unordered" &&
+      choices.uses("limits", kind === "grouped" ? 1 : 3) && {
+        groupLimit: limit,
+        ...(random.chance(1, 3) && { groupOverrides: { a: {} } }),
+      }),
+    ...(kind === "bounded" && choices.uses("limits") && { limit }),
+    ...(kind === "bounded" && choices.has("max-length") && { maxMessages: random.between(2, 5) }),
+  };
+}
+
+/** Draws the attributes of a new queue. */
+export function newAttributes(choices: Choices, queue: QueueRole): NewQueueAttributes {
+  const { kind, deadLetters } = queue;
+  const maximumReceives = choices.random.pick([1, 1, 2]);
+  return {
+    ...changeableAttributes(choices, queue),
+    ...(deadLetters !== undefined &&
+      choices.has("dead-letters") && { deadLetter: { queue: deadLetters.name, maximumReceives } }),
+    ...(kind === "fifo" && {
+      fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication: true },
+    }),
+    // Otherwise every tenth delivery of each partition ignores priorities, and a limit would admit other messages.
+    ...(kind === "grouped" && { strictPriority: true }),
+  };
+}

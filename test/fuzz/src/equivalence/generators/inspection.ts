@@ -1,0 +1,139 @@
+/** Generates the native calls that only read, and the step that ends a round and reads every queue. */
+import type { PeekedMessage, PeekState } from "../../../../../packages/client/src/index.ts";
+import { type Caller, describeFailure } from "../caller.ts";
+import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
+import { callText, type Step, shrinkable, step } from "../step.ts";
+import { ROUND_MS } from "../timing.ts";
+import type { Choices, Generator, Target } from "./choices.ts";
+import { isNotEmpty } from "./messages.ts";
+
+const STATES: readonly PeekState[] = [
+  "next",
+  "ready",
+  "delayed",
+  "in_flight",
+  "all",
+  "dead_letters",
+];
+
+/** The generators of the operations that change nothing. */
+export const INSPECTION_GENERATORS = {
+  describeQueue: { weight: 4, generate: (choices) => [describe(choices.queue().name)] },
+  listQueues: {
+    weight: 1,
+    generate({ random }) {
+      const options = { prefix: random.pick(["", "dead"]), limit: random.between(1, 6) };
+      const run = ({ client }: Caller) => client.listQueues(options);
+      return [step(callText("listQueues", options), run, ({ queues }) => isNotEmpty(queues))];
+    },
+  },
+  peekMessages: {
+    weight: 4,
+    generate(choices) {
+      const { name } = choices.queue();
+      const state = choices.random.pick(STATES);
+      const limit = state === "next" ? 100 : 3;
+      const run = (caller: Caller) => peekAll(caller, name, { state, limit });
+      return [step(callText("peekAll", name, state), run, isNotEmpty)];
+    },
+  },
+  explainMessage: {
+    weight: 4,
+    generate: (choices) => choices.sent().map((target) => explain(choices, target)),
+  },
+  listQueueStats: {
+    weight: 2,
+    generate({ random }) {
+      const options = { sort: random.pick(["name", "available", "in_flight"] as const) };
+      const run = ({ client }: Caller) => client.listQueueStats(options);
+      return [step(callText("listQueueStats", options), run, ({ total }) => total.available > 0)];
+    },
+  },
+  getQueueHistory: {
+    weight: 1,
+    // Samples are estimates, so only their existence is compared.
+    generate(choices) {
+      const queue = choices.queue().name;
+      const run = async (caller: Caller) => {
+        await caller.sleepUntil(3 * ROUND_MS);
+        return isNotEmpty(await caller.client.queueHistory({ queue }));
+      };
+      return [step(callText("waitForHistory", queue), run, (hasSamples) => hasSamples)];
+    },
+  },
+  clusterStatus: { weight: 1, generate: (choices) => [pausedQueues(choices)] },
+} satisfies Record<string, Generator>;
+
+/** A step that describes a queue. */
+export function describe(queue: string): Step {
+  return step(callText("describeQueue", queue), ({ client }) => client.describeQueue(queue));
+}
+
+/** A step that explains a message. */
+export function explain(choices: Choices, { queue, label }: Target): Step {
+  const run = async (caller: Caller) => {
+    const explanation = withoutPosition(
+      await caller.client.explainMessage(queue, caller.id(label)),
+    );
+    const hidesCause = explanation.reason === "gone" && !choices.has("gone-causes");
+    return hidesCause ? { ...explanation, text: "" } : explanation;
+  };
+  return step(callText("explainMessage", queue, label), run, ({ reason }) => reason !== "gone");
+}
+
+/** A step that reads the part of the cluster's status that does not describe the layout. */
+export function pausedQueues(choices: Choices): Step {
+  return step("clusterStatus().pausedQueues", async (caller) => {
+    if (!choices.has("stale-metadata")) await caller.sleepUntil(ROUND_MS);
+    return (await caller.client.clusterStatus()).pausedQueues;
+  });
+}
+
+/** A step that waits for the start of a later round, and then reads all queues. */
+export function endRound(count = 1): Step {
+  const create = (rounds: number): Step =>
+    step(`waitAndReadAllQueues(${(rounds * ROUND_MS) / 1_000} s)`, async (caller) => {
+      await caller.sleepUntil(rounds * ROUND_MS);
+      const waited = await Promise.all(caller.waiting.splice(0));
+      return { waited, ...(await readQueues(caller)) };
+    });
+  return shrinkable(count, (rounds) => (rounds > 1 ? [1] : []), create);
+}
+
+/** A step that reads the messages and descriptions of all queues. */
+export function readAllQueues(): Step {
+  return step("readAllQueues()", readQueues);
+}
+
+async function readQueues(caller: Caller): Promise<object> {
+  const { queues } = await caller.client.listQueues();
+  const read = async (name: string) => {
+    const [messages, description] = await Promise.all([
+      peekAll(caller, name, { state: "all", limit: 100 }).catch(describeFailure),
+      caller.client.describeQueue(name).catch(describeFailure),
+    ]);
+    return [name, { messages, description }];
+  };
+  return Object.fromEntries(await Promise.all(queues.map(read)));
+}
+
+async function peekAll(
+  caller: Caller,
+  queue: string,
+  options: { state: PeekState; limit: number },
+) {
+  let page = await caller.client.peekMessages(queue, options);
+  const messages: PeekedMessage[] = [...page.messages];
+  while (page.nextAfter !== undefined) {
+    page = await caller.client.peekMessages(queue, { after: page.nextAfter, ...options });
+    messages.push(...page.messages);
+  }
+  const labelled = messages.map((message) => {
+    const { id, text = "", attributes, deadLetterSource = page.queue } = message;
+    return {
+      label: caller.identify(deadLetterSource, id, text, attributes["kqueuey.tick"]),
+      ...message,
+    };
+  });
+  return inPromisedOrder(queue, labelled);
+}

@@ -1,0 +1,152 @@
+/** Generates the native calls that change single messages, complete them and read their results. */
+import { type Caller, describeFailure } from "../caller.ts";
+import { callText, type Step, shrinkable, simplerLists, step } from "../step.ts";
+import { ROUND_MS } from "../timing.ts";
+import {
+  anyMessage,
+  followUpMessage,
+  type LabelledMessage,
+  plainMessage,
+  SLOTS,
+  simplerMessages,
+} from "./arguments.ts";
+import type { Choices, Generator, Target } from "./choices.ts";
+import { explain } from "./inspection.ts";
+import { receiveAll, release, send, tombstone } from "./messages.ts";
+import type { QueueRole } from "./queue-roles.ts";
+import { maybeRepartition } from "./queues.ts";
+
+/** A follow-up message and its queue. */
+export interface FollowUp {
+  readonly queue: string;
+  readonly message: LabelledMessage;
+}
+
+/** The generators of the job control operations. */
+export const JOB_GENERATORS = {
+  cancelMessage: {
+    weight: 4,
+    generate: (choices) =>
+      choices.sent().map(({ queue, label }) => {
+        const slot = maybeSlot(choices);
+        return step(
+          callText("cancel", queue, slot ?? label),
+          (caller) => caller.queue(queue).cancel(slot ?? caller.id(label)),
+          (outcome) => outcome === "cancelled",
+        );
+      }),
+  },
+  rescheduleMessage: {
+    weight: 3,
+    generate: (choices) =>
+      choices.sent().map(({ queue, label }) => {
+        const slot = maybeSlot(choices);
+        const to = { delayMs: choices.random.chance(1, 3) ? 0 : choices.duration("delay") };
+        return step(
+          callText("reschedule", queue, slot ?? label, to),
+          (caller) => caller.queue(queue).reschedule(slot ?? caller.id(label), to),
+          (outcome) => outcome === "rescheduled",
+        );
+      }),
+  },
+  retryMessage: {
+    weight: 4,
+    needs: ["dead-letters"],
+    generate(choices) {
+      if (choices.random.chance(1, 2)) return choices.sent().map(retry);
+      const queue = choices.source();
+      const { name, deadLetters = queue } = queue;
+      const message = anyMessage(choices, queue);
+      const target = { queue: name, label: message.body };
+      return [
+        ...failOnce(queue, [message]),
+        ...maybeRepartition(choices, queue),
+        retry({ ...target, queue: choices.random.pick([name, deadLetters.name]) }),
+        choices.random.pick([result(target), explain(choices, target)]),
+        receiveAll(name),
+        tombstone(name, [target.label]),
+        result(target),
+      ];
+    },
+  },
+  complete: {
+    weight: 6,
+    generate(choices) {
+      const [source, next] = [choices.source(), choices.source()];
+      const followUps = choices.has("follow-ups")
+        ? choices.several(3, () => followUp(choices, choices.random.pick([next, choices.source()])))
+        : [];
+      if (choices.random.chance(1, 2))
+        return choices.received().map((target) => complete(target, followUps));
+      const message = plainMessage(choices, source);
+      return [
+        send(source.name, [message]),
+        receiveAll(source.name),
+        complete({ queue: source.name, label: message.body }, followUps),
+        send(next.name, [anyMessage(choices, next)]),
+      ];
+    },
+  },
+  getResult: {
+    weight: 6,
+    needs: ["results"],
+    generate: (choices) => choices.sent().map(choices.random.pick([result, awaitResult])),
+  },
+} satisfies Record<string, Generator>;
+
+/** The steps that dead-letter new messages if their queue allows only one receive. */
+export function failOnce({ name }: QueueRole, messages: readonly LabelledMessage[]): Step[] {
+  const labels = messages.map(({ body }) => body);
+  return [send(name, messages), receiveAll(name), release(name, labels), receiveAll(name)];
+}
+
+function followUp(choices: Choices, queue: QueueRole): FollowUp {
+  return { queue: queue.name, message: followUpMessage(choices, queue) };
+}
+
+function maybeSlot(choices: Choices): { readonly slot: string } | undefined {
+  return choices.uses("slots") ? { slot: choices.random.pick(SLOTS) } : undefined;
+}
+
+function complete({ queue, label }: Target, followUps: readonly FollowUp[]): Step {
+  const simplify = (each: FollowUp): FollowUp[] =>
+    simplerMessages(each.message).map((message) => ({ ...each, message }));
+  return shrinkable(
+    followUps,
+    (list) => simplerLists(list, simplify),
+    (list) =>
+      step(
+        callText("complete", queue, label, ...list),
+        (caller) =>
+          caller.queue(queue).complete(caller.receipt(label), { result: label, send: list }),
+        (isCompleted) => isCompleted,
+      ),
+  );
+}
+
+function retry({ queue, label }: Target): Step {
+  return step(
+    callText("retry", queue, label),
+    (caller) => caller.queue(queue).retry(caller.id(label)),
+    (outcome) => outcome === "retried",
+  );
+}
+
+function result({ queue, label }: Target): Step {
+  return step(
+    callText("result", queue, label),
+    (caller) => caller.queue(queue).result(caller.id(label)),
+    ({ status }) => status !== "unknown",
+  );
+}
+
+/** A step that starts a wait for a result, which later steps of the round may end. */
+function awaitResult({ queue, label }: Target): Step {
+  const run = async (caller: Caller): Promise<void> => {
+    const wait = caller.queue(queue).result(caller.id(label), { waitMs: ROUND_MS - 1_000 });
+    caller.waiting.push(wait.catch(describeFailure));
+    // The wait must have reached its leader before the next step can end the message.
+    await caller.deployment.sleep(1);
+  };
+  return step(callText("startWaitingForResult", queue, label), run, () => false);
+}

@@ -1,0 +1,107 @@
+/**
+ * Generates the native calls for move tasks. A task runs in the background, so a step waits until the task has finished
+ * or is blocked by a full queue, and leaves no task running that would race with later steps.
+ */
+import { type Caller, describeFailure } from "../caller.ts";
+import { callText, type Step, step } from "../step.ts";
+import { DRIFT_MS_MAX, ROUND_MS } from "../timing.ts";
+import { anyMessage, plainMessage } from "./arguments.ts";
+import type { Choices, Generator } from "./choices.ts";
+import { readAllQueues } from "./inspection.ts";
+import { failOnce } from "./jobs.ts";
+import { isNotEmpty, send } from "./messages.ts";
+import { JOBS } from "./queue-roles.ts";
+import { maybeRepartition } from "./queues.ts";
+
+/** The queue whose messages a task moves, and their destination. Without one, dead letters return to their sources. */
+export interface Move {
+  readonly from: string;
+  readonly destination?: string;
+}
+
+/** The generators of the operations on move tasks. */
+export const MOVE_GENERATORS = {
+  startMoveTask: {
+    weight: 2,
+    needs: ["moves"],
+    generate: (choices) => redrive(choices, (move) => runTask(move, "completed")),
+  },
+  cancelMoveTask: {
+    weight: 3,
+    needs: ["moves", "max-length"],
+    generate: (choices) => redriveToFullQueue(choices, (move) => runTask(move, "cancelled")),
+  },
+  listMoveTasks: {
+    weight: 2,
+    needs: ["moves"],
+    generate(choices) {
+      const { name } = choices.source().deadLetters ?? JOBS;
+      return [
+        step(
+          callText("listMoveTasks", name),
+          ({ client }) => client.listMoveTasks(name),
+          isNotEmpty,
+        ),
+      ];
+    },
+  },
+} satisfies Record<string, Generator>;
+
+/** The steps that dead-letter some messages and then move the messages of the dead-letter queue. */
+export function redrive(choices: Choices, createStep: (move: Move) => Step): Step[] {
+  const queue = choices.source();
+  const { kind, name, deadLetters = queue } = queue;
+  // A message without a source fails a task, and the order of the queue would decide what has moved by then.
+  const returns = kind !== "grouped" && choices.random.chance(1, 2) && !choices.has("removal");
+  const destination = kind === "grouped" ? JOBS.name : name;
+  return [
+    ...failOnce(
+      queue,
+      choices.several(2, () => anyMessage(choices, queue)),
+    ),
+    ...maybeRepartition(choices, choices.random.pick([queue, deadLetters])),
+    createStep({ from: deadLetters.name, ...(!returns && { destination }) }),
+    readAllQueues(),
+  ];
+}
+
+/** The steps that move more messages than fit into a queue with a maximum length. */
+export function redriveToFullQueue(choices: Choices, createStep: (move: Move) => Step): Step[] {
+  const queue = choices.sources.find(({ kind }) => kind === "bounded");
+  if (queue?.deadLetters === undefined) return [];
+  const from = queue.deadLetters.name;
+  const messages = Array.from({ length: 6 }, () => plainMessage(choices, queue));
+  return [send(from, messages), createStep({ from, destination: queue.name }), readAllQueues()];
+}
+
+/** Starts a task at the beginning of a round, calls `finish` before the round's first timer, and ends the round. */
+export async function inOwnRound<Task, Result>(
+  caller: Caller,
+  start: () => Promise<Task>,
+  finish: (task: Task) => Promise<Result>,
+): Promise<Result> {
+  await caller.sleepUntil(ROUND_MS);
+  const task = await start();
+  for (let ms = 100; ms < DRIFT_MS_MAX; ms += 100) await caller.sleepUntil(ms);
+  return finish(task).finally(() => caller.sleepUntil(ROUND_MS));
+}
+
+function runTask({ from, ...options }: Move, expected: "completed" | "cancelled"): Step {
+  const run = (caller: Caller) => {
+    const { client } = caller;
+    return inOwnRound(
+      caller,
+      () => client.startMoveTask(from, options),
+      async ({ taskId }) => ({
+        source: await client.describeQueue(from),
+        cancelled: await client.cancelMoveTask(from, taskId).catch(describeFailure),
+        tasks: await client.listMoveTasks(from),
+      }),
+    );
+  };
+  return step(
+    callText("startWaitAndCancelMoveTask", from, options),
+    run,
+    ({ tasks: [task] }) => task?.status === expected && task.toMove > 0,
+  );
+}

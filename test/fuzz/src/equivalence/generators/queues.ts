@@ -1,0 +1,150 @@
+/** Generates the native calls that create, change, partition, purge and delete queues. */
+import type {
+  NewQueueAttributes,
+  QueueAttributeChanges,
+} from "../../../../../packages/client/src/index.ts";
+import type { Caller } from "../caller.ts";
+import { callText, type Step, shrinkable, step, withoutOneOption } from "../step.ts";
+import { changeableAttributes, newAttributes } from "./arguments.ts";
+import type { Choices, Generator } from "./choices.ts";
+import { describe, pausedQueues } from "./inspection.ts";
+import { receiveAll } from "./messages.ts";
+import type { QueueRole } from "./queue-roles.ts";
+
+/** A queue has at most four generations of partitions at a time. */
+const REPARTITIONS_MAX = 3;
+const FEATURES_OFF = { retry: null, limit: null, maxMessages: null, delayMs: 0 };
+
+/** The generators of the operations on whole queues. */
+export const QUEUE_GENERATORS = {
+  createQueue: {
+    weight: 1,
+    generate(choices) {
+      const queue = choices.deletable();
+      return [
+        ...(choices.uses("removal", 2) ? [deleteQueue(queue.name)] : []),
+        createQueue(choices, queue),
+      ];
+    },
+  },
+  setQueueAttributes: {
+    weight: 3,
+    generate(choices) {
+      const queue = choices.source();
+      const keepsGroupLimit = queue.kind === "grouped" && !choices.has("late-group-limits");
+      const off = { ...FEATURES_OFF, ...(!keepsGroupLimit && { groupLimit: null }) };
+      const changes = choices.random.chance(1, 3) ? off : changeableAttributes(choices, queue);
+      return [setAttributes(queue.name, changes), describe(queue.name)];
+    },
+  },
+  deleteQueue: {
+    weight: 1,
+    needs: ["removal"],
+    generate(choices) {
+      const queue = choices.deletable();
+      return [
+        deleteQueue(queue.name),
+        receiveAll(choices.queue().name),
+        createQueue(choices, queue),
+      ];
+    },
+  },
+  purgeQueue: {
+    weight: 1,
+    needs: ["removal"],
+    generate(choices) {
+      const { name } = choices.queue();
+      const run = async ({ client }: Caller) => {
+        const before = await client.describeQueue(name);
+        await client.purgeQueue(name);
+        return { before, after: await client.describeQueue(name) };
+      };
+      return [
+        step(
+          callText("purgeQueue", name),
+          run,
+          ({ before, after }) => before.available > after.available,
+        ),
+      ];
+    },
+  },
+  pauseQueue: {
+    weight: 1,
+    generate(choices) {
+      const queue = choices.queue();
+      const { name } = queue;
+      const change = (method: "pauseQueue" | "resumeQueue"): Step =>
+        step(
+          callText(method, name),
+          ({ client }) => client[method](name),
+          ({ changed }) => changed,
+        );
+      return [
+        change("pauseQueue"),
+        ...maybeRepartition(choices, queue),
+        receiveAll(name),
+        pausedQueues(choices),
+        change("resumeQueue"),
+      ];
+    },
+  },
+} satisfies Record<string, Generator>;
+
+/** A step that creates a queue. Only a deployment with partitions passes their number on. */
+export function createQueue(choices: Choices, queue: QueueRole): Step {
+  const { name, kind } = queue;
+  const drawn: NewQueueAttributes = {
+    ...newAttributes(choices, queue),
+    ...(kind !== "bounded" && choices.random.chance(1, 4) && { partitions: 2 }),
+  };
+  const required = ["fifo", "strictPriority"];
+  return shrinkable(
+    drawn,
+    (each) => withoutOneOption(each, required),
+    (given) =>
+      step(
+        callText("createQueue", name, given),
+        async ({ client, deployment }) => {
+          // An existing queue may have another number of partitions, which would be a conflict on this layout alone.
+          const { queues } = await client.listQueues();
+          const { partitions: _, ...others } = given;
+          const attributes =
+            deployment.layout.hasPartitions && !queues.includes(name) ? given : others;
+          return client.createQueue(name, { attributes });
+        },
+        ({ created }) => created,
+      ),
+  );
+}
+
+/** A step that changes the attributes of a queue. */
+export function setAttributes(queue: string, given: QueueAttributeChanges): Step {
+  return shrinkable(given, withoutOneOption, (changes) =>
+    step(callText("setQueueAttributes", queue, changes), ({ client }) =>
+      client.setQueueAttributes(queue, changes),
+    ),
+  );
+}
+
+/** Returns a step that changes the number of partitions, or no step if the queue cannot have another change. */
+export function repartition(choices: Choices, { name, kind }: QueueRole): Step[] {
+  const count = choices.repartitions.get(name) ?? 0;
+  if (kind === "bounded" || count === REPARTITIONS_MAX) return [];
+  choices.repartitions.set(name, count + 1);
+  const partitions = choices.random.between(count === 0 ? 2 : 1, 4);
+  const run = async ({ client, deployment }: Caller): Promise<void> => {
+    if (deployment.layout.hasPartitions) await client.setQueueAttributes(name, { partitions });
+    // The other layouts must also fail if the queue does not exist.
+    else await client.describeQueue(name);
+  };
+  return [step(callText("repartition", name, partitions), run)];
+}
+
+/** Sometimes returns a step that changes the partitions, for the middle of a sequence of related steps. */
+export function maybeRepartition(choices: Choices, queue: QueueRole): Step[] {
+  return choices.random.chance(1, 3) ? repartition(choices, queue) : [];
+}
+
+function deleteQueue(name: string): Step {
+  return step(callText("deleteQueue", name), ({ client }) => client.deleteQueue(name));
+}

@@ -1,0 +1,161 @@
+/** Generates the SQS actions on messages. Their ids and receipts are shared with the native steps. */
+import type { Message, SendMessageBatchResult, SendMessageResult } from "@aws-sdk/client-sqs";
+import { type Caller, describeFailure } from "../caller.ts";
+import { inPromisedOrder } from "../freedoms.ts";
+import { callText, type Step, step } from "../step.ts";
+import { anyMessage, followUpMessage, type LabelledMessage } from "./arguments.ts";
+import type { Choices, Generator, Target } from "./choices.ts";
+import { isNotEmpty } from "./messages.ts";
+import { callSqs, sqsGenerator, urlOf } from "./sqs-calls.ts";
+
+/** The generators of the SQS actions on messages. */
+export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
+  SendMessage: sqsGenerator(4, (choices) => {
+    const queue = choices.source();
+    const [completes] = choices.uses("follow-ups", 2) ? choices.received() : [];
+    const message = (completes === undefined ? anyMessage : followUpMessage)(choices, queue);
+    if (completes && message.key !== undefined && !choices.has("follow-up-ids")) return [];
+    const run = async (caller: Caller) => {
+      const input = { QueueUrl: urlOf(queue.name), ...toEntry(caller, message, completes) };
+      const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
+      caller.learn(message.body, queue.name, output.MessageId ?? "");
+      // The digest of a completing send covers the receipt handle.
+      return completes === undefined ? output : { ...output, MD5OfMessageAttributes: "" };
+    };
+    return [
+      step(
+        callText("sqs.SendMessage", queue.name, { ...message, ...(completes && { completes }) }),
+        run,
+      ),
+    ];
+  }),
+  SendMessageBatch: sqsGenerator(2, (choices) => {
+    const queue = choices.source();
+    const messages = choices.several(3, () => anyMessage(choices, queue));
+    const run = async (caller: Caller) => {
+      const Entries = messages.map((message) => ({
+        Id: message.body,
+        ...toEntry(caller, message),
+      }));
+      const input = { QueueUrl: urlOf(queue.name), Entries };
+      const output = await callSqs<SendMessageBatchResult>(caller, "SendMessageBatch", input);
+      for (const { Id = "", MessageId = "" } of output.Successful ?? [])
+        caller.learn(Id, queue.name, MessageId);
+      return output;
+    };
+    const text = callText("sqs.SendMessageBatch", queue.name, ...messages);
+    return [step(text, run, ({ Successful = [] }) => isNotEmpty(Successful))];
+  }),
+  ReceiveMessage: sqsGenerator(4, (choices) => {
+    const { name } = choices.queue();
+    return [
+      step(callText("sqs.receiveAll", name), (caller) => receiveAll(caller, name), isNotEmpty),
+    ];
+  }),
+  DeleteMessage: sqsGenerator(2, (choices) => onReceipts(choices, "DeleteMessage", {})),
+  DeleteMessageBatch: sqsGenerator(2, (choices) => onReceipts(choices, "DeleteMessageBatch", {})),
+  ChangeMessageVisibility: sqsGenerator(2, (choices) =>
+    onReceipts(choices, "ChangeMessageVisibility", visibility(choices)),
+  ),
+  ChangeMessageVisibilityBatch: sqsGenerator(2, (choices) =>
+    onReceipts(choices, "ChangeMessageVisibilityBatch", visibility(choices)),
+  ),
+};
+
+function toEntry(caller: Caller, message: LabelledMessage, completes?: Target): object {
+  const seconds = (ms: number | undefined) => (ms === undefined ? undefined : ms / 1_000);
+  const options = {
+    priority: message.priority,
+    slot: message.slot,
+    ttlSeconds: seconds(message.ttlMs),
+    maxDelaySeconds: seconds(message.maxDelayMs),
+    keepResultSeconds: seconds(message.keepResultMs),
+    completes: completes && `${completes.queue} ${caller.receipt(completes.label).receiptHandle}`,
+  };
+  const attributes = Object.entries(options)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [
+      `kqueuey.${name}`,
+      { DataType: "String", StringValue: String(value) },
+    ]);
+  return {
+    MessageBody: message.body,
+    MessageGroupId: message.groupId,
+    MessageDeduplicationId: message.key,
+    DelaySeconds: seconds(message.delayMs),
+    MessageAttributes: Object.fromEntries(attributes),
+  };
+}
+
+async function receiveAll(caller: Caller, queue: string) {
+  const input = {
+    QueueUrl: urlOf(queue),
+    // The order between message groups would decide which group a full response cuts short.
+    MaxNumberOfMessages: queue.endsWith(".fifo") ? 1 : 10,
+    MessageSystemAttributeNames: ["All"],
+    MessageAttributeNames: ["All"],
+  };
+  const all: Message[] = [];
+  for (;;) {
+    const { Messages = [] } = await callSqs<{ Messages?: Message[] }>(
+      caller,
+      "ReceiveMessage",
+      input,
+    );
+    if (Messages.length === 0) break;
+    all.push(...Messages);
+  }
+  const labelled = all.map((message) => {
+    const {
+      MessageId = "",
+      Body = "",
+      ReceiptHandle = "",
+      Attributes,
+      MessageAttributes,
+    } = message;
+    const tick = MessageAttributes?.["kqueuey.tick"]?.StringValue;
+    const label = caller.identify(queue, MessageId, Body, tick);
+    caller.hold(label, { queue, receipt: { receiptHandle: ReceiptHandle } });
+    // The tick is compared as a timestamp, so a digest that covers it cannot be compared.
+    const scheduled = {
+      MD5OfMessageAttributes: "",
+      MessageAttributes: { ...MessageAttributes, "kqueuey.tick": tick },
+    };
+    return {
+      label,
+      groupId: Attributes?.MessageGroupId,
+      ...message,
+      ...(tick !== undefined && scheduled),
+    };
+  });
+  return inPromisedOrder(queue, labelled);
+}
+
+function visibility(choices: Choices): object {
+  return { VisibilityTimeout: choices.random.pick([0, choices.duration("lease") / 1_000]) };
+}
+
+/** SQS reports success for most stale receipts, so the step finds its effect in the number of messages in flight. */
+function onReceipts(choices: Choices, action: string, parameters: object): Step[] {
+  const isBatch = action.endsWith("Batch");
+  return choices.receivedBatch().map(({ queue, labels: drawn }) => {
+    const labels = isBatch ? drawn : drawn.slice(0, 1);
+    const run = async (caller: Caller) => {
+      const inFlight = async () => (await caller.client.describeQueue(queue)).inFlight;
+      const Entries = labels.map((Id) => ({
+        Id,
+        ReceiptHandle: caller.receipt(Id).receiptHandle,
+        ...parameters,
+      }));
+      const input = { QueueUrl: urlOf(queue), ...(isBatch ? { Entries } : Entries[0]) };
+      const before = await inFlight();
+      const output = await callSqs(caller, action, input).catch(describeFailure);
+      return { output, change: (await inFlight()) - before };
+    };
+    return step(
+      callText(`sqs.${action}`, queue, labels, parameters),
+      run,
+      ({ change }) => change !== 0,
+    );
+  });
+}

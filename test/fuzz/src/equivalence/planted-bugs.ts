@@ -1,0 +1,74 @@
+/**
+ * The planted bugs that the equivalence test must catch. Each leaves one node correct, and breaks one of the rules that
+ * make a cluster behave like it. A bug exists only in a temporary bundle.
+ */
+import type { Patch } from "../../../../packages/sim/planted/bug.ts";
+
+/** A deliberate bug. */
+export interface EquivalenceBug {
+  /** What the code does wrong, in kebab case. */
+  readonly name: string;
+  /** The rule that the bug breaks. */
+  readonly rule: string;
+  readonly patches: readonly Patch[];
+  /** The generator that the search uses most. */
+  readonly focus: string;
+  /** The seed at which the search starts. It caught the bug when it was chosen, which keeps the search short. */
+  readonly seed: number;
+}
+
+/** One bug for each rule. */
+export const PLANTED_BUGS: readonly EquivalenceBug[] = [
+  {
+    name: "purge-drops-messages-in-transit",
+    rule: "A confirmed message is always somewhere visible.",
+    patches: [
+      {
+        file: "queue/src/transfer/purge-survivors.ts",
+        find: "core.level >= UNIFORM_LEVEL && lane.retain(isKept) > 0",
+        replace: "false",
+      },
+    ],
+    focus: "removeEmptySource",
+    seed: 8,
+  },
+  {
+    name: "reply-before-delivery",
+    rule: "A confirmed effect is seen by the next call.",
+    patches: [
+      {
+        file: "replica/src/courier/delivery-barrier.ts",
+        find: "STALLED_AFTER_MS = 2_000",
+        replace: "STALLED_AFTER_MS = 0",
+      },
+    ],
+    focus: "complete",
+    seed: 8,
+  },
+  {
+    name: "full-remote-target-refuses-follow-ups",
+    rule: "One rule holds wherever the queues are.",
+    patches: [
+      {
+        file: "queue/src/transfer/target.ts",
+        find: "!envelope.isRetry && followUp === undefined;",
+        replace: "!envelope.isRetry;",
+      },
+    ],
+    focus: "complete",
+    seed: 8,
+  },
+  {
+    name: "slot-has-no-partition",
+    rule: "Partitioning removes no feature.",
+    patches: [
+      {
+        file: "queue/src/partitions/key-routes.ts",
+        find: "slot === undefined ? undefined : routeOfSlot(slot)",
+        replace: "undefined",
+      },
+    ],
+    focus: "send",
+    seed: 2,
+  },
+];

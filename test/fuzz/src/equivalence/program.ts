@@ -1,0 +1,156 @@
+/**
+ * Generates and runs programs. A program is generated while it runs on the reference, so that its steps refer to
+ * messages and receipts that exist. The finished list of steps can then run on any layout.
+ */
+import { Caller, describeFailure } from "./caller.ts";
+import { CLUSTERS, Deployment, type Layout, NODES, REFERENCE } from "./deployment.ts";
+import { type Difference, findDifference, type Tolerance } from "./difference.ts";
+import { mayDiffer, mayDifferWithPartitions } from "./freedoms.ts";
+import { Choices, type Feature, KNOWN_DIFFERENCES } from "./generators/choices.ts";
+import { closingSteps, GENERATORS, openingSteps } from "./generators/table.ts";
+import type { Outcome, Step } from "./step.ts";
+import { DRIFT_MS_MAX, ROUND_MS } from "./timing.ts";
+
+/** A step, and how a cluster runs it. */
+export interface Line {
+  readonly step: Step;
+  /** The node that takes the step's native calls, or 0 if the client chooses. */
+  readonly node: number;
+  /** The node that gets its peer frames late, or 0 for none. */
+  readonly slowNode: number;
+}
+
+/** A program, with its results on the reference. */
+export interface Program {
+  /** It also seeds the deployments. */
+  readonly seed: number;
+  /** The features and known differences that the program leaves out. */
+  readonly without: readonly Feature[];
+  readonly lines: readonly Line[];
+  readonly results: readonly unknown[];
+}
+
+/** A program whose last line has another result on a cluster than on the reference. */
+export interface Finding {
+  readonly program: Program;
+  readonly layout: Layout;
+  readonly difference: Difference;
+}
+
+/** Options of `generateProgram`. */
+export interface ProgramOptions {
+  /** The features and known differences to leave out. By default these are all known differences. */
+  readonly without?: readonly Feature[];
+  /** The generators that together make about a third of the draws, if the seed has the features that they need. */
+  readonly focus?: readonly string[];
+}
+
+const FOCUS_WEIGHT = 80;
+/** The number of lines after which a program draws no further generator. */
+const LINES = 100;
+
+/** Generates the program of a seed. `effective` has the names of the generators whose operation had an effect. */
+export async function generateProgram(
+  seed: number,
+  { without = KNOWN_DIFFERENCES, focus = [] }: ProgramOptions = {},
+): Promise<Program & { readonly effective: ReadonlySet<string> }> {
+  const caller = new Caller(new Deployment(REFERENCE, seed));
+  const choices = new Choices(seed, caller, without);
+  const { random } = choices;
+  const lines: Line[] = [];
+  const results: unknown[] = [];
+  const effective = new Set<string>();
+  const append = async (steps: readonly Step[], name = ""): Promise<void> => {
+    const slowNode = random.between(0, NODES);
+    for (const step of steps) {
+      const line = { step, slowNode, node: random.between(0, NODES) };
+      const { result, hasEffect } = await runLine(caller, line);
+      lines.push(line);
+      results.push(result);
+      if (hasEffect && caller.deployment.called.has(name)) effective.add(name);
+    }
+  };
+  const weightOf = (name: string, weight: number): number =>
+    focus.includes(name) ? Math.max(weight, Math.ceil(FOCUS_WEIGHT / focus.length)) : weight;
+  const weighted = Object.entries(GENERATORS)
+    .filter(([, { needs = [] }]) => needs.every((feature) => choices.has(feature)))
+    .flatMap((entry) => Array.from({ length: weightOf(entry[0], entry[1].weight) }, () => entry));
+  await append(openingSteps(choices));
+  while (lines.length < LINES) {
+    const [name, { generate }] = random.pick(weighted);
+    await append(generate(choices), name);
+  }
+  await append(closingSteps(choices));
+  await caller.deployment.stop();
+  return { seed, without, lines, results, effective };
+}
+
+/** Runs lines on the reference. */
+export async function recordProgram(
+  { seed, without }: Pick<Program, "seed" | "without">,
+  lines: readonly Line[],
+): Promise<Program> {
+  const caller = new Caller(new Deployment(REFERENCE, seed));
+  const results: unknown[] = [];
+  for (const line of lines) results.push((await runLine(caller, line)).result);
+  await caller.deployment.stop();
+  return { seed, without, lines, results };
+}
+
+/** Runs a program on a layout, up to the first result that differs from the reference's. */
+export async function checkProgram(program: Program, layout: Layout): Promise<Finding | undefined> {
+  const { seed, lines, results } = program;
+  const caller = new Caller(new Deployment(layout, seed));
+  try {
+    for (const [at, line] of lines.entries()) {
+      const { result } = await runLine(caller, line);
+      const difference = findDifference(results[at], result, toleranceOf(program, layout));
+      if (difference === undefined) continue;
+      const prefix = {
+        ...program,
+        lines: lines.slice(0, at + 1),
+        results: results.slice(0, at + 1),
+      };
+      return { program: prefix, layout, difference };
+    }
+    return undefined;
+  } finally {
+    await caller.deployment.stop();
+  }
+}
+
+/** Runs a program on every cluster layout, and returns the first finding. */
+export async function checkOnClusters(program: Program): Promise<Finding | undefined> {
+  for (const layout of CLUSTERS) {
+    const finding = await checkProgram(program, layout);
+    if (finding !== undefined) return finding;
+  }
+  return undefined;
+}
+
+/** Combines the freedoms with the known differences that a program cannot avoid. */
+function toleranceOf({ without }: Program, { hasPartitions }: Layout): Tolerance {
+  const isFreedom = hasPartitions ? mayDifferWithPartitions : mayDiffer;
+  return (field, expected, actual) => {
+    if (field === "results" && hasPartitions && Number(actual) > Number(expected))
+      return without.includes("result-counts");
+    if (/^(deadLetterSource|DeadLetterQueueSourceArn)$/.test(field) && expected === undefined)
+      return without.includes("stale-metadata");
+    return isFreedom(field, expected, actual);
+  };
+}
+
+async function runLine(caller: Caller, { step, node, slowNode }: Line): Promise<Outcome> {
+  const { deployment } = caller;
+  caller.node = node;
+  deployment.network.slowNode = slowNode;
+  deployment.called.clear();
+  deployment.tick();
+  const { result, hasEffect } = await deployment.drive(
+    step.run(caller).catch((error) => ({ result: describeFailure(error), hasEffect: false })),
+  );
+  // A call that stalls on a healthy cluster is a difference too.
+  const round = Math.floor(deployment.elapsedMs / ROUND_MS);
+  const isLate = deployment.elapsedMs % ROUND_MS > DRIFT_MS_MAX;
+  return { hasEffect, result: { round, isLate, result: caller.observe(result) } };
+}

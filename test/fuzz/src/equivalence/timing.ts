@@ -1,0 +1,31 @@
+/**
+ * The durations that programs use. A call takes slightly longer on five nodes than on one, so a call that raced with a
+ * timer could correctly have two results. Programs therefore run in *rounds*: their calls are at the start of a round,
+ * and every timer fires later in that round or a following one.
+ *
+ * Invariant: no duration, and no sum of durations that start one after the other, is within `DRIFT_MS_MAX` of a
+ * multiple of `ROUND_MS`. This includes the product's own windows of one minute and five minutes.
+ */
+
+/** The length of a round. */
+export const ROUND_MS = 8_000;
+/** The calls of a round must end within this time, and timestamps may differ by this much. */
+export const DRIFT_MS_MAX = 900;
+/** The time within a round at which schedules tick. A cron schedule also ticks half a round later. */
+export const TICK_OFFSET_MS = 1_500;
+/** The wall-clock time at which a program starts. A full minute begins at the tick offset of its third round. */
+export const START_MS: number = Date.UTC(2030, 0, 1) - 2 * ROUND_MS - TICK_OFFSET_MS;
+/** The number of rounds after which an empty sealed partition has been removed. */
+export const DRAIN_ROUNDS = 40;
+
+/** The choices for each kind of duration, in milliseconds. They are whole seconds, so that SQS can express them. */
+export const DURATIONS = {
+  delay: [1_000, 9_000],
+  lease: [2_000, 2_000, 10_000, 26_000],
+  hold: [3_000, 11_000],
+  ttl: [4_000, 12_000],
+  keepResult: [3_600_000, 3_600_000, 17_000],
+  retention: [61_000, 86_400_000],
+  ratePeriod: [3_000],
+  interval: [ROUND_MS, 2 * ROUND_MS],
+} as const;
