@@ -6,7 +6,7 @@ import { type JobTuning, withJobLoad } from "../job-tuning.ts";
 const SLOTS = { jobRates: { slot: 8_000 }, rates: { delayed: 8_000 } };
 
 /** Creates the main queue of the job workload with two partitions, and keeps changing their number. */
-function partitioned(plan: Plan, tuning: JobTuning): Plan {
+function partitioned(plan: Plan, tuning: JobTuning, keyed = 0): Plan {
   const base = withJobLoad(plan, tuning);
   const [main, ...others] = base.jobs?.queues ?? [];
   if (base.jobs === undefined || main?.jobs === undefined) return base;
@@ -14,7 +14,7 @@ function partitioned(plan: Plan, tuning: JobTuning): Plan {
     { ...main, partitions: 2, jobs: { ...main.jobs, isPartitionable: true } },
     ...others,
   ];
-  const partitions = { countMax: 3, changePauseMs: 1_000, keyed: 0, anonymous: 0 };
+  const partitions = { countMax: 3, changePauseMs: 1_000, keyed, anonymous: 0 };
   return { ...base, jobs: { ...base.jobs, queues, partitions } };
 }
 
@@ -46,6 +46,20 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["partitioned-jobs"],
     plan: (plan) => partitioned(plan, SLOTS),
+    seedsMax: 6,
+  },
+  {
+    name: "claimed-key-is-stored-again",
+    promise: "a deduplication key counts whatever the slot of its message",
+    patches: [
+      {
+        file: "replica/src/partitions/standard-send.ts",
+        find: "own.fingerprint === fingerprint",
+        replace: "true",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, SLOTS, 5_000),
     seedsMax: 6,
   },
   {
