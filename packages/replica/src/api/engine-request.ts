@@ -61,7 +61,7 @@ export type EngineRequest =
       readonly limit: number;
     };
 
-/** A linearizable read of the schedules of a queue that is not partitioned. It needs feature level 5. */
+/** A linearizable read of the schedules of a queue. It needs feature level 5. */
 export interface SchedulesRequest {
   readonly kind: "schedules";
   readonly queueId: QueueId;
