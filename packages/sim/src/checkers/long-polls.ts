@@ -2,8 +2,6 @@
  * Checks that receives find the messages of every partition while the cluster is calm. A partition is idle while it has
  * a message to give and grants none. No receive may wait beside an idle partition for long, and a partition may not
  * stay idle while the other partitions of its queue serve many receives.
- *
- * A receive must wait for the dead letters that have left its queue, so their time in transit does not count.
  */
 import type { History } from "../history/history.ts";
 import type { CalmPeriods, Period } from "./calm-periods.ts";
@@ -47,10 +45,9 @@ export class LongPolls implements Checker {
   ended({ history }: RunEnd): void {
     const attempts = attemptsOf(history);
     for (const [name, partitions] of partitionStatesOf(this.#groups)) {
-      const transits = transitsOf(this.#groups, name);
       for (const partition of partitions) {
         for (const idle of idlePeriodsOf(partition)) {
-          const what = this.#check(idle, attempts.get(name) ?? [], transits);
+          const what = this.#check(idle, attempts.get(name) ?? []);
           if (what === undefined) continue;
           this.#violations.report(
             `partition ${partition.id} of ${name} had a message from ${idle.fromMs} to ${idle.untilMs}, but ${what}`,
@@ -60,11 +57,7 @@ export class LongPolls implements Checker {
     }
   }
 
-  #check(
-    idle: Period,
-    attempts: readonly Attempt[],
-    transits: readonly Period[],
-  ): string | undefined {
+  #check(idle: Period, attempts: readonly Attempt[]): string | undefined {
     let passedOver = 0;
     for (const attempt of attempts) {
       const { call, node, hasMessages } = attempt;
@@ -72,7 +65,7 @@ export class LongPolls implements Checker {
       const untilMs = Math.min(idle.untilMs, attempt.untilMs);
       if (fromMs > untilMs) continue;
       const calm = this.#calm.within({ fromMs, untilMs }, node);
-      const slept = calm.find((period) => timeOutside(period, transits) >= WAKE_MS);
+      const slept = calm.find((period) => period.untilMs - period.fromMs >= WAKE_MS);
       if (slept !== undefined)
         return `call ${call} waited at node ${node} from ${slept.fromMs} to ${slept.untilMs}`;
       if (hasMessages && calm[0]?.fromMs === attempt.fromMs) passedOver += 1;
@@ -96,36 +89,6 @@ function attemptsOf(history: History): Map<string, Attempt[]> {
     attempts.push({ call, node, fromMs, untilMs, hasMessages: response.messages.length > 0 });
   }
   return byQueue;
-}
-
-/** Returns the periods in which a message that the queue's receives wait for was in an outbox, ordered by start. */
-function transitsOf({ audits }: ObservedGroups, name: string): Period[] {
-  const periods: Period[] = [];
-  for (const { auditor, log } of audits.values()) {
-    for (const { message, purpose, index, ...stay } of auditor.rules.departures) {
-      const isAwaited =
-        message.queue.fifo === undefined ? purpose === "dead-letter" : purpose !== "move";
-      if (message.queue.name !== name || !isAwaited) continue;
-      const fromMs = log.timeOf(index);
-      const untilMs =
-        stay.state === "returned"
-          ? fromMs + stay.untilMs - stay.fromMs
-          : log.timeOf(message.leftAt);
-      periods.push({ fromMs, untilMs });
-    }
-  }
-  return periods.sort((a, b) => a.fromMs - b.fromMs);
-}
-
-/** Returns how much of a period is outside some others, which are ordered by start. */
-function timeOutside({ fromMs, untilMs }: Period, others: readonly Period[]): number {
-  let [atMs, outsideMs] = [fromMs, 0];
-  for (const other of others) {
-    if (other.fromMs >= untilMs) break;
-    outsideMs += Math.max(0, other.fromMs - atMs);
-    atMs = Math.max(atMs, other.untilMs);
-  }
-  return outsideMs + Math.max(0, untilMs - atMs);
 }
 
 /** Returns the idle periods of a partition that are long enough to matter. */
