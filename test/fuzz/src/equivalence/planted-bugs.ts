@@ -1,6 +1,6 @@
 /**
- * The planted bugs that the equivalence test must catch. Each leaves one node correct, and breaks one of the rules that
- * make a cluster behave like it. A bug exists only in a temporary bundle.
+ * The planted bugs that the equivalence test must catch. Each breaks one of the rules that make a cluster behave
+ * like one node. A bug exists only in a temporary bundle.
  */
 import type { Patch } from "../../../../packages/sim/planted/bug.ts";
 
@@ -43,16 +43,16 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "complete",
-    seed: 8,
+    seed: 9,
   },
   {
-    name: "full-remote-target-refuses-follow-ups",
+    name: "full-local-target-refuses-follow-ups",
     rule: "One rule holds wherever the queues are.",
     patches: [
       {
-        file: "queue/src/transfer/target.ts",
-        find: "!envelope.isRetry && followUp === undefined;",
-        replace: "!envelope.isRetry;",
+        file: "queue/src/jobs/complete.ts",
+        find: "core.level < UNIFORM_LEVEL && exceedsLength",
+        replace: "exceedsLength",
       },
     ],
     focus: "complete",
