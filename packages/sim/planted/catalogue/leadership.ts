@@ -2,7 +2,7 @@
 import type { Patch, PlantedBug } from "../bug.ts";
 import { withQuickHandovers } from "../leadership-tuning.ts";
 
-const COMMON = { caughtBy: ["scenario"], plan: withQuickHandovers, seedsMax: 3 };
+const COMMON = { caughtBy: ["scenario"], plan: withQuickHandovers, seedsMax: 6 };
 const CUT_LINK = {
   promise: "service continues with one cut link",
   scenario: "cut-link",

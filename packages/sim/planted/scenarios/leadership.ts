@@ -77,7 +77,7 @@ export const killedLeader: Scenario = (cluster) => {
     const failOver = (): void => {
       cluster.crash(victim, "process");
       for (let slice = 0; slice < 3; slice++) {
-        world.runFor(random.between(0, 2));
+        if (random.chance(1, 2)) world.runFor(random.between(0, 2));
         stall(
           cluster,
           survivors.filter(() => random.chance(2, 3)),
