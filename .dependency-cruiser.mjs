@@ -44,7 +44,7 @@ const FOLDERS = {
   server:
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   replica:
-    "api wire placement inspect clock dedup membership health repair snapshot receives courier metadata leader startup apply routing backup offline",
+    "api wire placement inspect clock dedup membership health repair snapshot courier receives metadata leader startup apply routing backup offline",
   client: "api async validation rpc admin cluster producer consumer leases worker",
 };
 

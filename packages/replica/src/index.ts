@@ -12,6 +12,7 @@ export type {
   Failure,
   Granted,
   PartitionDepth,
+  RequestHandle,
   SentMessage,
   ServedCall,
   TracedRequest,
@@ -66,7 +67,6 @@ export { LARGE_RESPONSE_BYTES } from "./receives/response-budget.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Recovery } from "./recovery/group-recovery.ts";
 export type { Replica } from "./replica.ts";
-export type { RequestHandle } from "./routing/router.ts";
 export {
   ADMIN_RELAY,
   FEATURES,

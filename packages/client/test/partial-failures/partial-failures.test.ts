@@ -6,7 +6,7 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../src/index.ts";
 import { SilenceDetector } from "../../src/rpc/silence-detector.ts";
-import { CLIENTS, clientUrl, FaultyCluster } from "./faulty-cluster.ts";
+import { CLIENTS, clientUrl, FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 import { Workload } from "./workload.ts";
 
 const SEED = Number(process.env["PROPERTY_SEED"] ?? 1);

@@ -4,7 +4,7 @@
  */
 import { errorMessage } from "@kqueuey/contract";
 import { type ClientOptions, createClient, type JobClient } from "../../src/index.ts";
-import type { FaultyCluster } from "./faulty-cluster.ts";
+import type { FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 
 const SEND_EVERY_MS = 100;
 /** The long job outlasts its lease, so it depends on renewals during the fault. */

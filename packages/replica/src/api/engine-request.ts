@@ -216,3 +216,6 @@ export type EngineReply =
 export function failure(code: ErrorCode, message: string): Failure {
   return { kind: "failed", code, message };
 }
+
+/** Identifies a call so that its caller can cancel it. */
+export type RequestHandle = number;

@@ -3,6 +3,7 @@
  * segments left, and it needs them to log the message deletions that free more space. While the cluster depends on that
  * node, the remaining space must therefore not be spent on sends.
  */
+
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import {
   type AppendRequest,
@@ -12,11 +13,8 @@ import {
   type RaftStatus,
 } from "@kqueuey/raft";
 import type { GroupStore } from "@kqueuey/storage";
+import { SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "../placement/transfer-rules.ts";
 
-/** The minimum interval between leadership transfers. A transfer blocks proposals, so retries must be spaced out. */
-export const TRANSFER_INTERVAL_MS = 5_000;
-/** A follower that lags by more entries might not catch up before the transfer times out. */
-export const SUCCESSOR_LAG_MAX = 256;
 /** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
 const IGNORE_APPENDS_MS = 2_000;
 /** An upper bound of the WAL's overhead per entry. */

@@ -1,15 +1,15 @@
 /** Tracks the status that each peer last reported, for operators and load balancers. No guarantee depends on it. */
+
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
+import { DISK_FULL } from "../placement/transfer-rules.ts";
 import type { NodeRole } from "../wire/frame.ts";
 import { LostEntriesDetector } from "./lost-entries.ts";
 import { RoundTripTimes } from "./round-trip-times.ts";
 
 /** The interval at which every node sends its status to its peers. */
 export const STATUS_EVERY_MS = 500;
-/** The condition of a node whose WAL has no free space. */
-export const DISK_FULL = "disk.full";
 /** A node that has not reported for this long is unhealthy. */
 const HEALTHY_WITHIN_MS = 2_000;
 

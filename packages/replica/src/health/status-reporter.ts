@@ -4,9 +4,10 @@ import type { RaftStatus } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
+import { DISK_FULL } from "../placement/transfer-rules.ts";
 import { CONDITIONS, FEATURES, type PeerFeatures } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
-import { DISK_FULL, type NodeReport, roleOf } from "./peer-status.ts";
+import { type NodeReport, roleOf } from "./peer-status.ts";
 
 /** The collaborators of {@link StatusReporter}. */
 export interface StatusReporterDeps {

@@ -11,6 +11,7 @@ import {
   type QueueMachine,
   validateCommand,
 } from "@kqueuey/queue";
+import type { RequestHandle } from "../api/engine-request.ts";
 import {
   type CommandRequest,
   type EngineReply,
@@ -22,7 +23,6 @@ import type { NodeConfig } from "../api/node-config.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
-import type { RequestHandle } from "../routing/router.ts";
 import { describePartitions } from "./describe.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";

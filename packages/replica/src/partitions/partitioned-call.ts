@@ -2,9 +2,8 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { describeUnavailablePartition } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition, QueueId, RejectionReason } from "@kqueuey/queue";
-import type { EngineReply, TracedRequest } from "../api/engine-request.ts";
+import type { EngineReply, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
-import type { RequestHandle } from "../routing/router.ts";
 
 /** What the routing of partitioned queues needs from its node. */
 export interface PartitionDeps {

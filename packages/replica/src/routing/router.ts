@@ -5,7 +5,12 @@
  */
 import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
-import type { EngineReply, ServedCall, TracedRequest } from "../api/engine-request.ts";
+import type {
+  EngineReply,
+  RequestHandle,
+  ServedCall,
+  TracedRequest,
+} from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
@@ -62,9 +67,6 @@ export interface RouterDeps {
    */
   released(records: readonly Uint8Array[]): void;
 }
-
-/** Identifies a call so that its caller can cancel it. */
-export type RequestHandle = number;
 
 interface Call {
   readonly serial: number;

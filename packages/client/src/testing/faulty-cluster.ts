@@ -1,11 +1,11 @@
 /** An in-process cluster with the production timeouts, whose nodes and links can fail without closing a connection. */
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import type { SocketEvents, StreamSocket, Transport } from "../../src/api/transport.ts";
-import { noop } from "../../src/async/noop.ts";
-import { streamUrl } from "../../src/rpc/endpoint.ts";
-import { ClusterTime } from "../../src/testing/cluster-time.ts";
-import { deterministicRandom, failedSocket } from "../../src/testing/memory-transport.ts";
-import { Link } from "./link.ts";
+import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
+import { streamUrl } from "../rpc/endpoint.ts";
+import { ClusterTime } from "./cluster-time.ts";
+import { Link } from "./faulty-link.ts";
+import { deterministicRandom, failedSocket } from "./memory-transport.ts";
 
 /** The id that stands for all clients in `link`. */
 export const CLIENTS = 0;

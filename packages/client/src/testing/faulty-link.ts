@@ -1,5 +1,5 @@
 /** One direction of a network link in virtual time. Like TCP, it keeps the order of frames and loses none. */
-import type { Timers } from "../../src/api/transport.ts";
+import type { Timers } from "../api/transport.ts";
 
 /** Delays frames, and holds them while the link is cut. */
 export class Link {
