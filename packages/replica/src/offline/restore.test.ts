@@ -1,6 +1,13 @@
 /** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
 import { type GroupId, monotonic, must, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
-import { LEVEL_MAX, queueId } from "@kqueuey/queue";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeConfirmQueue,
+  encodeReserveQueue,
+  LEVEL_MAX,
+  NO_REQUEST_ID,
+  queueId,
+} from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
 import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
 import { beforeEach, expect, test } from "vitest";
@@ -23,6 +30,7 @@ import {
   sendJobsOf,
   textsOf,
 } from "../../test/job-commands.ts";
+import { encoded } from "../testing/manual-log.ts";
 import { FEATURES } from "../wire/features.ts";
 import { DirectoryRestorer } from "./restore.ts";
 import { DirectoryVerifier, type VerifyResult } from "./verify.ts";
@@ -191,12 +199,18 @@ test("a restored cluster with job control has the results and replaced bodies, a
   before.start(node);
   before.pass(3_000);
   const execute = (command: Uint8Array): unknown => before.call(node, { kind: "command", command });
-  before.call(node, createOf(QUEUE, "orders"));
+  // Only a queue that is active in the catalogue can have schedules.
+  const [requestId, name] = [NO_REQUEST_ID, "orders"];
+  const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+  execute(encoded(encodeReserveQueue, { requestId, name, group: GROUP, ...settings }));
+  before.call(node, createOf(QUEUE, name));
+  execute(encoded(encodeConfirmQueue, { requestId, queueId: QUEUE }));
   execute(sendJobsOf(QUEUE, jobOf("finished", { keepResultMs: 2 * HOUR_MS })));
   execute(completeOf(grantOf(before.call(node, receiveOf(QUEUE)))));
   for (const message of [jobOf("old", { slot: "a" }), jobOf("plain"), jobOf("new", { slot: "a" })])
     execute(sendJobsOf(QUEUE, message));
-  execute(putScheduleOf(QUEUE, "tick", { everyMs: 30_000 }));
+  const stored = execute(putScheduleOf(QUEUE, "tick", { everyMs: 30_000 }));
+  expect(stored).toMatchObject({ outcome: { result: "created" } });
   const read = (group: GroupId): Backup =>
     readBackup(node.disk, senderOf(node, group), () => before.pass(10));
   const dataGroups = new Map(node.engine.layout?.groups.map(({ id }) => [id, read(id)]));
