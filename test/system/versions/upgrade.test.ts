@@ -1,7 +1,7 @@
 /**
  * Tests a rolling upgrade from each earlier release to the current version, a rollback and a second upgrade, all under
  * load. After the feature level is raised, the cluster must use data groups, its existing queues must accept
- * partitions and job options, and the release must refuse to start.
+ * partitions and job options, its schedules must continue, and the release must refuse to start.
  */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -48,6 +48,7 @@ test.for(TESTED_RELEASES)(
     await cluster.leader();
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     const kept = await storeMessages(client);
+    if (release.level >= JOBS_LEVEL) await storeSchedule(client);
     const workloads = [await startWorkload(cluster, "work")];
     const waitForMoreSends = async (): Promise<void> => {
       for (const { history } of workloads) {
@@ -83,6 +84,7 @@ test.for(TESTED_RELEASES)(
     expect((await client.describeQueue("new-work")).raftGroup).toBeGreaterThan(0);
     const { raftGroup = 0 } = await client.describeQueue("work");
     expect(raftGroup > 0).toBe(release.level >= GROUPS_LEVEL);
+    if (release.level >= JOBS_LEVEL) await expectScheduleKept(client);
 
     // The messages and the receipt of `kept` stay in its old partition, which is in group 0 for the first releases.
     await expectPartitioning(client, "work", 3);
@@ -145,6 +147,28 @@ async function storeMessages(client: Client): Promise<Kept> {
   const [held] = await queue.receive({ waitMs: 10_000 });
   const { messageId } = await queue.send("waiting");
   return { receiptHandle: held?.receiptHandle ?? "", waitingId: messageId };
+}
+
+/** Creates the queue `scheduled` with a schedule that keeps at most one message in it. */
+async function storeSchedule(client: JobClient): Promise<void> {
+  await client.createQueue("scheduled");
+  const queue = client.queue("scheduled");
+  await queue.putSchedule("report", { everyMs: 1_000, overlap: "skip", message: "tick" });
+}
+
+/** Expects that the schedule from `storeSchedule` is listed, and that it sends a message for a later tick. */
+async function expectScheduleKept(client: JobClient): Promise<void> {
+  const queue = client.queue("scheduled");
+  expect((await queue.listSchedules()).schedules).toMatchObject([
+    { name: "report", everyMs: 1_000, overlap: "skip", isPaused: false },
+  ]);
+  // The first message may be from before the upgrade. The second one is sent only after the first is acknowledged.
+  for (const ordinal of ["first", "second"]) {
+    const messages = await queue.receive({ maxMessages: 10, waitMs: 20_000 });
+    const texts = messages.map(({ text }) => text);
+    expect(texts, `the ${ordinal} receive`).toEqual(["tick"]);
+    await queue.tombstone(messages);
+  }
 }
 
 /** Expects that every node serves a queue of every group, so that each version forwards calls to the other. */
