@@ -18,6 +18,11 @@ function start() {
   return { detector, runAfter, secondsUntilSteady };
 }
 
+test("a new process is steady only after it has run for 15 s", () => {
+  const { detector, secondsUntilSteady } = start();
+  expect([detector.load, secondsUntilSteady()]).toEqual(["delayed", 15]);
+});
+
 test.each([
   [[200, 200, 200], "steady", 0],
   [[300, 300, 300], "delayed", 15],
@@ -25,6 +30,7 @@ test.each([
   [[301, 301, 301], "overloaded", 15],
 ])("after intervals of %j ms, a node is %s, and steady %i s later", (gaps, load, seconds) => {
   const { detector, runAfter, secondsUntilSteady } = start();
+  secondsUntilSteady();
   for (const gapMs of gaps) runAfter(gapMs);
   expect([detector.load, secondsUntilSteady()]).toEqual([load, seconds]);
 });

@@ -52,6 +52,8 @@ export class StallDetector {
   /** Records the start of an engine run. Returns the length of the stall that preceded it, or 0. */
   recordRun(nowMs: number): number {
     const gapMs = this.#hasRun ? nowMs - this.#nowMs : 0;
+    // A new process has missed the stalls that its peers still count, so it must not look healthier than they do.
+    if (!this.#hasRun) this.#delayedAtMs = nowMs;
     this.#hasRun = true;
     this.#nowMs = nowMs;
     this.#runningMs += Math.min(gapMs, this.#stallMs);

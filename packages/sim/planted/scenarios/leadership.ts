@@ -11,6 +11,8 @@ import { followersOf, NO_VIOLATIONS, proposeFiller, violationOf } from "./operat
 
 /** A change of leader that is going to happen does so within this time. */
 const SETTLE_MS = HAND_OVER_AFTER_MS + 1_000;
+/** A new process reports a steady load within this time. Until then, no overloaded leader would transfer to it. */
+const WARM_UP_MS = 16_000;
 const RECOVERY_MS = 4_000;
 const KILLS = 12;
 /** A new leader is elected within this time after the survivors have run again. */
@@ -100,7 +102,7 @@ export const killedLeader: Scenario = (cluster) => {
 /** Injects the faults that no change of leader would improve. */
 export const harmlessDelays: Scenario = (cluster) => {
   const { world, network, ids } = cluster;
-  world.runFor(SETTLE_MS);
+  world.runFor(WARM_UP_MS);
   const leader = leaderOf(cluster, GROUP);
   const peer = cluster.random.pick(followersOf(cluster, leader));
   const faults = {
@@ -134,7 +136,7 @@ export const harmlessDelays: Scenario = (cluster) => {
 export const overloadedLeader: Scenario = (cluster) => {
   const group = firstDataGroup(cluster);
   const leaders: NodeId[] = [];
-  cluster.world.runFor(SETTLE_MS);
+  cluster.world.runFor(WARM_UP_MS);
   for (let second = 0; second < 30; second++) {
     const leader = leaderOf(cluster, group);
     if (leader !== leaders.at(-1)) leaders.push(leader);
