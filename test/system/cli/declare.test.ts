@@ -67,14 +67,18 @@ test("dev creates the declared queues, and stops with the reason if the cluster 
     return program;
   };
 
-  const first = dev("queues:\n  clicks: { partitions: 2 }\n");
+  const first = dev("queues:\n  clicks: { partitions: 2, maximumMessageSize: 1KiB }\n");
   await until(() => first.stdout.includes("npx kqueuey apply q.yaml"), {
     what: () => first.output,
   });
   first.signal("SIGTERM");
   await first.ended();
 
-  const second = dev("queues:\n  clicks:\n    schedules:\n      tick: { every: 1m }\n");
+  // The second file is valid by itself. Only the cluster knows that the existing queue has a lower size limit.
+  const schedule = `{ every: 1m, body: ${"x".repeat(2_000)} }`;
+  const second = dev(`queues:\n  clicks:\n    schedules:\n      tick: ${schedule}\n`);
   expect((await second.ended()).code).toBe(2);
-  expect(second.output).toMatch(/declare\.failed .*schedule=tick at=\S*q\.yaml:4 .*partitioned/);
+  expect(second.output).toMatch(
+    /declare\.failed .*schedule=tick at=\S*q\.yaml:4 .*maximum is 1024/,
+  );
 });
