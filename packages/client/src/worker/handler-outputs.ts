@@ -37,12 +37,17 @@ interface HandlerRun {
   cancelTimeout: (() => void) | undefined;
 }
 
+/** Passes an error to the worker's `onError`. */
+type ReportError = (error: unknown, message: DeliveredMessage) => void;
+
 /** Implements `context.send`, `context.progress` and the `Complete` call for one worker. */
 export class HandlerOutputs {
   readonly #deps: HandlerOutputsDeps;
   readonly #leases: LeaseManager;
+  readonly #report: ReportError;
 
-  constructor(deps: HandlerOutputsDeps, leases: LeaseManager) {
+  constructor(deps: HandlerOutputsDeps, leases: LeaseManager, report: ReportError) {
+    this.#report = report;
     this.#deps = deps;
     this.#leases = leases;
   }
@@ -84,12 +89,13 @@ export class HandlerOutputs {
     const { message, followUps } = run;
     const result = message.keepsResult ? value : undefined;
     const request = { receiptHandle: message.receiptHandle, result, followUps };
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
       try {
         return await complete(this.#deps.calls, request, {});
       } catch (error) {
         const hasNoRoom = error instanceof KQueueyError && error.code === "LIMIT_REACHED";
         if (!hasNoRoom || run.abortReason !== undefined) throw error;
+        if (attempt === 1) this.#report(error, message);
       }
       await new Promise<void>((resolve) => {
         run.cancelTimeout = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);

@@ -68,10 +68,14 @@ describe("follow-up messages and results", () => {
     await client.createQueue("q", { attributes: { visibilityTimeoutMs: 2_000 } });
     await client.createQueue("other");
     await client.queue("q").send("a");
+    const errors: unknown[] = [];
     const worker = client
       .queue("q")
-      .work(({ receiveCount }, { send }) => send("other", `run ${receiveCount}`));
+      .work(({ receiveCount }, { send }) => send("other", `run ${receiveCount}`), {
+        onError: (error) => void errors.push(error),
+      });
     await cluster.advance(15_000);
+    expect(errors).toMatchObject([{ code: "LIMIT_REACHED" }]);
     hasRoom = true;
     await cluster.advance(2_000);
     expect(await textsIn(client, "other")).toEqual(["run 1"]);

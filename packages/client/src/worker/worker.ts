@@ -120,14 +120,14 @@ export class QueueWorker implements Worker {
       shortensLeases,
       usesRetryPolicy,
     });
-    this.#outputs = new HandlerOutputs(deps, this.#leases);
+    const report = (error: unknown, message: Message): void => this.#report(error, message);
+    this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
       timers: deps.timers,
       isFull: () => this.#occupiedSlots >= concurrency,
       abandoned: (running) => this.#onAbandoned(running),
     });
     this.#timeSlice = new TimeSlice(deps.timers, () => this.#resume());
-    const report = (error: unknown, message: Message): void => this.#report(error, message);
     this.#failurePolicy = new FailurePolicy(
       this.#settings,
       this.#context,
