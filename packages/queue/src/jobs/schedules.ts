@@ -97,12 +97,12 @@ export function applyPutSchedule(core: Core, call: Call): void {
   finishJob(core, call, known === undefined ? "created" : "updated");
 }
 
-/** The registry has room for what the groups that have queues could store themselves at feature level 5. */
+/** The registry has room for what group 0 and the data groups that have queues could store at feature level 5. */
 function exceedsSize({ level, jobs, schedules, catalogue }: Core, growth: number): boolean {
   if (level < UNIFORM_LEVEL) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
   // A pending run can outlive its schedule.
   const bytes = Math.max(schedules.scheduleTotal.bytes, schedules.runTotal.bytes) + growth;
-  return growth > 0 && bytes > SCHEDULES_BYTES_MAX * Math.max(1, catalogue.remotes.counts.size);
+  return growth > 0 && bytes > SCHEDULES_BYTES_MAX * (1 + catalogue.remotes.counts.size);
 }
 
 function hasSameTiming(one: Uint8Array, other: Uint8Array): boolean {
