@@ -29,41 +29,27 @@ export const ListMembersRequestSchema: GenMessage<ListMembersRequest> = /*@__PUR
  * @generated from message kqueuey.v1.ListMembersResponse
  */
 export type ListMembersResponse = Message<"kqueuey.v1.ListMembersResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.ClusterMember nodes = 1;
-   */
   nodes: ClusterMember[];
 
-  /**
-   * @generated from field: repeated kqueuey.v1.OpenInvitation invitations = 2;
-   */
   invitations: OpenInvitation[];
 
   /**
    * The current feature level.
-   *
-   * @generated from field: uint32 level = 3;
    */
   level: number;
 
   /**
    * The next feature level, if every member supports it.
-   *
-   * @generated from field: optional uint32 next = 4;
    */
   next?: number | undefined;
 
   /**
    * The members that block the next level because they run an older version or are unreachable.
-   *
-   * @generated from field: repeated uint32 missing = 5;
    */
   missing: number[];
 
   /**
    * A warning if the loss of one zone would cost the cluster its quorum.
-   *
-   * @generated from field: optional string risk = 6;
    */
   risk?: string | undefined;
 };
@@ -79,49 +65,28 @@ export const ListMembersResponseSchema: GenMessage<ListMembersResponse> = /*@__P
  * @generated from message kqueuey.v1.ClusterMember
  */
 export type ClusterMember = Message<"kqueuey.v1.ClusterMember"> & {
-  /**
-   * @generated from field: uint32 id = 1;
-   */
   id: number;
 
   /**
    * leader, voter, learner, joining or leaving.
-   *
-   * @generated from field: string role = 2;
    */
   role: string;
 
-  /**
-   * @generated from field: string peer_address = 3;
-   */
   peerAddress: string;
 
-  /**
-   * @generated from field: string client_url = 4;
-   */
   clientUrl: string;
 
-  /**
-   * @generated from field: bool healthy = 5;
-   */
   healthy: boolean;
 
-  /**
-   * @generated from field: bool drained = 6;
-   */
   drained: boolean;
 
   /**
    * Empty if the node has no zone.
-   *
-   * @generated from field: string zone = 7;
    */
   zone: string;
 
   /**
    * The number of Raft log entries by which the node lags the leader.
-   *
-   * @generated from field: uint64 behind = 8;
    */
   behind: bigint;
 };
@@ -139,27 +104,18 @@ export const ClusterMemberSchema: GenMessage<ClusterMember> = /*@__PURE__*/
 export type OpenInvitation = Message<"kqueuey.v1.OpenInvitation"> & {
   /**
    * The id that the new node gets.
-   *
-   * @generated from field: uint32 node = 1;
    */
   node: number;
 
-  /**
-   * @generated from field: optional uint32 replaces = 2;
-   */
   replaces?: number | undefined;
 
   /**
    * The Unix time at which the token expires.
-   *
-   * @generated from field: uint64 ends_ms = 3;
    */
   endsMs: bigint;
 
   /**
    * The id of the access key that created the invitation.
-   *
-   * @generated from field: optional string created_by = 4;
    */
   createdBy?: string | undefined;
 };
@@ -177,15 +133,11 @@ export const OpenInvitationSchema: GenMessage<OpenInvitation> = /*@__PURE__*/
 export type InviteMemberRequest = Message<"kqueuey.v1.InviteMemberRequest"> & {
   /**
    * The member that the new node replaces.
-   *
-   * @generated from field: optional uint32 replaces = 1;
    */
   replaces?: number | undefined;
 
   /**
    * How long the token is valid: one minute to seven days. Defaults to one hour.
-   *
-   * @generated from field: optional uint64 lasts_ms = 2;
    */
   lastsMs?: bigint | undefined;
 };
@@ -201,27 +153,17 @@ export const InviteMemberRequestSchema: GenMessage<InviteMemberRequest> = /*@__P
  * @generated from message kqueuey.v1.InviteMemberResponse
  */
 export type InviteMemberResponse = Message<"kqueuey.v1.InviteMemberResponse"> & {
-  /**
-   * @generated from field: string token = 1;
-   */
   token: string;
 
-  /**
-   * @generated from field: uint32 node_id = 2;
-   */
   nodeId: number;
 
   /**
    * The Unix time at which the token expires.
-   *
-   * @generated from field: uint64 ends_ms = 3;
    */
   endsMs: bigint;
 
   /**
    * The arguments of `kqueuey serve` that give the new node the cluster's security settings.
-   *
-   * @generated from field: repeated string flags = 4;
    */
   flags: string[];
 };
@@ -237,9 +179,6 @@ export const InviteMemberResponseSchema: GenMessage<InviteMemberResponse> = /*@_
  * @generated from message kqueuey.v1.RevokeInvitationRequest
  */
 export type RevokeInvitationRequest = Message<"kqueuey.v1.RevokeInvitationRequest"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 };
 
@@ -267,15 +206,10 @@ export const RevokeInvitationResponseSchema: GenMessage<RevokeInvitationResponse
  * @generated from message kqueuey.v1.RemoveMemberRequest
  */
 export type RemoveMemberRequest = Message<"kqueuey.v1.RemoveMemberRequest"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 
   /**
    * Returns the effect without changing anything.
-   *
-   * @generated from field: bool dry_run = 2;
    */
   dryRun: boolean;
 };
@@ -293,27 +227,18 @@ export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__P
 export type RemoveMemberResponse = Message<"kqueuey.v1.RemoveMemberResponse"> & {
   /**
    * The effect in one sentence.
-   *
-   * @generated from field: string does = 1;
    */
   does: string;
 
-  /**
-   * @generated from field: uint32 voters_after = 2;
-   */
   votersAfter: number;
 
   /**
    * How many of the remaining voters may fail without an interruption.
-   *
-   * @generated from field: uint32 may_fail_after = 3;
    */
   mayFailAfter: number;
 
   /**
    * A warning if the remaining voters would not survive the loss of one zone.
-   *
-   * @generated from field: optional string risk = 4;
    */
   risk?: string | undefined;
 };
@@ -329,15 +254,10 @@ export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@_
  * @generated from message kqueuey.v1.DrainMemberRequest
  */
 export type DrainMemberRequest = Message<"kqueuey.v1.DrainMemberRequest"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 
   /**
    * Returns the node to service.
-   *
-   * @generated from field: bool undo = 2;
    */
   undo: boolean;
 };
@@ -366,9 +286,6 @@ export const DrainMemberResponseSchema: GenMessage<DrainMemberResponse> = /*@__P
  * @generated from message kqueuey.v1.TransferLeadershipRequest
  */
 export type TransferLeadershipRequest = Message<"kqueuey.v1.TransferLeadershipRequest"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 };
 
@@ -409,9 +326,6 @@ export const UpgradeClusterRequestSchema: GenMessage<UpgradeClusterRequest> = /*
  * @generated from message kqueuey.v1.UpgradeClusterResponse
  */
 export type UpgradeClusterResponse = Message<"kqueuey.v1.UpgradeClusterResponse"> & {
-  /**
-   * @generated from field: uint32 level = 1;
-   */
   level: number;
 };
 
@@ -441,15 +355,10 @@ export const GetPlanRequestSchema: GenMessage<GetPlanRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ChangePlanRequest
  */
 export type ChangePlanRequest = Message<"kqueuey.v1.ChangePlanRequest"> & {
-  /**
-   * @generated from field: optional bool stopped = 1;
-   */
   stopped?: boolean | undefined;
 
   /**
    * 3 or 5.
-   *
-   * @generated from field: optional uint32 replicas = 2;
    */
   replicas?: number | undefined;
 };
@@ -467,48 +376,33 @@ export const ChangePlanRequestSchema: GenMessage<ChangePlanRequest> = /*@__PURE_
 export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
   /**
    * False below feature level 3, where every node holds every queue. The other fields are then empty.
-   *
-   * @generated from field: bool has_groups = 1;
    */
   hasGroups: boolean;
 
   /**
    * The replication factor. A cluster with fewer nodes has a replica on each of them.
-   *
-   * @generated from field: uint32 replicas = 2;
    */
   replicas: number;
 
   /**
    * True if an operator has stopped the planner. Steps in progress still finish.
-   *
-   * @generated from field: bool stopped = 3;
    */
   stopped: boolean;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.PlanStep running = 4;
-   */
   running: PlanStep[];
 
   /**
    * The first steps that follow if the cluster stays as it is and the planner runs.
-   *
-   * @generated from field: repeated kqueuey.v1.PlanStep next = 5;
    */
   next: PlanStep[];
 
   /**
    * The nodes that are down and still have replicas of data groups.
-   *
-   * @generated from field: repeated kqueuey.v1.DownNode down = 6;
    */
   down: DownNode[];
 
   /**
    * The first steps that follow `next` if the nodes that are down do not return in time.
-   *
-   * @generated from field: repeated kqueuey.v1.PlanStep later = 7;
    */
   later: PlanStep[];
 };
@@ -524,22 +418,15 @@ export const PlanResponseSchema: GenMessage<PlanResponse> = /*@__PURE__*/
  * @generated from message kqueuey.v1.DownNode
  */
 export type DownNode = Message<"kqueuey.v1.DownNode"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 
   /**
    * The time until the planner gives up on the node and moves its replicas. It is 0 once that time has passed.
-   *
-   * @generated from field: uint32 dead_in_ms = 2;
    */
   deadInMs: number;
 
   /**
    * What happens to the node's replicas, in one sentence.
-   *
-   * @generated from field: string description = 3;
    */
   description: string;
 };
@@ -557,34 +444,23 @@ export const DownNodeSchema: GenMessage<DownNode> = /*@__PURE__*/
 export type PlanStep = Message<"kqueuey.v1.PlanStep"> & {
   /**
    * found, move, prefer, promote or demote.
-   *
-   * @generated from field: string kind = 1;
    */
   kind: string;
 
-  /**
-   * @generated from field: uint32 group = 2;
-   */
   group: number;
 
   /**
    * The node that loses a replica or its vote.
-   *
-   * @generated from field: optional uint32 from = 3;
    */
   from?: number | undefined;
 
   /**
    * The node that gains a replica, a vote or the leadership.
-   *
-   * @generated from field: optional uint32 to = 4;
    */
   to?: number | undefined;
 
   /**
    * The step and its reason in one sentence.
-   *
-   * @generated from field: string description = 5;
    */
   description: string;
 };
@@ -602,22 +478,15 @@ export const PlanStepSchema: GenMessage<PlanStep> = /*@__PURE__*/
  * @generated from message kqueuey.v1.RecoverGroupRequest
  */
 export type RecoverGroupRequest = Message<"kqueuey.v1.RecoverGroupRequest"> & {
-  /**
-   * @generated from field: uint32 group = 1;
-   */
   group: number;
 
   /**
    * Continues from this node's replica, which must be the most advanced survivor.
-   *
-   * @generated from field: optional uint32 from = 2;
    */
   from?: number | undefined;
 
   /**
    * Recreates the group's queues without their messages. There must be no survivor.
-   *
-   * @generated from field: bool empty = 3;
    */
   empty: boolean;
 };
@@ -633,43 +502,30 @@ export const RecoverGroupRequestSchema: GenMessage<RecoverGroupRequest> = /*@__P
  * @generated from message kqueuey.v1.RecoverGroupResponse
  */
 export type RecoverGroupResponse = Message<"kqueuey.v1.RecoverGroupResponse"> & {
-  /**
-   * @generated from field: uint32 group = 1;
-   */
   group: number;
 
   /**
    * False if the group was only assessed.
-   *
-   * @generated from field: bool recovered = 2;
    */
   recovered: boolean;
 
   /**
    * The reachable replicas that had data. The most advanced one comes first.
-   *
-   * @generated from field: repeated kqueuey.v1.SurvivingReplica survivors = 3;
    */
   survivors: SurvivingReplica[];
 
   /**
    * The group's nodes that were unreachable or had no data.
-   *
-   * @generated from field: repeated uint32 lost_nodes = 4;
    */
   lostNodes: number[];
 
   /**
    * The nodes of the recovered group.
-   *
-   * @generated from field: repeated uint32 nodes = 5;
    */
   nodes: number[];
 
   /**
    * The names of the group's queues.
-   *
-   * @generated from field: repeated string queues = 6;
    */
   queues: string[];
 };
@@ -687,19 +543,10 @@ export const RecoverGroupResponseSchema: GenMessage<RecoverGroupResponse> = /*@_
  * @generated from message kqueuey.v1.SurvivingReplica
  */
 export type SurvivingReplica = Message<"kqueuey.v1.SurvivingReplica"> & {
-  /**
-   * @generated from field: uint32 node = 1;
-   */
   node: number;
 
-  /**
-   * @generated from field: uint64 term = 2;
-   */
   term: bigint;
 
-  /**
-   * @generated from field: uint64 entry = 3;
-   */
   entry: bigint;
 };
 
@@ -716,42 +563,23 @@ export const SurvivingReplicaSchema: GenMessage<SurvivingReplica> = /*@__PURE__*
  * @generated from message kqueuey.v1.KeyDescription
  */
 export type KeyDescription = Message<"kqueuey.v1.KeyDescription"> & {
-  /**
-   * @generated from field: string id = 1;
-   */
   id: string;
 
   /**
    * The rights, such as `send:orders-*`.
-   *
-   * @generated from field: repeated string allow = 2;
    */
   allow: string[];
 
-  /**
-   * @generated from field: optional kqueuey.v1.KeyLimits limits = 3;
-   */
   limits?: KeyLimits | undefined;
 
-  /**
-   * @generated from field: string created_at = 4;
-   */
   createdAt: string;
 
-  /**
-   * @generated from field: string created_by = 5;
-   */
   createdBy: string;
 
-  /**
-   * @generated from field: optional string rotated_at = 6;
-   */
   rotatedAt?: string | undefined;
 
   /**
    * The time until which the previous secret also works.
-   *
-   * @generated from field: optional string old_secret_until = 7;
    */
   oldSecretUntil?: string | undefined;
 };
@@ -769,24 +597,12 @@ export const KeyDescriptionSchema: GenMessage<KeyDescription> = /*@__PURE__*/
  * @generated from message kqueuey.v1.KeyLimits
  */
 export type KeyLimits = Message<"kqueuey.v1.KeyLimits"> & {
-  /**
-   * @generated from field: optional uint64 calls_per_second = 1;
-   */
   callsPerSecond?: bigint | undefined;
 
-  /**
-   * @generated from field: optional uint64 bytes_per_second = 2;
-   */
   bytesPerSecond?: bigint | undefined;
 
-  /**
-   * @generated from field: optional uint64 connections = 3;
-   */
   connections?: bigint | undefined;
 
-  /**
-   * @generated from field: optional uint64 queues = 4;
-   */
   queues?: bigint | undefined;
 };
 
@@ -803,15 +619,11 @@ export const KeyLimitsSchema: GenMessage<KeyLimits> = /*@__PURE__*/
 export type ListKeysRequest = Message<"kqueuey.v1.ListKeysRequest"> & {
   /**
    * Returns only keys whose ids sort after this one.
-   *
-   * @generated from field: string after = 1;
    */
   after: string;
 
   /**
    * 1 to 1,000. Defaults to 1,000 if absent or 0.
-   *
-   * @generated from field: uint32 limit = 2;
    */
   limit: number;
 };
@@ -827,22 +639,15 @@ export const ListKeysRequestSchema: GenMessage<ListKeysRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ListKeysResponse
  */
 export type ListKeysResponse = Message<"kqueuey.v1.ListKeysResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.KeyDescription keys = 1;
-   */
   keys: KeyDescription[];
 
   /**
    * Set if more keys may follow. Pass it as `after` to get the next page.
-   *
-   * @generated from field: optional string next_after = 2;
    */
   nextAfter?: string | undefined;
 
   /**
    * The node's authentication mode, here and in the other responses about keys: off, keys or all.
-   *
-   * @generated from field: string auth = 3;
    */
   auth: string;
 };
@@ -858,9 +663,6 @@ export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*
  * @generated from message kqueuey.v1.GetKeyRequest
  */
 export type GetKeyRequest = Message<"kqueuey.v1.GetKeyRequest"> & {
-  /**
-   * @generated from field: string id = 1;
-   */
   id: string;
 };
 
@@ -875,14 +677,8 @@ export const GetKeyRequestSchema: GenMessage<GetKeyRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.GetKeyResponse
  */
 export type GetKeyResponse = Message<"kqueuey.v1.GetKeyResponse"> & {
-  /**
-   * @generated from field: kqueuey.v1.KeyDescription key = 1;
-   */
   key?: KeyDescription | undefined;
 
-  /**
-   * @generated from field: string auth = 2;
-   */
   auth: string;
 };
 
@@ -899,19 +695,11 @@ export const GetKeyResponseSchema: GenMessage<GetKeyResponse> = /*@__PURE__*/
 export type CreateKeyRequest = Message<"kqueuey.v1.CreateKeyRequest"> & {
   /**
    * 3 to 128 letters, digits and underscores.
-   *
-   * @generated from field: string id = 1;
    */
   id: string;
 
-  /**
-   * @generated from field: repeated string allow = 2;
-   */
   allow: string[];
 
-  /**
-   * @generated from field: optional kqueuey.v1.KeyLimits limits = 3;
-   */
   limits?: KeyLimits | undefined;
 };
 
@@ -926,26 +714,15 @@ export const CreateKeyRequestSchema: GenMessage<CreateKeyRequest> = /*@__PURE__*
  * @generated from message kqueuey.v1.KeySecretResponse
  */
 export type KeySecretResponse = Message<"kqueuey.v1.KeySecretResponse"> & {
-  /**
-   * @generated from field: kqueuey.v1.KeyDescription key = 1;
-   */
   key?: KeyDescription | undefined;
 
-  /**
-   * @generated from field: string secret = 2;
-   */
   secret: string;
 
   /**
    * Whether the stored secret is encrypted with the operator's sealing key.
-   *
-   * @generated from field: bool sealed = 3;
    */
   sealed: boolean;
 
-  /**
-   * @generated from field: string auth = 4;
-   */
   auth: string;
 };
 
@@ -960,15 +737,10 @@ export const KeySecretResponseSchema: GenMessage<KeySecretResponse> = /*@__PURE_
  * @generated from message kqueuey.v1.RotateKeyRequest
  */
 export type RotateKeyRequest = Message<"kqueuey.v1.RotateKeyRequest"> & {
-  /**
-   * @generated from field: string id = 1;
-   */
   id: string;
 
   /**
    * How long the old secret stays valid: 0 to 90 days. Defaults to one day.
-   *
-   * @generated from field: optional uint64 keep_old_ms = 2;
    */
   keepOldMs?: bigint | undefined;
 };
@@ -984,9 +756,6 @@ export const RotateKeyRequestSchema: GenMessage<RotateKeyRequest> = /*@__PURE__*
  * @generated from message kqueuey.v1.RevokeKeyRequest
  */
 export type RevokeKeyRequest = Message<"kqueuey.v1.RevokeKeyRequest"> & {
-  /**
-   * @generated from field: string id = 1;
-   */
   id: string;
 };
 
@@ -1001,9 +770,6 @@ export const RevokeKeyRequestSchema: GenMessage<RevokeKeyRequest> = /*@__PURE__*
  * @generated from message kqueuey.v1.RevokeKeyResponse
  */
 export type RevokeKeyResponse = Message<"kqueuey.v1.RevokeKeyResponse"> & {
-  /**
-   * @generated from field: string auth = 1;
-   */
   auth: string;
 };
 
@@ -1033,14 +799,9 @@ export const ResealKeysRequestSchema: GenMessage<ResealKeysRequest> = /*@__PURE_
 export type ResealKeysResponse = Message<"kqueuey.v1.ResealKeysResponse"> & {
   /**
    * The number of access keys.
-   *
-   * @generated from field: uint32 resealed = 1;
    */
   resealed: number;
 
-  /**
-   * @generated from field: string auth = 2;
-   */
   auth: string;
 };
 
@@ -1057,16 +818,12 @@ export const ResealKeysResponseSchema: GenMessage<ResealKeysResponse> = /*@__PUR
 export type SecureClusterRequest = Message<"kqueuey.v1.SecureClusterRequest"> & {
   /**
    * The id of the administrator's access key.
-   *
-   * @generated from field: string id = 1;
    */
   id: string;
 
   /**
    * 40 to 128 random letters, digits, hyphens and underscores. A caller that supplies the secret is not locked out if
    * the response is lost.
-   *
-   * @generated from field: optional string secret = 2;
    */
   secret?: string | undefined;
 };
@@ -1084,15 +841,11 @@ export const SecureClusterRequestSchema: GenMessage<SecureClusterRequest> = /*@_
 export type RecordBackupRequest = Message<"kqueuey.v1.RecordBackupRequest"> & {
   /**
    * The destination as the user named it, in at most 500 characters.
-   *
-   * @generated from field: string place = 1;
    */
   place: string;
 
   /**
    * The Unix time of the state in the backup.
-   *
-   * @generated from field: uint64 made_at_ms = 2;
    */
   madeAtMs: bigint;
 };
@@ -1136,22 +889,16 @@ export const ListLostMessagesRequestSchema: GenMessage<ListLostMessagesRequest> 
 export type ListLostMessagesResponse = Message<"kqueuey.v1.ListLostMessagesResponse"> & {
   /**
    * The total number of lost messages.
-   *
-   * @generated from field: uint32 count = 1;
    */
   count: number;
 
   /**
    * At most 1,000 of them.
-   *
-   * @generated from field: repeated kqueuey.v1.LostMessage messages = 2;
    */
   messages: LostMessage[];
 
   /**
    * The Raft groups that could not be checked, because they have no leader or their leader did not respond.
-   *
-   * @generated from field: repeated uint32 unchecked_groups = 3;
    */
   uncheckedGroups: number[];
 };
@@ -1167,32 +914,19 @@ export const ListLostMessagesResponseSchema: GenMessage<ListLostMessagesResponse
  * @generated from message kqueuey.v1.LostMessage
  */
 export type LostMessage = Message<"kqueuey.v1.LostMessage"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string message_id = 2;
-   */
   messageId: string;
 
   /**
    * The Raft log entry that held the body, and the body's offset in it. Together they identify the message.
-   *
-   * @generated from field: uint64 entry = 3;
    */
   entry: bigint;
 
-  /**
-   * @generated from field: uint32 offset = 4;
-   */
   offset: number;
 
   /**
    * The Raft group to whose log `entry` refers.
-   *
-   * @generated from field: uint32 group = 5;
    */
   group: number;
 };
@@ -1210,16 +944,12 @@ export const LostMessageSchema: GenMessage<LostMessage> = /*@__PURE__*/
 export type DiscardLostMessagesRequest = Message<"kqueuey.v1.DiscardLostMessagesRequest"> & {
   /**
    * 1 to 1,000 messages. Only `entry`, `offset` and `group` are used.
-   *
-   * @generated from field: repeated kqueuey.v1.LostMessage messages = 1;
    */
   messages: LostMessage[];
 
   /**
    * The node that discards those of group 0. Defaults to the leader. Repeat the call for each follower, which may lead
    * later. Messages of other groups are discarded on all their replicas by one call.
-   *
-   * @generated from field: optional uint32 node = 2;
    */
   node?: number | undefined;
 };

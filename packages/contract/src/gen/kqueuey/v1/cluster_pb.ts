@@ -29,67 +29,44 @@ export const StatusRequestSchema: GenMessage<StatusRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.StatusResponse
  */
 export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
-  /**
-   * @generated from field: string cluster_id = 1;
-   */
   clusterId: string;
 
   /**
    * Node id of the leader of group 0; absent while there is none.
-   *
-   * @generated from field: optional uint32 leader = 2;
    */
   leader?: number | undefined;
 
-  /**
-   * @generated from field: uint64 term = 3;
-   */
   term: bigint;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.NodeStatus nodes = 4;
-   */
   nodes: NodeStatus[];
 
   /**
    * The names of the paused queues.
-   *
-   * @generated from field: repeated string paused_queues = 5;
    */
   pausedQueues: string[];
 
   /**
    * The feature level, which determines the formats that nodes may write.
-   *
-   * @generated from field: uint32 level = 6;
    */
   level: number;
 
   /**
    * The most recent backup reported to the cluster. Returned only to callers that may see all queues.
-   *
-   * @generated from field: optional kqueuey.v1.Backup last_backup = 7;
    */
   lastBackup?: Backup | undefined;
 
   /**
    * A random value that distinguishes this cluster from others with the same cluster_id. Absent below feature level 2.
-   *
-   * @generated from field: optional string identity = 8;
    */
   identity?: string | undefined;
 
   /**
    * How many more nodes may fail now, whichever they are, without making any queue unavailable.
-   *
-   * @generated from field: optional uint32 failures_tolerated = 9;
    */
   failuresTolerated?: number | undefined;
 
   /**
    * The Raft groups, ordered by id. Below feature level 3 there is only group 0, which holds every queue.
-   *
-   * @generated from field: repeated kqueuey.v1.GroupStatus groups = 10;
    */
   groups: GroupStatus[];
 };
@@ -107,71 +84,50 @@ export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
  * @generated from message kqueuey.v1.GroupStatus
  */
 export type GroupStatus = Message<"kqueuey.v1.GroupStatus"> & {
-  /**
-   * @generated from field: uint32 id = 1;
-   */
   id: number;
 
   /**
    * Absent while the group has no leader.
-   *
-   * @generated from field: optional uint32 leader = 2;
    */
   leader?: number | undefined;
 
   /**
    * The nodes that have a replica, including those in `joining` and `leaving`.
-   *
-   * @generated from field: repeated uint32 replicas = 3;
    */
   replicas: number[];
 
   /**
    * The voters that count toward the quorum now.
-   *
-   * @generated from field: repeated uint32 ready = 4;
    */
   ready: number[];
 
   /**
    * The nodes to which the group is being copied.
-   *
-   * @generated from field: repeated uint32 joining = 5;
    */
   joining: number[];
 
   /**
    * The nodes whose replicas are removed once the copies are complete.
-   *
-   * @generated from field: repeated uint32 leaving = 6;
    */
   leaving: number[];
 
   /**
    * The number of voters that the group should have.
-   *
-   * @generated from field: uint32 replicas_wanted = 7;
    */
   replicasWanted: number;
 
   /**
    * Whether enough voters are reachable to elect a leader.
-   *
-   * @generated from field: bool has_quorum = 8;
    */
   hasQuorum: boolean;
 
   /**
    * How many of the nodes in `ready` may fail without stopping the group.
-   *
-   * @generated from field: uint32 failures_tolerated = 9;
    */
   failuresTolerated: number;
 
   /**
    * True while the group is being created. It has no queues yet.
-   *
-   * @generated from field: bool is_founding = 10;
    */
   isFounding: boolean;
 };
@@ -189,15 +145,11 @@ export const GroupStatusSchema: GenMessage<GroupStatus> = /*@__PURE__*/
 export type Backup = Message<"kqueuey.v1.Backup"> & {
   /**
    * The destination as the user named it: a directory, a file or s3://bucket/prefix.
-   *
-   * @generated from field: string place = 1;
    */
   place: string;
 
   /**
    * The Unix time of the state in the backup.
-   *
-   * @generated from field: uint64 made_at_ms = 2;
    */
   madeAtMs: bigint;
 };
@@ -213,75 +165,45 @@ export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
  * @generated from message kqueuey.v1.NodeStatus
  */
 export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
-  /**
-   * @generated from field: uint32 id = 1;
-   */
   id: number;
 
   /**
    * leader, follower, candidate, learner, probation or unknown.
-   *
-   * @generated from field: string role = 2;
    */
   role: string;
 
-  /**
-   * @generated from field: string client_url = 3;
-   */
   clientUrl: string;
 
-  /**
-   * @generated from field: string peer_address = 4;
-   */
   peerAddress: string;
 
-  /**
-   * @generated from field: uint64 applied_index = 5;
-   */
   appliedIndex: bigint;
 
-  /**
-   * @generated from field: bool healthy = 6;
-   */
   healthy: boolean;
 
   /**
    * The node's non-fatal problems, such as disk.full.
-   *
-   * @generated from field: repeated string conditions = 7;
    */
   conditions: string[];
 
   /**
    * The node's version. This and the following fields are empty if the node does not report them.
-   *
-   * @generated from field: string version = 8;
    */
   version: string;
 
   /**
    * The free and total size of the disk that holds the data directory.
-   *
-   * @generated from field: optional uint64 disk_free_bytes = 9;
    */
   diskFreeBytes?: bigint | undefined;
 
-  /**
-   * @generated from field: optional uint64 disk_bytes = 10;
-   */
   diskBytes?: bigint | undefined;
 
   /**
    * The Unix time at which the node's first certificate expires.
-   *
-   * @generated from field: optional uint64 certificate_ends_at_ms = 11;
    */
   certificateEndsAtMs?: bigint | undefined;
 
   /**
    * The node's failure domain: a machine, a rack or a data centre.
-   *
-   * @generated from field: string zone = 12;
    */
   zone: string;
 };

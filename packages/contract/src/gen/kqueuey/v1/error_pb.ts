@@ -21,43 +21,31 @@ export const file_kqueuey_v1_error: GenFile = /*@__PURE__*/
 export type ErrorDetail = Message<"kqueuey.v1.ErrorDetail"> & {
   /**
    * A stable, machine-readable code, such as QUEUE_NOT_FOUND or RECEIPT_INVALID.
-   *
-   * @generated from field: string code = 1;
    */
   code: string;
 
   /**
    * A human-readable description of what was wrong and what is expected.
-   *
-   * @generated from field: string message = 2;
    */
   message: string;
 
   /**
    * Named context values. They contain no secrets.
-   *
-   * @generated from field: map<string, string> details = 3;
    */
   details: { [key: string]: string };
 
   /**
    * Whether the same call may succeed if it is retried unchanged.
-   *
-   * @generated from field: bool retryable = 4;
    */
   retryable: boolean;
 
   /**
    * How long to wait before retrying, in ms. If absent, the caller uses its own backoff.
-   *
-   * @generated from field: optional uint32 retry_after_ms = 5;
    */
   retryAfterMs?: number | undefined;
 
   /**
    * The client URL of the leader of the queue's group, if the responding node knows it and is not the leader.
-   *
-   * @generated from field: optional string leader_url = 6;
    */
   leaderUrl?: string | undefined;
 };

@@ -20,41 +20,28 @@ export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
 export type ListQueueStatsRequest = Message<"kqueuey.v1.ListQueueStatsRequest"> & {
   /**
    * Returns only queues whose name contains this text, ignoring case.
-   *
-   * @generated from field: string search = 1;
    */
   search: string;
 
   /**
    * `name` (the default), `available`, `in_flight`, `delayed`, `oldest`, `sent`, `received` or `deleted`.
-   *
-   * @generated from field: string sort = 2;
    */
   sort: string;
 
-  /**
-   * @generated from field: bool descending = 3;
-   */
   descending: boolean;
 
   /**
    * The number of queues to skip.
-   *
-   * @generated from field: uint32 offset = 4;
    */
   offset: number;
 
   /**
    * 1 to 1,000. Defaults to 100 if absent or 0.
-   *
-   * @generated from field: uint32 limit = 5;
    */
   limit: number;
 
   /**
    * Returns only the queues with exactly these names. If empty, all queues are returned.
-   *
-   * @generated from field: repeated string queues = 6;
    */
   queues: string[];
 };
@@ -70,30 +57,21 @@ export const ListQueueStatsRequestSchema: GenMessage<ListQueueStatsRequest> = /*
  * @generated from message kqueuey.v1.ListQueueStatsResponse
  */
 export type ListQueueStatsResponse = Message<"kqueuey.v1.ListQueueStatsResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.QueueStats queues = 1;
-   */
   queues: QueueStats[];
 
   /**
    * The number of queues that match the search.
-   *
-   * @generated from field: uint32 found = 2;
    */
   found: number;
 
   /**
    * The totals of all queues, regardless of the search. `queue` is empty, and `oldest_ms` is that of the oldest message
    * in any queue.
-   *
-   * @generated from field: kqueuey.v1.QueueStats total = 3;
    */
   total?: QueueStats | undefined;
 
   /**
    * The total number of queues.
-   *
-   * @generated from field: uint32 queue_count = 4;
    */
   queueCount: number;
 };
@@ -109,114 +87,74 @@ export const ListQueueStatsResponseSchema: GenMessage<ListQueueStatsResponse> = 
  * @generated from message kqueuey.v1.QueueStats
  */
 export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * The numbers of messages that are available, leased and delayed.
-   *
-   * @generated from field: uint32 available = 2;
    */
   available: number;
 
-  /**
-   * @generated from field: uint32 in_flight = 3;
-   */
   inFlight: number;
 
-  /**
-   * @generated from field: uint32 delayed = 4;
-   */
   delayed: number;
 
   /**
    * The age of the oldest message, or 0 if the queue is empty.
-   *
-   * @generated from field: uint64 oldest_ms = 5;
    */
   oldestMs: bigint;
 
   /**
    * Messages sent, received and deleted per second, averaged over the last 5 to 10 seconds.
-   *
-   * @generated from field: double sent_per_second = 6;
    */
   sentPerSecond: number;
 
-  /**
-   * @generated from field: double received_per_second = 7;
-   */
   receivedPerSecond: number;
 
-  /**
-   * @generated from field: double deleted_per_second = 8;
-   */
   deletedPerSecond: number;
 
   /**
    * The number of receives currently waiting for a message.
-   *
-   * @generated from field: uint32 receives_waiting = 9;
    */
   receivesWaiting: number;
 
-  /**
-   * @generated from field: bool is_paused = 10;
-   */
   isPaused: boolean;
 
   /**
    * The queue's dead-letter queue, if it has one.
-   *
-   * @generated from field: optional string dead_letter_queue = 11;
    */
   deadLetterQueue?: string | undefined;
 
   /**
    * The number of messages that outlived the retention period, counted by the responding node since it loaded its state
    * at startup or from a snapshot.
-   *
-   * @generated from field: uint64 expired = 12;
    */
   expired: bigint;
 
   /**
    * The Unix time of the most recent of those expiries.
-   *
-   * @generated from field: optional uint64 last_expired_at_ms = 13;
    */
   lastExpiredAtMs?: bigint | undefined;
 
   /**
    * Deliveries per second that a worker reported as failed or whose lease expired, averaged like the other rates.
-   *
-   * @generated from field: double failed_per_second = 14;
    */
   failedPerSecond: number;
 
   /**
    * The number of messages in the queue's dead-letter queue, including those of other queues that share it. It is 0
    * in totals, and if the caller may not see that queue.
-   *
-   * @generated from field: uint32 dead_letters = 15;
    */
   deadLetters: number;
 
   /**
    * An estimate of the number of workers: the most receives that were open at the same time in the last 30 to 60
    * seconds. A worker that is busy with its messages has no open receive.
-   *
-   * @generated from field: uint32 workers = 16;
    */
   workers: number;
 
   /**
    * The limit that holds back available messages: `rate` or `in_flight` for the queue's own limit, `group` for the
    * limit or hold of a message group, or empty.
-   *
-   * @generated from field: string limited_by = 17;
    */
   limitedBy: string;
 };
@@ -234,8 +172,6 @@ export const QueueStatsSchema: GenMessage<QueueStats> = /*@__PURE__*/
 export type GetQueueHistoryRequest = Message<"kqueuey.v1.GetQueueHistoryRequest"> & {
   /**
    * Empty for the totals of all queues.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 };
@@ -253,8 +189,6 @@ export const GetQueueHistoryRequestSchema: GenMessage<GetQueueHistoryRequest> = 
 export type GetQueueHistoryResponse = Message<"kqueuey.v1.GetQueueHistoryResponse"> & {
   /**
    * Oldest first. The history is kept in memory, so it is shorter after a node has restarted.
-   *
-   * @generated from field: repeated kqueuey.v1.QueueSample samples = 1;
    */
   samples: QueueSample[];
 };
@@ -275,49 +209,23 @@ export const GetQueueHistoryResponseSchema: GenMessage<GetQueueHistoryResponse> 
 export type QueueSample = Message<"kqueuey.v1.QueueSample"> & {
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 at_ms = 1;
    */
   atMs: bigint;
 
-  /**
-   * @generated from field: uint32 available = 2;
-   */
   available: number;
 
-  /**
-   * @generated from field: uint32 in_flight = 3;
-   */
   inFlight: number;
 
-  /**
-   * @generated from field: uint32 delayed = 4;
-   */
   delayed: number;
 
-  /**
-   * @generated from field: uint64 oldest_ms = 5;
-   */
   oldestMs: bigint;
 
-  /**
-   * @generated from field: double sent_per_second = 6;
-   */
   sentPerSecond: number;
 
-  /**
-   * @generated from field: double received_per_second = 7;
-   */
   receivedPerSecond: number;
 
-  /**
-   * @generated from field: double deleted_per_second = 8;
-   */
   deletedPerSecond: number;
 
-  /**
-   * @generated from field: double failed_per_second = 9;
-   */
   failedPerSecond: number;
 };
 

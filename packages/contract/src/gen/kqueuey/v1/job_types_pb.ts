@@ -19,51 +19,36 @@ export const file_kqueuey_v1_job_types: GenFile = /*@__PURE__*/
  * @generated from message kqueuey.v1.JobAttributes
  */
 export type JobAttributes = Message<"kqueuey.v1.JobAttributes"> & {
-  /**
-   * @generated from field: optional kqueuey.v1.RetryPolicy retry = 1;
-   */
   retry?: RetryPolicy | undefined;
 
   /**
    * Limits all deliveries of the queue together. Not available in a partitioned queue.
-   *
-   * @generated from field: optional kqueuey.v1.Limit limit = 2;
    */
   limit?: Limit | undefined;
 
   /**
    * Limits the deliveries of each message group.
-   *
-   * @generated from field: optional kqueuey.v1.Limit group_limit = 3;
    */
   groupLimit?: Limit | undefined;
 
   /**
    * Replaces the whole list of groups that have their own limit.
-   *
-   * @generated from field: optional kqueuey.v1.GroupOverrides group_overrides = 4;
    */
   groupOverrides?: GroupOverrides | undefined;
 
   /**
    * A send that would exceed this number of messages, in any state, fails with QUEUE_FULL. Not available in a
    * partitioned queue.
-   *
-   * @generated from field: optional uint32 max_messages = 5;
    */
   maxMessages?: number | undefined;
 
   /**
    * Moves a message whose time to live has ended to the dead-letter queue instead of deleting it.
-   *
-   * @generated from field: optional bool dead_letter_expired = 6;
    */
   deadLetterExpired?: boolean | undefined;
 
   /**
    * Delivers strictly by priority. By default, every tenth delivery is the oldest ready message of any priority.
-   *
-   * @generated from field: optional bool strict_priority = 7;
    */
   strictPriority?: boolean | undefined;
 };
@@ -84,29 +69,21 @@ export const JobAttributesSchema: GenMessage<JobAttributes> = /*@__PURE__*/
 export type RetryPolicy = Message<"kqueuey.v1.RetryPolicy"> & {
   /**
    * 1 to 2,592,000,000 (30 days). 0 removes the policy.
-   *
-   * @generated from field: uint32 initial_ms = 1;
    */
   initialMs: number;
 
   /**
    * From `initial_ms` to 2,592,000,000. Defaults to the larger of `initial_ms` and one hour if 0.
-   *
-   * @generated from field: uint32 max_ms = 2;
    */
   maxMs: number;
 
   /**
    * 1 to 100, in steps of 0.01. Defaults to 2 if 0.
-   *
-   * @generated from field: double factor = 3;
    */
   factor: number;
 
   /**
    * Each delay is shortened by up to this percentage, so that retries spread out: 0 to 100. Defaults to 20.
-   *
-   * @generated from field: optional uint32 jitter_percent = 4;
    */
   jitterPercent?: number | undefined;
 };
@@ -126,14 +103,9 @@ export const RetryPolicySchema: GenMessage<RetryPolicy> = /*@__PURE__*/
 export type Limit = Message<"kqueuey.v1.Limit"> & {
   /**
    * The maximum number of in-flight messages: 1 to 1,000,000, or 0 for no limit.
-   *
-   * @generated from field: uint32 in_flight = 1;
    */
   inFlight: number;
 
-  /**
-   * @generated from field: optional kqueuey.v1.Rate rate = 2;
-   */
   rate?: Rate | undefined;
 };
 
@@ -152,23 +124,17 @@ export const LimitSchema: GenMessage<Limit> = /*@__PURE__*/
 export type Rate = Message<"kqueuey.v1.Rate"> & {
   /**
    * 1 to 1,000,000, and at most 100,000 per second.
-   *
-   * @generated from field: uint32 count = 1;
    */
   count: number;
 
   /**
    * 1 to 86,400,000. Defaults to 1,000 if 0.
-   *
-   * @generated from field: uint32 per_ms = 2;
    */
   perMs: number;
 
   /**
    * How many deliveries may start at once after an idle period: 1 to 1,000,000, and at most a year's worth. Defaults to
    * one second's worth if 0.
-   *
-   * @generated from field: uint32 burst = 3;
    */
   burst: number;
 };
@@ -186,8 +152,6 @@ export const RateSchema: GenMessage<Rate> = /*@__PURE__*/
 export type GroupOverrides = Message<"kqueuey.v1.GroupOverrides"> & {
   /**
    * At most 1,000 limits by message group id. An empty limit exempts its group from `group_limit`.
-   *
-   * @generated from field: map<string, kqueuey.v1.Limit> groups = 1;
    */
   groups: { [key: string]: Limit };
 };
@@ -207,37 +171,27 @@ export const GroupOverridesSchema: GenMessage<GroupOverrides> = /*@__PURE__*/
 export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
   /**
    * `high`, `normal` (the default) or `low`. Standard queues only.
-   *
-   * @generated from field: string priority = 1;
    */
   priority: string;
 
   /**
    * The time to live, from when the message first becomes available. No delivery starts after it. 0 for none.
-   *
-   * @generated from field: uint32 ttl_ms = 2;
    */
   ttlMs: number;
 
   /**
    * 1 to 128 characters from ! to ~. The message replaces the waiting message of this slot, and is not delivered while
    * another message of the slot is in flight. Standard queues only.
-   *
-   * @generated from field: string slot = 3;
    */
   slot: string;
 
   /**
    * Caps the time by which later sends to the slot postpone the delivery, counted from the first send.
-   *
-   * @generated from field: optional uint32 max_delay_ms = 4;
    */
   maxDelayMs?: number | undefined;
 
   /**
    * How long the result is kept for GetResult: 1 to 86,400,000, or 0 for no result.
-   *
-   * @generated from field: uint32 keep_result_ms = 5;
    */
   keepResultMs: number;
 };
@@ -257,43 +211,25 @@ export const JobOptionsSchema: GenMessage<JobOptions> = /*@__PURE__*/
 export type JobCounts = Message<"kqueuey.v1.JobCounts"> & {
   /**
    * The available messages of these priorities. The other available messages have the normal priority.
-   *
-   * @generated from field: uint32 available_high = 1;
    */
   availableHigh: number;
 
-  /**
-   * @generated from field: uint32 available_low = 2;
-   */
   availableLow: number;
 
   /**
    * The message groups that have available messages but wait for their limit or for the end of a hold.
-   *
-   * @generated from field: uint32 limited_groups = 3;
    */
   limitedGroups: number;
 
   /**
    * The FIFO message groups whose first message is in flight or delayed.
-   *
-   * @generated from field: uint32 blocked_groups = 4;
    */
   blockedGroups: number;
 
-  /**
-   * @generated from field: uint32 schedules = 5;
-   */
   schedules: number;
 
-  /**
-   * @generated from field: uint32 slots = 6;
-   */
   slots: number;
 
-  /**
-   * @generated from field: uint32 results = 7;
-   */
   results: number;
 };
 
@@ -312,38 +248,23 @@ export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
 export type JobDetails = Message<"kqueuey.v1.JobDetails"> & {
   /**
    * `high`, `normal` or `low`.
-   *
-   * @generated from field: string priority = 1;
    */
   priority: string;
 
-  /**
-   * @generated from field: optional string slot = 2;
-   */
   slot?: string | undefined;
 
   /**
    * The time left until the message's time to live ends.
-   *
-   * @generated from field: optional uint64 expires_in_ms = 3;
    */
   expiresInMs?: bigint | undefined;
 
   /**
    * The ten most recent failed attempts, oldest first.
-   *
-   * @generated from field: repeated kqueuey.v1.FailedAttempt attempts = 4;
    */
   attempts: FailedAttempt[];
 
-  /**
-   * @generated from field: optional string progress = 5;
-   */
   progress?: string | undefined;
 
-  /**
-   * @generated from field: bool keeps_result = 6;
-   */
   keepsResult: boolean;
 };
 
@@ -360,22 +281,16 @@ export const JobDetailsSchema: GenMessage<JobDetails> = /*@__PURE__*/
 export type FailedAttempt = Message<"kqueuey.v1.FailedAttempt"> & {
   /**
    * The receive count of the attempt.
-   *
-   * @generated from field: uint32 number = 1;
    */
   number: number;
 
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 failed_at_ms = 2;
    */
   failedAtMs: bigint;
 
   /**
    * The reason that the worker gave, or `lease expired`.
-   *
-   * @generated from field: string failure = 3;
    */
   failure: string;
 };
@@ -393,15 +308,10 @@ export const FailedAttemptSchema: GenMessage<FailedAttempt> = /*@__PURE__*/
  * @generated from message kqueuey.v1.MessagesInTransit
  */
 export type MessagesInTransit = Message<"kqueuey.v1.MessagesInTransit"> & {
-  /**
-   * @generated from field: uint32 count = 1;
-   */
   count: number;
 
   /**
    * How long the oldest of them has been in transit.
-   *
-   * @generated from field: uint64 oldest_age_ms = 2;
    */
   oldestAgeMs: bigint;
 };

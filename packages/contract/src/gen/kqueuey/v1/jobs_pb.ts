@@ -20,8 +20,6 @@ export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
 export type CancelMessageRequest = Message<"kqueuey.v1.CancelMessageRequest"> & {
   /**
    * The queue that holds the message, or the queue that dead-lettered it.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
@@ -29,24 +27,16 @@ export type CancelMessageRequest = Message<"kqueuey.v1.CancelMessageRequest"> & 
    * @generated from oneof kqueuey.v1.CancelMessageRequest.target
    */
   target: {
-    /**
-     * @generated from field: string message_id = 2;
-     */
     value: string;
     case: "messageId";
   } | {
     /**
      * The slot whose waiting message is meant.
-     *
-     * @generated from field: string slot = 3;
      */
     value: string;
     case: "slot";
   } | { case: undefined; value?: undefined };
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -61,38 +51,24 @@ export const CancelMessageRequestSchema: GenMessage<CancelMessageRequest> = /*@_
  * @generated from message kqueuey.v1.RescheduleMessageRequest
  */
 export type RescheduleMessageRequest = Message<"kqueuey.v1.RescheduleMessageRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * @generated from oneof kqueuey.v1.RescheduleMessageRequest.target
    */
   target: {
-    /**
-     * @generated from field: string message_id = 2;
-     */
     value: string;
     case: "messageId";
   } | {
-    /**
-     * @generated from field: string slot = 3;
-     */
     value: string;
     case: "slot";
   } | { case: undefined; value?: undefined };
 
   /**
    * The new delay, from now. It must end within the message's retention period. 0 makes the message available.
-   *
-   * @generated from field: uint32 delay_ms = 4;
    */
   delayMs: number;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -109,19 +85,11 @@ export const RescheduleMessageRequestSchema: GenMessage<RescheduleMessageRequest
 export type RetryMessageRequest = Message<"kqueuey.v1.RetryMessageRequest"> & {
   /**
    * The dead-letter queue, or the queue that dead-lettered the message.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
-  /**
-   * @generated from field: string message_id = 2;
-   */
   messageId: string;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -140,8 +108,6 @@ export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> 
    * `cancelled`, `rescheduled` or `retried` if the call took effect. Otherwise the reason why it did not:
    * `in_flight`: a worker holds the message; `moving`: it is on its way to another queue; `gone`: it does not exist;
    * `not_dead_letter`: a retry named a message that is not a dead letter; `dead_letter`: a reschedule named one.
-   *
-   * @generated from field: string outcome = 1;
    */
   outcome: string;
 };
@@ -157,14 +123,8 @@ export const ChangeMessageResponseSchema: GenMessage<ChangeMessageResponse> = /*
  * @generated from message kqueuey.v1.CompleteRequest
  */
 export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string receipt_handle = 2;
-   */
   receiptHandle: string;
 
   /**
@@ -173,29 +133,18 @@ export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
    * @generated from oneof kqueuey.v1.CompleteRequest.result
    */
   result: {
-    /**
-     * @generated from field: string text = 3;
-     */
     value: string;
     case: "text";
   } | {
-    /**
-     * @generated from field: bytes data = 4;
-     */
     value: Uint8Array;
     case: "data";
   } | { case: undefined; value?: undefined };
 
   /**
    * At most 100 messages, of at most 4 MiB in total.
-   *
-   * @generated from field: repeated kqueuey.v1.FollowUpMessage messages = 5;
    */
   messages: FollowUpMessage[];
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -212,15 +161,10 @@ export const CompleteRequestSchema: GenMessage<CompleteRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.FollowUpMessage
  */
 export type FollowUpMessage = Message<"kqueuey.v1.FollowUpMessage"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * A message for a FIFO queue needs no deduplication id here, and one for a standard queue must not have any.
-   *
-   * @generated from field: kqueuey.v1.NewMessage message = 2;
    */
   message?: NewMessage | undefined;
 };
@@ -238,8 +182,6 @@ export const FollowUpMessageSchema: GenMessage<FollowUpMessage> = /*@__PURE__*/
 export type CompleteResponse = Message<"kqueuey.v1.CompleteResponse"> & {
   /**
    * `effective`, `gone` or `stale`, as in ReceiptResult.
-   *
-   * @generated from field: string outcome = 1;
    */
   outcome: string;
 };
@@ -257,20 +199,13 @@ export const CompleteResponseSchema: GenMessage<CompleteResponse> = /*@__PURE__*
 export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
   /**
    * The queue to which the message was sent.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
-  /**
-   * @generated from field: string message_id = 2;
-   */
   messageId: string;
 
   /**
    * How long to wait for the message to end: 0 to 20,000.
-   *
-   * @generated from field: uint32 wait_ms = 3;
    */
   waitMs: number;
 };
@@ -290,8 +225,6 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
    * `waiting` or `running` while the message exists. Then `done`, `dead` (it was dead-lettered), `cancelled` (or replaced
    * in its slot) or `expired`. `unknown` if it was purged, was sent without `keep_result_ms` and has ended, or its result
    * is no longer kept. Retrying a dead letter makes it `waiting` again.
-   *
-   * @generated from field: string status = 1;
    */
   status: string;
 
@@ -301,30 +234,20 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
    * @generated from oneof kqueuey.v1.GetResultResponse.result
    */
   result: {
-    /**
-     * @generated from field: string text = 2;
-     */
     value: string;
     case: "text";
   } | {
-    /**
-     * @generated from field: bytes data = 3;
-     */
     value: Uint8Array;
     case: "data";
   } | { case: undefined; value?: undefined };
 
   /**
    * The last progress that a worker reported.
-   *
-   * @generated from field: optional string progress = 4;
    */
   progress?: string | undefined;
 
   /**
    * The last failure reason.
-   *
-   * @generated from field: optional string failure = 5;
    */
   failure?: string | undefined;
 };
@@ -348,16 +271,12 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
   timing: {
     /**
      * Five fields: minute, hour, day of month, month and day of week.
-     *
-     * @generated from field: string cron = 1;
      */
     value: string;
     case: "cron";
   } | {
     /**
      * 1,000 to 4,294,967,295.
-     *
-     * @generated from field: uint32 every_ms = 2;
      */
     value: number;
     case: "everyMs";
@@ -365,30 +284,22 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
 
   /**
    * The IANA time zone of `cron`. Defaults to UTC.
-   *
-   * @generated from field: string time_zone = 3;
    */
   timeZone: string;
 
   /**
    * At most 65,536 bytes and 8 attributes, without a delay or deduplication id. Each run adds the attributes
    * `kqueuey.schedule` and `kqueuey.tick`.
-   *
-   * @generated from field: kqueuey.v1.NewMessage message = 4;
    */
   message?: NewMessage | undefined;
 
   /**
    * For runs that are more than a minute late: `once` (the default) sends one message for all of them, `skip` none.
-   *
-   * @generated from field: string missed = 5;
    */
   missed: string;
 
   /**
    * `allow` (the default), or `skip` to leave out a run while the previous message is still in the queue.
-   *
-   * @generated from field: string overlap = 6;
    */
   overlap: string;
 };
@@ -404,32 +315,19 @@ export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PUR
  * @generated from message kqueuey.v1.Schedule
  */
 export type Schedule = Message<"kqueuey.v1.Schedule"> & {
-  /**
-   * @generated from field: string name = 1;
-   */
   name: string;
 
-  /**
-   * @generated from field: kqueuey.v1.ScheduleDefinition definition = 2;
-   */
   definition?: ScheduleDefinition | undefined;
 
-  /**
-   * @generated from field: bool is_paused = 3;
-   */
   isPaused: boolean;
 
   /**
    * The Unix times of the next runs, at most five. Empty while the schedule is paused.
-   *
-   * @generated from field: repeated uint64 next_runs_ms = 4;
    */
   nextRunsMs: bigint[];
 
   /**
    * The Unix time for which the last message was scheduled.
-   *
-   * @generated from field: optional uint64 last_run_ms = 5;
    */
   lastRunMs?: bigint | undefined;
 };
@@ -445,33 +343,20 @@ export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
  * @generated from message kqueuey.v1.PutScheduleRequest
  */
 export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * 1 to 80 letters, digits, hyphens, underscores and dots.
-   *
-   * @generated from field: string name = 2;
    */
   name: string;
 
-  /**
-   * @generated from field: kqueuey.v1.ScheduleDefinition definition = 3;
-   */
   definition?: ScheduleDefinition | undefined;
 
   /**
    * Leaves an existing schedule as it is.
-   *
-   * @generated from field: bool only_if_missing = 4;
    */
   onlyIfMissing: boolean;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -488,15 +373,11 @@ export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PUR
 export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
   /**
    * `created`, `updated` or `unchanged`.
-   *
-   * @generated from field: string outcome = 1;
    */
   outcome: string;
 
   /**
    * Absent if the schedule was deleted in the meantime.
-   *
-   * @generated from field: optional kqueuey.v1.Schedule schedule = 2;
    */
   schedule?: Schedule | undefined;
 };
@@ -512,29 +393,20 @@ export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__P
  * @generated from message kqueuey.v1.ListSchedulesRequest
  */
 export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * Returns only names after this one: the `next_after` of the previous page.
-   *
-   * @generated from field: string after = 2;
    */
   after: string;
 
   /**
    * 1 to 100. Defaults to 100 if absent or 0.
-   *
-   * @generated from field: uint32 limit = 3;
    */
   limit: number;
 
   /**
    * Returns only the schedule with this name, if it exists.
-   *
-   * @generated from field: string name = 4;
    */
   name: string;
 };
@@ -550,15 +422,10 @@ export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@_
  * @generated from message kqueuey.v1.ListSchedulesResponse
  */
 export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.Schedule schedules = 1;
-   */
   schedules: Schedule[];
 
   /**
    * Absent on the last page.
-   *
-   * @generated from field: optional string next_after = 2;
    */
   nextAfter?: string | undefined;
 };
@@ -574,19 +441,10 @@ export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*
  * @generated from message kqueuey.v1.ScheduleRequest
  */
 export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string name = 2;
-   */
   name: string;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -603,8 +461,6 @@ export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
 export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"> & {
   /**
    * False if the schedule was already in the requested state.
-   *
-   * @generated from field: bool changed = 1;
    */
   changed: boolean;
 };
@@ -620,9 +476,6 @@ export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = 
  * @generated from message kqueuey.v1.RunScheduleResponse
  */
 export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
-  /**
-   * @generated from field: string message_id = 1;
-   */
   messageId: string;
 };
 

@@ -20,9 +20,6 @@ export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
  * @generated from message kqueuey.v1.PeekMessagesRequest
  */
 export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
@@ -30,29 +27,21 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * `next` (the default): those that receives would get next, in that order;
    * `ready`, `delayed`, `in_flight`: those in the given state, oldest first; `all`: those in any state;
    * `dead_letters`: all messages in the queue's dead-letter queue.
-   *
-   * @generated from field: string state = 2;
    */
   state: string;
 
   /**
    * Returns only messages after this sequence number: the `next_after` of the previous page. Not valid with `next`.
-   *
-   * @generated from field: uint64 after = 3;
    */
   after: bigint;
 
   /**
    * 1 to 100. Defaults to 10 if absent or 0.
-   *
-   * @generated from field: uint32 limit = 4;
    */
   limit: number;
 
   /**
    * The maximum number of bytes returned of each body: 0 to 1,048,576. Defaults to 1,024.
-   *
-   * @generated from field: optional uint32 body_bytes = 5;
    */
   bodyBytes?: number | undefined;
 };
@@ -70,22 +59,16 @@ export const PeekMessagesRequestSchema: GenMessage<PeekMessagesRequest> = /*@__P
 export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & {
   /**
    * A short or empty page is not necessarily the last one. Check `next_after`.
-   *
-   * @generated from field: repeated kqueuey.v1.PeekedMessage messages = 1;
    */
   messages: PeekedMessage[];
 
   /**
    * Absent on the last page.
-   *
-   * @generated from field: optional uint64 next_after = 2;
    */
   nextAfter?: bigint | undefined;
 
   /**
    * The queue that holds the messages: the requested queue or its dead-letter queue.
-   *
-   * @generated from field: string queue = 3;
    */
   queue: string;
 };
@@ -103,22 +86,16 @@ export const PeekMessagesResponseSchema: GenMessage<PeekMessagesResponse> = /*@_
 export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   /**
    * A UUID.
-   *
-   * @generated from field: string message_id = 1;
    */
   messageId: string;
 
   /**
    * The message's position in the order in which the queue stored its messages.
-   *
-   * @generated from field: uint64 sequence = 2;
    */
   sequence: bigint;
 
   /**
    * `ready`, `delayed`, `in_flight`, or `moving` (being moved to another queue).
-   *
-   * @generated from field: string state = 3;
    */
   state: string;
 
@@ -128,106 +105,68 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
    * @generated from oneof kqueuey.v1.PeekedMessage.body
    */
   body: {
-    /**
-     * @generated from field: string text = 4;
-     */
     value: string;
     case: "text";
   } | {
-    /**
-     * @generated from field: bytes data = 5;
-     */
     value: Uint8Array;
     case: "data";
   } | { case: undefined; value?: undefined };
 
   /**
    * The length of the full body, even if the returned body was truncated.
-   *
-   * @generated from field: uint32 body_length = 6;
    */
   bodyLength: number;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.MessageAttribute attributes = 7;
-   */
   attributes: MessageAttribute[];
 
-  /**
-   * @generated from field: optional string trace_header = 8;
-   */
   traceHeader?: string | undefined;
 
   /**
    * The principal that sent the message.
-   *
-   * @generated from field: string sender = 9;
    */
   sender: string;
 
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 sent_at_ms = 10;
    */
   sentAtMs: bigint;
 
   /**
    * Absent if the message was never received.
-   *
-   * @generated from field: optional uint64 first_received_at_ms = 11;
    */
   firstReceivedAtMs?: bigint | undefined;
 
   /**
    * The number of times that the message was received.
-   *
-   * @generated from field: uint32 receive_count = 12;
    */
   receiveCount: number;
 
   /**
    * The time left on the message's delay or lease.
-   *
-   * @generated from field: optional uint64 remaining_ms = 13;
    */
   remainingMs?: bigint | undefined;
 
-  /**
-   * @generated from field: optional string group_id = 14;
-   */
   groupId?: string | undefined;
 
-  /**
-   * @generated from field: optional string deduplication_id = 15;
-   */
   deduplicationId?: string | undefined;
 
   /**
    * For a dead-lettered message, the queue that it came from.
-   *
-   * @generated from field: optional string dead_letter_source = 16;
    */
   deadLetterSource?: string | undefined;
 
   /**
    * The body was lost on all replicas. See `kqueuey cluster lost`.
-   *
-   * @generated from field: bool is_lost = 17;
    */
   isLost: boolean;
 
   /**
    * The failure reason reported by the last worker that processed the message, if it gave one.
-   *
-   * @generated from field: optional string last_failure = 18;
    */
   lastFailure?: string | undefined;
 
   /**
    * Absent if the message has no job options and no recorded attempts.
-   *
-   * @generated from field: optional kqueuey.v1.JobDetails job = 19;
    */
   job?: JobDetails | undefined;
 };
@@ -243,15 +182,10 @@ export const PeekedMessageSchema: GenMessage<PeekedMessage> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ExplainMessageRequest
  */
 export type ExplainMessageRequest = Message<"kqueuey.v1.ExplainMessageRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * A UUID, as returned by Send, Receive and PeekMessages.
-   *
-   * @generated from field: string message_id = 2;
    */
   messageId: string;
 };
@@ -269,8 +203,6 @@ export const ExplainMessageRequestSchema: GenMessage<ExplainMessageRequest> = /*
 export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"> & {
   /**
    * A human-readable sentence, such as `delayed for 4 min 10 s more`.
-   *
-   * @generated from field: string text = 1;
    */
   text: string;
 
@@ -282,49 +214,34 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
    * `limited`: a rate limit, a concurrency limit or a hold delays it; `slot`: its slot has a message in flight;
    * `moving`: it is being moved to another queue; `dead_letter`: it is in the dead-letter queue;
    * `gone`: it was deleted, expired or never existed. `text` says which, if the leader knows.
-   *
-   * @generated from field: string reason = 2;
    */
   reason: string;
 
   /**
    * Absent if the message is gone.
-   *
-   * @generated from field: optional uint64 sequence = 3;
    */
   sequence?: bigint | undefined;
 
   /**
    * The number of times that the message was received.
-   *
-   * @generated from field: uint32 receive_count = 4;
    */
   receiveCount: number;
 
   /**
    * The time left, if known, on the delay or lease that holds the message back. It may be that of the blocking message.
-   *
-   * @generated from field: optional uint64 remaining_ms = 5;
    */
   remainingMs?: bigint | undefined;
 
   /**
    * The message that its group waits for.
-   *
-   * @generated from field: optional string blocked_by = 6;
    */
   blockedBy?: string | undefined;
 
   /**
    * The dead-letter queue that holds the message.
-   *
-   * @generated from field: optional string dead_letter_queue = 7;
    */
   deadLetterQueue?: string | undefined;
 
-  /**
-   * @generated from field: optional kqueuey.v1.JobDetails job = 8;
-   */
   job?: JobDetails | undefined;
 };
 
@@ -341,34 +258,16 @@ export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = 
  * @generated from message kqueuey.v1.ListQueueFiguresRequest
  */
 export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresRequest"> & {
-  /**
-   * @generated from field: string search = 1;
-   */
   search: string;
 
-  /**
-   * @generated from field: string sort = 2;
-   */
   sort: string;
 
-  /**
-   * @generated from field: bool descending = 3;
-   */
   descending: boolean;
 
-  /**
-   * @generated from field: uint32 offset = 4;
-   */
   offset: number;
 
-  /**
-   * @generated from field: uint32 limit = 5;
-   */
   limit: number;
 
-  /**
-   * @generated from field: repeated string queues = 6;
-   */
   queues: string[];
 };
 
@@ -385,24 +284,12 @@ export const ListQueueFiguresRequestSchema: GenMessage<ListQueueFiguresRequest> 
  * @generated from message kqueuey.v1.ListQueueFiguresResponse
  */
 export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.QueueFigures queues = 1;
-   */
   queues: QueueFigures[];
 
-  /**
-   * @generated from field: uint32 found = 2;
-   */
   found: number;
 
-  /**
-   * @generated from field: kqueuey.v1.QueueFigures total = 3;
-   */
   total?: QueueFigures | undefined;
 
-  /**
-   * @generated from field: uint32 queue_count = 4;
-   */
   queueCount: number;
 };
 
@@ -419,84 +306,36 @@ export const ListQueueFiguresResponseSchema: GenMessage<ListQueueFiguresResponse
  * @generated from message kqueuey.v1.QueueFigures
  */
 export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: uint32 available = 2;
-   */
   available: number;
 
-  /**
-   * @generated from field: uint32 in_flight = 3;
-   */
   inFlight: number;
 
-  /**
-   * @generated from field: uint32 delayed = 4;
-   */
   delayed: number;
 
-  /**
-   * @generated from field: uint64 oldest_ms = 5;
-   */
   oldestMs: bigint;
 
-  /**
-   * @generated from field: double sent_per_second = 6;
-   */
   sentPerSecond: number;
 
-  /**
-   * @generated from field: double received_per_second = 7;
-   */
   receivedPerSecond: number;
 
-  /**
-   * @generated from field: double deleted_per_second = 8;
-   */
   deletedPerSecond: number;
 
-  /**
-   * @generated from field: uint32 receives_waiting = 9;
-   */
   receivesWaiting: number;
 
-  /**
-   * @generated from field: bool is_paused = 10;
-   */
   isPaused: boolean;
 
-  /**
-   * @generated from field: optional string dead_letter_queue = 11;
-   */
   deadLetterQueue?: string | undefined;
 
-  /**
-   * @generated from field: uint64 expired = 12;
-   */
   expired: bigint;
 
-  /**
-   * @generated from field: optional uint64 last_expired_at_ms = 13;
-   */
   lastExpiredAtMs?: bigint | undefined;
 
-  /**
-   * @generated from field: double failed_per_second = 14;
-   */
   failedPerSecond: number;
 
-  /**
-   * @generated from field: uint32 dead_letters = 15;
-   */
   deadLetters: number;
 
-  /**
-   * @generated from field: uint32 workers = 16;
-   */
   workers: number;
 };
 

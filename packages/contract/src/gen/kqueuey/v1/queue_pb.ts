@@ -24,15 +24,11 @@ export const file_kqueuey_v1_queue: GenFile = /*@__PURE__*/
 export type DeadLetter = Message<"kqueuey.v1.DeadLetter"> & {
   /**
    * An existing queue.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
   /**
    * 1 to 1,000.
-   *
-   * @generated from field: uint32 maximum_receives = 2;
    */
   maximumReceives: number;
 };
@@ -52,56 +48,39 @@ export const DeadLetterSchema: GenMessage<DeadLetter> = /*@__PURE__*/
 export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
   /**
    * How long a delivery is leased: 0 to 43,200,000; 30,000 by default.
-   *
-   * @generated from field: optional uint32 visibility_timeout_ms = 1;
    */
   visibilityTimeoutMs?: number | undefined;
 
   /**
    * How long a new message waits before it can be received: 0 to 900,000; 0 by default.
-   *
-   * @generated from field: optional uint32 delay_ms = 2;
    */
   delayMs?: number | undefined;
 
   /**
    * How long a message is kept: 60,000 to 4,294,967,295; 345,600,000 by default.
-   *
-   * @generated from field: optional uint32 retention_ms = 3;
    */
   retentionMs?: number | undefined;
 
   /**
    * The maximum size of a message's body and attributes together: 1,024 to 1,048,576; 1,048,576 by default.
-   *
-   * @generated from field: optional uint32 maximum_message_bytes = 4;
    */
   maximumMessageBytes?: number | undefined;
 
   /**
    * How long a receive waits for a first message: 0 to 20,000; 0 by default.
-   *
-   * @generated from field: optional uint32 receive_wait_ms = 5;
    */
   receiveWaitMs?: number | undefined;
 
-  /**
-   * @generated from field: optional kqueuey.v1.DeadLetter dead_letter = 6;
-   */
   deadLetter?: DeadLetter | undefined;
 
   /**
    * Creates a FIFO queue, whose name must end in `.fifo`. A queue's type cannot change: an update may only change
    * `content_based_deduplication` of a FIFO queue, and its `deduplication_scope` together with `partitions`.
-   *
-   * @generated from field: optional kqueuey.v1.FifoAttributes fifo = 7;
    */
   fifo?: FifoAttributes | undefined;
 
   /**
    * Standard queues only: when a message group counts as noisy. Absent in a response if the defaults apply.
-   *
-   * @generated from field: optional kqueuey.v1.Fairness fairness = 8;
    */
   fairness?: Fairness | undefined;
 
@@ -109,14 +88,9 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
    * The number of partitions over which the queue's messages are spread: 1 to 64; 1 by default. It can be changed while
    * the queue is in use, and requires feature level 4. A FIFO queue needs the deduplication scope `messageGroup`. Absent
    * in a response if the queue has never been partitioned.
-   *
-   * @generated from field: optional uint32 partitions = 9;
    */
   partitions?: number | undefined;
 
-  /**
-   * @generated from field: optional kqueuey.v1.JobAttributes jobs = 10;
-   */
   jobs?: JobAttributes | undefined;
 };
 
@@ -136,15 +110,11 @@ export const QueueAttributesSchema: GenMessage<QueueAttributes> = /*@__PURE__*/
 export type Fairness = Message<"kqueuey.v1.Fairness"> & {
   /**
    * The minimum number of in-flight messages: 1 to 1,000,000; 30 by default.
-   *
-   * @generated from field: uint32 in_flight_min = 1;
    */
   inFlightMin: number;
 
   /**
    * The share of all in-flight messages to exceed: 1 to 100; 10 by default. At 100, no group is ever noisy.
-   *
-   * @generated from field: uint32 in_flight_percent = 2;
    */
   inFlightPercent: number;
 };
@@ -166,15 +136,11 @@ export type FifoAttributes = Message<"kqueuey.v1.FifoAttributes"> & {
   /**
    * The scope of deduplication ids: `queue` (the default) or `messageGroup`. An update can change it only to
    * `messageGroup`, and only if it also changes `partitions`. Otherwise an update ignores it.
-   *
-   * @generated from field: string deduplication_scope = 1;
    */
   deduplicationScope: string;
 
   /**
    * Uses the SHA-256 of the body as the deduplication id of messages that have none.
-   *
-   * @generated from field: bool content_based_deduplication = 2;
    */
   contentBasedDeduplication: boolean;
 };
@@ -192,24 +158,13 @@ export const FifoAttributesSchema: GenMessage<FifoAttributes> = /*@__PURE__*/
 export type CreateQueueRequest = Message<"kqueuey.v1.CreateQueueRequest"> & {
   /**
    * 1 to 80 letters, digits, hyphens and underscores. The name of a FIFO queue ends in `.fifo`.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
-  /**
-   * @generated from field: kqueuey.v1.QueueAttributes attributes = 2;
-   */
   attributes?: QueueAttributes | undefined;
 
-  /**
-   * @generated from field: map<string, string> tags = 3;
-   */
   tags: { [key: string]: string };
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -226,8 +181,6 @@ export const CreateQueueRequestSchema: GenMessage<CreateQueueRequest> = /*@__PUR
 export type CreateQueueResponse = Message<"kqueuey.v1.CreateQueueResponse"> & {
   /**
    * False if the queue already existed.
-   *
-   * @generated from field: bool created = 1;
    */
   created: boolean;
 };
@@ -243,16 +196,11 @@ export const CreateQueueResponseSchema: GenMessage<CreateQueueResponse> = /*@__P
  * @generated from message kqueuey.v1.DescribeQueueRequest
  */
 export type DescribeQueueRequest = Message<"kqueuey.v1.DescribeQueueRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * Set this if you need neither the message counts nor the list of partitions. The response may then lack them, and
    * the call succeeds even while a partition of the queue is unavailable.
-   *
-   * @generated from field: bool omit_counts = 2;
    */
   omitCounts: boolean;
 };
@@ -268,102 +216,68 @@ export const DescribeQueueRequestSchema: GenMessage<DescribeQueueRequest> = /*@_
  * @generated from message kqueuey.v1.DescribeQueueResponse
  */
 export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * The effective attributes, including defaults. `dead_letter` is present only if the queue has a dead-letter queue.
-   *
-   * @generated from field: kqueuey.v1.QueueAttributes attributes = 2;
    */
   attributes?: QueueAttributes | undefined;
 
-  /**
-   * @generated from field: map<string, string> tags = 3;
-   */
   tags: { [key: string]: string };
 
   /**
    * Messages that can be received now.
-   *
-   * @generated from field: uint32 available = 4;
    */
   available: number;
 
   /**
    * Messages that are leased to a worker.
-   *
-   * @generated from field: uint32 in_flight = 5;
    */
   inFlight: number;
 
   /**
    * Messages whose delay has not ended.
-   *
-   * @generated from field: uint32 delayed = 6;
    */
   delayed: number;
 
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 created_at_ms = 7;
    */
   createdAtMs: bigint;
 
-  /**
-   * @generated from field: uint64 modified_at_ms = 8;
-   */
   modifiedAtMs: bigint;
 
   /**
    * The number of noisy message groups in a standard queue.
-   *
-   * @generated from field: uint32 noisy_groups = 9;
    */
   noisyGroups: number;
 
   /**
    * Messages that can be received now and are not in a noisy group.
-   *
-   * @generated from field: uint32 available_quiet = 10;
    */
   availableQuiet: number;
 
   /**
    * The Unix time at which the queue was paused. Absent if it is not paused.
-   *
-   * @generated from field: optional uint64 paused_at_ms = 11;
    */
   pausedAtMs?: bigint | undefined;
 
   /**
    * The id of the Raft group that holds the queue's messages. ClusterService.Status lists the groups. It is 0 if the
    * queue has `partitions`.
-   *
-   * @generated from field: uint32 raft_group = 12;
    */
   raftGroup: number;
 
   /**
    * The partitions, oldest generation first. Empty if the queue has never been partitioned.
-   *
-   * @generated from field: repeated kqueuey.v1.QueuePartition partitions = 13;
    */
   partitions: QueuePartition[];
 
   /**
    * Absent if all counts are 0.
-   *
-   * @generated from field: optional kqueuey.v1.JobCounts jobs = 14;
    */
   jobs?: JobCounts | undefined;
 
-  /**
-   * @generated from field: optional kqueuey.v1.MessagesInTransit in_transit = 15;
-   */
   inTransit?: MessagesInTransit | undefined;
 };
 
@@ -382,46 +296,29 @@ export const DescribeQueueResponseSchema: GenMessage<DescribeQueueResponse> = /*
 export type QueuePartition = Message<"kqueuey.v1.QueuePartition"> & {
   /**
    * Increases with each change of the number of partitions. Generation 0 is the queue before its first change.
-   *
-   * @generated from field: uint32 generation = 1;
    */
   generation: number;
 
   /**
    * The position in the generation, from 0.
-   *
-   * @generated from field: uint32 index = 2;
    */
   index: number;
 
   /**
    * The id of the Raft group that holds the partition's messages.
-   *
-   * @generated from field: uint32 raft_group = 3;
    */
   raftGroup: number;
 
   /**
    * True if a newer generation takes the new messages. The partition is removed once it is empty and no retry or
    * deduplication id refers to it.
-   *
-   * @generated from field: bool is_draining = 4;
    */
   isDraining: boolean;
 
-  /**
-   * @generated from field: uint32 available = 5;
-   */
   available: number;
 
-  /**
-   * @generated from field: uint32 in_flight = 6;
-   */
   inFlight: number;
 
-  /**
-   * @generated from field: uint32 delayed = 7;
-   */
   delayed: number;
 };
 
@@ -438,22 +335,16 @@ export const QueuePartitionSchema: GenMessage<QueuePartition> = /*@__PURE__*/
 export type ListQueuesRequest = Message<"kqueuey.v1.ListQueuesRequest"> & {
   /**
    * Returns only names that start with this prefix.
-   *
-   * @generated from field: string prefix = 1;
    */
   prefix: string;
 
   /**
    * Returns only names after this one: the `next_after` of the previous page.
-   *
-   * @generated from field: string after = 2;
    */
   after: string;
 
   /**
    * 1 to 1,000. Defaults to 1,000 if absent or 0.
-   *
-   * @generated from field: uint32 limit = 3;
    */
   limit: number;
 };
@@ -469,15 +360,10 @@ export const ListQueuesRequestSchema: GenMessage<ListQueuesRequest> = /*@__PURE_
  * @generated from message kqueuey.v1.ListQueuesResponse
  */
 export type ListQueuesResponse = Message<"kqueuey.v1.ListQueuesResponse"> & {
-  /**
-   * @generated from field: repeated string queues = 1;
-   */
   queues: string[];
 
   /**
    * Absent on the last page.
-   *
-   * @generated from field: optional string next_after = 2;
    */
   nextAfter?: string | undefined;
 };
@@ -493,26 +379,15 @@ export const ListQueuesResponseSchema: GenMessage<ListQueuesResponse> = /*@__PUR
  * @generated from message kqueuey.v1.SetQueueAttributesRequest
  */
 export type SetQueueAttributesRequest = Message<"kqueuey.v1.SetQueueAttributesRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: kqueuey.v1.QueueAttributes attributes = 2;
-   */
   attributes?: QueueAttributes | undefined;
 
   /**
    * Detaches the queue's dead-letter queue.
-   *
-   * @generated from field: bool remove_dead_letter = 3;
    */
   removeDeadLetter: boolean;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -540,14 +415,8 @@ export const SetQueueAttributesResponseSchema: GenMessage<SetQueueAttributesResp
  * @generated from message kqueuey.v1.DeleteQueueRequest
  */
 export type DeleteQueueRequest = Message<"kqueuey.v1.DeleteQueueRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -575,14 +444,8 @@ export const DeleteQueueResponseSchema: GenMessage<DeleteQueueResponse> = /*@__P
  * @generated from message kqueuey.v1.PurgeQueueRequest
  */
 export type PurgeQueueRequest = Message<"kqueuey.v1.PurgeQueueRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -610,9 +473,6 @@ export const PurgeQueueResponseSchema: GenMessage<PurgeQueueResponse> = /*@__PUR
  * @generated from message kqueuey.v1.PauseQueueRequest
  */
 export type PauseQueueRequest = Message<"kqueuey.v1.PauseQueueRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 };
 
@@ -629,8 +489,6 @@ export const PauseQueueRequestSchema: GenMessage<PauseQueueRequest> = /*@__PURE_
 export type PauseQueueResponse = Message<"kqueuey.v1.PauseQueueResponse"> & {
   /**
    * False if the queue was already paused.
-   *
-   * @generated from field: bool changed = 1;
    */
   changed: boolean;
 };
@@ -646,9 +504,6 @@ export const PauseQueueResponseSchema: GenMessage<PauseQueueResponse> = /*@__PUR
  * @generated from message kqueuey.v1.ResumeQueueRequest
  */
 export type ResumeQueueRequest = Message<"kqueuey.v1.ResumeQueueRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 };
 
@@ -665,8 +520,6 @@ export const ResumeQueueRequestSchema: GenMessage<ResumeQueueRequest> = /*@__PUR
 export type ResumeQueueResponse = Message<"kqueuey.v1.ResumeQueueResponse"> & {
   /**
    * False if the queue was not paused.
-   *
-   * @generated from field: bool changed = 1;
    */
   changed: boolean;
 };
@@ -684,28 +537,19 @@ export const ResumeQueueResponseSchema: GenMessage<ResumeQueueResponse> = /*@__P
 export type StartMoveTaskRequest = Message<"kqueuey.v1.StartMoveTaskRequest"> & {
   /**
    * The queue whose messages are to be moved.
-   *
-   * @generated from field: string queue = 1;
    */
   queue: string;
 
   /**
    * If absent, each message returns to the queue that it came from.
-   *
-   * @generated from field: optional string destination = 2;
    */
   destination?: string | undefined;
 
   /**
    * 1 to 100,000. Defaults to 10,000.
-   *
-   * @generated from field: optional uint32 messages_per_second = 3;
    */
   messagesPerSecond?: number | undefined;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -722,8 +566,6 @@ export const StartMoveTaskRequestSchema: GenMessage<StartMoveTaskRequest> = /*@_
 export type StartMoveTaskResponse = Message<"kqueuey.v1.StartMoveTaskResponse"> & {
   /**
    * A UUID.
-   *
-   * @generated from field: string task_id = 1;
    */
   taskId: string;
 };
@@ -739,9 +581,6 @@ export const StartMoveTaskResponseSchema: GenMessage<StartMoveTaskResponse> = /*
  * @generated from message kqueuey.v1.ListMoveTasksRequest
  */
 export type ListMoveTasksRequest = Message<"kqueuey.v1.ListMoveTasksRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 };
 
@@ -756,9 +595,6 @@ export const ListMoveTasksRequestSchema: GenMessage<ListMoveTasksRequest> = /*@_
  * @generated from message kqueuey.v1.ListMoveTasksResponse
  */
 export type ListMoveTasksResponse = Message<"kqueuey.v1.ListMoveTasksResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.MoveTask tasks = 1;
-   */
   tasks: MoveTask[];
 };
 
@@ -773,54 +609,35 @@ export const ListMoveTasksResponseSchema: GenMessage<ListMoveTasksResponse> = /*
  * @generated from message kqueuey.v1.MoveTask
  */
 export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
-  /**
-   * @generated from field: string task_id = 1;
-   */
   taskId: string;
 
   /**
    * `running`, `completed`, `cancelled` or `failed`.
-   *
-   * @generated from field: string status = 2;
    */
   status: string;
 
   /**
    * Why the task failed: `no-source` (a message has no source queue), `queue-gone` or `too-long` (over 36 hours). Empty
    * if it did not fail.
-   *
-   * @generated from field: string failure = 3;
    */
   failure: string;
 
   /**
    * Absent if each message returns to its source queue, or if the destination no longer exists.
-   *
-   * @generated from field: optional string destination = 4;
    */
   destination?: string | undefined;
 
-  /**
-   * @generated from field: optional uint32 messages_per_second = 5;
-   */
   messagesPerSecond?: number | undefined;
 
-  /**
-   * @generated from field: uint64 moved = 6;
-   */
   moved: bigint;
 
   /**
    * The number of messages that were available when the task started.
-   *
-   * @generated from field: uint64 to_move = 7;
    */
   toMove: bigint;
 
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 started_at_ms = 8;
    */
   startedAtMs: bigint;
 };
@@ -836,19 +653,10 @@ export const MoveTaskSchema: GenMessage<MoveTask> = /*@__PURE__*/
  * @generated from message kqueuey.v1.CancelMoveTaskRequest
  */
 export type CancelMoveTaskRequest = Message<"kqueuey.v1.CancelMoveTaskRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: string task_id = 2;
-   */
   taskId: string;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -863,9 +671,6 @@ export const CancelMoveTaskRequestSchema: GenMessage<CancelMoveTaskRequest> = /*
  * @generated from message kqueuey.v1.CancelMoveTaskResponse
  */
 export type CancelMoveTaskResponse = Message<"kqueuey.v1.CancelMoveTaskResponse"> & {
-  /**
-   * @generated from field: uint64 moved = 1;
-   */
   moved: bigint;
 };
 
@@ -882,15 +687,10 @@ export const CancelMoveTaskResponseSchema: GenMessage<CancelMoveTaskResponse> = 
  * @generated from message kqueuey.v1.MessageAttribute
  */
 export type MessageAttribute = Message<"kqueuey.v1.MessageAttribute"> & {
-  /**
-   * @generated from field: string name = 1;
-   */
   name: string;
 
   /**
    * String, Number or Binary, with an optional `.label` suffix. Defaults to String for `text` and Binary for `data`.
-   *
-   * @generated from field: string type = 2;
    */
   type: string;
 
@@ -900,16 +700,12 @@ export type MessageAttribute = Message<"kqueuey.v1.MessageAttribute"> & {
   value: {
     /**
      * For String and Number.
-     *
-     * @generated from field: string text = 3;
      */
     value: string;
     case: "text";
   } | {
     /**
      * For Binary; base64 in JSON.
-     *
-     * @generated from field: bytes data = 4;
      */
     value: Uint8Array;
     case: "data";
@@ -933,44 +729,30 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
    * @generated from oneof kqueuey.v1.NewMessage.body
    */
   body: {
-    /**
-     * @generated from field: string text = 1;
-     */
     value: string;
     case: "text";
   } | {
-    /**
-     * @generated from field: bytes data = 2;
-     */
     value: Uint8Array;
     case: "data";
   } | { case: undefined; value?: undefined };
 
   /**
    * 0 to 4,294,967,295 (49.7 days), and less than the queue's retention. Defaults to the queue's delay.
-   *
-   * @generated from field: optional uint32 delay_ms = 3;
    */
   delayMs?: number | undefined;
 
   /**
    * At most 10.
-   *
-   * @generated from field: repeated kqueuey.v1.MessageAttribute attributes = 4;
    */
   attributes: MessageAttribute[];
 
   /**
    * An X-Ray or W3C trace header, which is delivered with the message.
-   *
-   * @generated from field: optional string trace_header = 5;
    */
   traceHeader?: string | undefined;
 
   /**
    * 1 to 128 characters from ! to ~. Required for FIFO queues, which deliver the messages of a group in order.
-   *
-   * @generated from field: optional string group_id = 6;
    */
   groupId?: string | undefined;
 
@@ -978,14 +760,9 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
    * 1 to 128 characters from ! to ~. It applies to both standard and FIFO queues. A message with the same id as an
    * earlier one is not stored, and its result has the earlier message's id and sequence number. The window is 24 hours
    * for a standard queue and five minutes for a FIFO queue.
-   *
-   * @generated from field: optional string deduplication_id = 7;
    */
   deduplicationId?: string | undefined;
 
-  /**
-   * @generated from field: optional kqueuey.v1.JobOptions job = 8;
-   */
   job?: JobOptions | undefined;
 };
 
@@ -1000,39 +777,23 @@ export const NewMessageSchema: GenMessage<NewMessage> = /*@__PURE__*/
  * @generated from message kqueuey.v1.SendRequest
  */
 export type SendRequest = Message<"kqueuey.v1.SendRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.NewMessage messages = 2;
-   */
   messages: NewMessage[];
 
   /**
    * Omits the results of successfully stored messages from the response.
-   *
-   * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
    * A much cheaper alternative to `messages` for messages that have only a body: the concatenated bodies and the length
    * of each.
-   *
-   * @generated from field: bytes bodies = 4;
    */
   bodies: Uint8Array;
 
-  /**
-   * @generated from field: repeated uint32 body_lengths = 5;
-   */
   bodyLengths: number[];
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -1049,8 +810,6 @@ export const SendRequestSchema: GenMessage<SendRequest> = /*@__PURE__*/
 export type SendResponse = Message<"kqueuey.v1.SendResponse"> & {
   /**
    * In the order of the messages.
-   *
-   * @generated from field: repeated kqueuey.v1.SendResult results = 1;
    */
   results: SendResult[];
 
@@ -1058,27 +817,18 @@ export type SendResponse = Message<"kqueuey.v1.SendResponse"> & {
    * Set if all messages were stored with consecutive sequence numbers. Message i has `first_sequence` + i, and its UUID
    * is the 16 bytes at offset 16 i of `message_ids`. Used only for a request with `bodies` that does not omit
    * successes, and `results` is then empty.
-   *
-   * @generated from field: optional uint64 first_sequence = 2;
    */
   firstSequence?: bigint | undefined;
 
-  /**
-   * @generated from field: optional bytes message_ids = 3;
-   */
   messageIds?: Uint8Array | undefined;
 
   /**
    * The number of messages that were dropped as duplicates, even if the request omits successes. Absent if none was.
-   *
-   * @generated from field: optional uint32 duplicates = 4;
    */
   duplicates?: number | undefined;
 
   /**
    * Set if a stored message may expire before it is processed, because its delay uses up most of the retention period.
-   *
-   * @generated from field: optional string warning = 5;
    */
   warning?: string | undefined;
 };
@@ -1096,38 +846,28 @@ export const SendResponseSchema: GenMessage<SendResponse> = /*@__PURE__*/
 export type SendResult = Message<"kqueuey.v1.SendResult"> & {
   /**
    * The zero-based index of the message in the request.
-   *
-   * @generated from field: uint32 index = 1;
    */
   index: number;
 
   /**
    * A UUID. Absent on an error.
-   *
-   * @generated from field: optional string message_id = 2;
    */
   messageId?: string | undefined;
 
   /**
    * The message's position in the queue, or in its partition, which increases with each stored message. Absent on an
    * error.
-   *
-   * @generated from field: optional uint64 sequence = 3;
    */
   sequence?: bigint | undefined;
 
   /**
    * Present if this message was not stored.
-   *
-   * @generated from field: optional kqueuey.v1.ErrorDetail error = 4;
    */
   error?: ErrorDetail | undefined;
 
   /**
    * True if the message was dropped, because another had the same deduplication id. The id and sequence are those of
    * that message. A retry with the same `request_id` is not a duplicate of its earlier attempt.
-   *
-   * @generated from field: optional bool duplicate = 5;
    */
   duplicate?: boolean | undefined;
 };
@@ -1143,72 +883,50 @@ export const SendResultSchema: GenMessage<SendResult> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ReceiveRequest
  */
 export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
   /**
    * 1 to 1,000. Defaults to 1 if absent or 0.
-   *
-   * @generated from field: uint32 max_messages = 2;
    */
   maxMessages: number;
 
   /**
    * How long the deliveries are leased: 0 to 43,200,000. Defaults to the queue's visibility timeout.
-   *
-   * @generated from field: optional uint32 visibility_timeout_ms = 3;
    */
   visibilityTimeoutMs?: number | undefined;
 
   /**
    * How long to wait for a first message: 0 to 20,000. Defaults to the queue's receive wait time.
-   *
-   * @generated from field: optional uint32 wait_ms = 4;
    */
   waitMs?: number | undefined;
 
   /**
    * The response ends with the message at which the bodies reach this total size. The maximum and default is 4 MiB.
-   *
-   * @generated from field: optional uint32 max_bytes = 5;
    */
   maxBytes?: number | undefined;
 
   /**
    * Returns every body as `data`. Otherwise, bodies that are valid UTF-8 are returned as `text`.
-   *
-   * @generated from field: bool bodies_as_data = 6;
    */
   bodiesAsData: boolean;
 
   /**
    * Allows the server to respond with `packed`.
-   *
-   * @generated from field: bool packed = 7;
    */
   packed: boolean;
 
   /**
    * FIFO queues only: 1 to 128 characters from ! to ~ that identify a receive across its retries. Within five minutes,
    * a retry gets the same messages with the same receipts, unless one of them has been acted on since.
-   *
-   * @generated from field: optional string attempt_id = 8;
    */
   attemptId?: string | undefined;
 
   /**
    * States that no earlier request had this `request_id`. A partitioned queue then need not ask every partition for the
    * result of an earlier attempt. A retry must not set it.
-   *
-   * @generated from field: bool first_attempt = 9;
    */
   firstAttempt: boolean;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -1223,22 +941,15 @@ export const ReceiveRequestSchema: GenMessage<ReceiveRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ReceiveResponse
  */
 export type ReceiveResponse = Message<"kqueuey.v1.ReceiveResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.ReceivedMessage messages = 1;
-   */
   messages: ReceivedMessage[];
 
   /**
    * Replaces `messages` if all messages have only a body and belong to one new grant.
-   *
-   * @generated from field: optional kqueuey.v1.PackedMessages packed = 2;
    */
   packed?: PackedMessages | undefined;
 
   /**
    * `limited`: the worker must not prefetch. `prioritized`: it should prefetch little.
-   *
-   * @generated from field: optional string pacing = 3;
    */
   pacing?: string | undefined;
 };
@@ -1259,86 +970,51 @@ export const ReceiveResponseSchema: GenMessage<ReceiveResponse> = /*@__PURE__*/
 export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
   /**
    * The concatenated bodies and the length of each.
-   *
-   * @generated from field: bytes bodies = 1;
    */
   bodies: Uint8Array;
 
-  /**
-   * @generated from field: repeated uint32 body_lengths = 2;
-   */
   bodyLengths: number[];
 
   /**
    * UUIDs, 16 bytes each.
-   *
-   * @generated from field: bytes message_ids = 3;
    */
   messageIds: Uint8Array;
 
   /**
    * The receipt handle of message i is base64url, without padding, of `receipt_head`, bytes 8 i to 8 i + 8 of
    * `receipt_parts`, and `receipt_tail`.
-   *
-   * @generated from field: bytes receipt_head = 4;
    */
   receiptHead: Uint8Array;
 
-  /**
-   * @generated from field: bytes receipt_parts = 5;
-   */
   receiptParts: Uint8Array;
 
-  /**
-   * @generated from field: bytes receipt_tail = 6;
-   */
   receiptTail: Uint8Array;
 
   /**
    * The fencing token of the first message. Each following message has the next higher token.
-   *
-   * @generated from field: uint64 fencing_token = 7;
    */
   fencingToken: bigint;
 
   /**
    * The principal that sent the messages.
-   *
-   * @generated from field: string sender = 8;
    */
   sender: string;
 
   /**
    * A base Unix time, followed by each message's offset from it.
-   *
-   * @generated from field: uint64 sent_at_ms = 9;
    */
   sentAtMs: bigint;
 
-  /**
-   * @generated from field: repeated uint32 sent_after_ms = 10;
-   */
   sentAfterMs: number[];
 
-  /**
-   * @generated from field: uint64 first_received_at_ms = 11;
-   */
   firstReceivedAtMs: bigint;
 
-  /**
-   * @generated from field: repeated uint32 first_received_after_ms = 12;
-   */
   firstReceivedAfterMs: number[];
 
-  /**
-   * @generated from field: repeated uint32 receive_counts = 13;
-   */
   receiveCounts: number[];
 
   /**
    * The time left on the leases when the response was built.
-   *
-   * @generated from field: uint32 lease_remaining_ms = 14;
    */
   leaseRemainingMs: number;
 };
@@ -1356,15 +1032,11 @@ export const PackedMessagesSchema: GenMessage<PackedMessages> = /*@__PURE__*/
 export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   /**
    * A UUID.
-   *
-   * @generated from field: string message_id = 1;
    */
   messageId: string;
 
   /**
    * An opaque handle that identifies this delivery in Tombstone, Extend and Release.
-   *
-   * @generated from field: string receipt_handle = 2;
    */
   receiptHandle: string;
 
@@ -1372,110 +1044,73 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
    * @generated from oneof kqueuey.v1.ReceivedMessage.body
    */
   body: {
-    /**
-     * @generated from field: string text = 3;
-     */
     value: string;
     case: "text";
   } | {
     /**
      * Base64 in JSON.
-     *
-     * @generated from field: bytes data = 4;
      */
     value: Uint8Array;
     case: "data";
   } | { case: undefined; value?: undefined };
 
-  /**
-   * @generated from field: repeated kqueuey.v1.MessageAttribute attributes = 5;
-   */
   attributes: MessageAttribute[];
 
-  /**
-   * @generated from field: optional string trace_header = 6;
-   */
   traceHeader?: string | undefined;
 
   /**
    * The principal that sent the message.
-   *
-   * @generated from field: string sender = 7;
    */
   sender: string;
 
   /**
    * Unix time.
-   *
-   * @generated from field: uint64 sent_at_ms = 8;
    */
   sentAtMs: bigint;
 
-  /**
-   * @generated from field: uint64 first_received_at_ms = 9;
-   */
   firstReceivedAtMs: bigint;
 
   /**
    * Includes this delivery, so it is at least 1.
-   *
-   * @generated from field: uint32 receive_count = 10;
    */
   receiveCount: number;
 
   /**
    * Increases with every lease in the queue, so storage that the worker writes to can reject an older token. In a
    * partitioned queue, it increases within each partition and each FIFO message group.
-   *
-   * @generated from field: uint64 fencing_token = 11;
    */
   fencingToken: bigint;
 
   /**
    * The time left on the lease when the response was built.
-   *
-   * @generated from field: uint32 lease_remaining_ms = 12;
    */
   leaseRemainingMs: number;
 
   /**
    * For a dead-lettered message, the queue that it came from.
-   *
-   * @generated from field: optional string dead_letter_source = 13;
    */
   deadLetterSource?: string | undefined;
 
-  /**
-   * @generated from field: optional string group_id = 14;
-   */
   groupId?: string | undefined;
 
   /**
    * FIFO queues only: an increasing number of 20 digits.
-   *
-   * @generated from field: optional string sequence_number = 15;
    */
   sequenceNumber?: string | undefined;
 
   /**
    * The deduplication id with which the message was sent, in a standard or FIFO queue. With content-based
    * deduplication, it may be the digest of the body.
-   *
-   * @generated from field: optional string deduplication_id = 16;
    */
   deduplicationId?: string | undefined;
 
   /**
    * The failure reason reported by the last worker that processed the message, if it gave one.
-   *
-   * @generated from field: optional string last_failure = 17;
    */
   lastFailure?: string | undefined;
 
   /**
    * See JobService.Complete.
-   *
-   * @generated from field: optional bool keeps_result = 18;
    */
   keepsResult?: boolean | undefined;
 };
@@ -1491,33 +1126,20 @@ export const ReceivedMessageSchema: GenMessage<ReceivedMessage> = /*@__PURE__*/
  * @generated from message kqueuey.v1.TombstoneRequest
  */
 export type TombstoneRequest = Message<"kqueuey.v1.TombstoneRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: repeated string receipt_handles = 2;
-   */
   receiptHandles: string[];
 
   /**
    * Omits the results of successfully acknowledged deliveries from the response.
-   *
-   * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
    * An alternative to `receipt_handles` for deliveries from packed responses.
-   *
-   * @generated from field: repeated kqueuey.v1.ReceiptRun runs = 4;
    */
   runs: ReceiptRun[];
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -1536,22 +1158,16 @@ export const TombstoneRequestSchema: GenMessage<TombstoneRequest> = /*@__PURE__*
 export type ReceiptRun = Message<"kqueuey.v1.ReceiptRun"> & {
   /**
    * The `receipt_head` of the response.
-   *
-   * @generated from field: bytes head = 1;
    */
   head: Uint8Array;
 
   /**
    * 8 bytes of `receipt_parts` for each delivery.
-   *
-   * @generated from field: bytes parts = 2;
    */
   parts: Uint8Array;
 
   /**
    * The `receipt_tail` of the response.
-   *
-   * @generated from field: bytes tail = 3;
    */
   tail: Uint8Array;
 };
@@ -1569,8 +1185,6 @@ export const ReceiptRunSchema: GenMessage<ReceiptRun> = /*@__PURE__*/
 export type TombstoneResponse = Message<"kqueuey.v1.TombstoneResponse"> & {
   /**
    * In the order of the handles, or of the runs and their parts.
-   *
-   * @generated from field: repeated kqueuey.v1.ReceiptResult results = 1;
    */
   results: ReceiptResult[];
 };
@@ -1590,22 +1204,15 @@ export const TombstoneResponseSchema: GenMessage<TombstoneResponse> = /*@__PURE_
 export type ReceiptResult = Message<"kqueuey.v1.ReceiptResult"> & {
   /**
    * The zero-based index of the entry in the request.
-   *
-   * @generated from field: uint32 index = 1;
    */
   index: number;
 
   /**
    * `effective`: the call succeeded. `gone`: the message was already deleted. `stale`: the lease has ended and the
    * message was, or can be, redelivered. `error`: see `error`. Only `effective` changes anything.
-   *
-   * @generated from field: string outcome = 2;
    */
   outcome: string;
 
-  /**
-   * @generated from field: optional kqueuey.v1.ErrorDetail error = 3;
-   */
   error?: ErrorDetail | undefined;
 };
 
@@ -1620,22 +1227,15 @@ export const ReceiptResultSchema: GenMessage<ReceiptResult> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ExtendEntry
  */
 export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
-  /**
-   * @generated from field: string receipt_handle = 1;
-   */
   receiptHandle: string;
 
   /**
    * The new remaining time of the lease: 0 to 43,200,000. Required. 0 makes the message available immediately.
-   *
-   * @generated from field: optional uint32 visibility_timeout_ms = 2;
    */
   visibilityTimeoutMs?: number | undefined;
 
   /**
    * Shown by GetResult and PeekMessages. It is truncated to 256 bytes.
-   *
-   * @generated from field: optional string progress = 3;
    */
   progress?: string | undefined;
 };
@@ -1651,26 +1251,15 @@ export const ExtendEntrySchema: GenMessage<ExtendEntry> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ExtendRequest
  */
 export type ExtendRequest = Message<"kqueuey.v1.ExtendRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.ExtendEntry entries = 2;
-   */
   entries: ExtendEntry[];
 
   /**
    * Omits the results of successfully extended deliveries from the response.
-   *
-   * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -1685,9 +1274,6 @@ export const ExtendRequestSchema: GenMessage<ExtendRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ExtendResponse
  */
 export type ExtendResponse = Message<"kqueuey.v1.ExtendResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.ReceiptResult results = 1;
-   */
   results: ReceiptResult[];
 };
 
@@ -1702,45 +1288,32 @@ export const ExtendResponseSchema: GenMessage<ExtendResponse> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ReleaseEntry
  */
 export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
-  /**
-   * @generated from field: string receipt_handle = 1;
-   */
   receiptHandle: string;
 
   /**
    * The delay before the message can be redelivered: 0 to 900,000, or to 2,592,000,000 from feature level 5.
-   *
-   * @generated from field: uint32 delay_ms = 2;
    */
   delayMs: number;
 
   /**
    * The failure reason, shown as `last_failure` to the next worker and in the dead-letter queue. It is truncated to 256
    * bytes.
-   *
-   * @generated from field: string failure = 3;
    */
   failure: string;
 
   /**
    * A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue. Below feature
    * level 2 (see StreamWelcome), it is redelivered like any other.
-   *
-   * @generated from field: bool final = 4;
    */
   final: boolean;
 
   /**
    * Takes the delay from the queue's retry policy, if it has one.
-   *
-   * @generated from field: bool use_retry_policy = 5;
    */
   useRetryPolicy: boolean;
 
   /**
    * Suspends deliveries of the message's group for up to 86,400,000 ms.
-   *
-   * @generated from field: uint32 hold_group_ms = 6;
    */
   holdGroupMs: number;
 };
@@ -1756,34 +1329,21 @@ export const ReleaseEntrySchema: GenMessage<ReleaseEntry> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ReleaseRequest
  */
 export type ReleaseRequest = Message<"kqueuey.v1.ReleaseRequest"> & {
-  /**
-   * @generated from field: string queue = 1;
-   */
   queue: string;
 
-  /**
-   * @generated from field: repeated kqueuey.v1.ReleaseEntry entries = 2;
-   */
   entries: ReleaseEntry[];
 
   /**
    * Omits the results of successfully released deliveries from the response.
-   *
-   * @generated from field: bool omit_successes = 3;
    */
   omitSuccesses: boolean;
 
   /**
    * The messages were never processed: they become available immediately, regardless of `delay_ms`, and the receive is
    * not counted. A leader of an older version does count it if it did not grant the messages itself.
-   *
-   * @generated from field: bool not_begun = 4;
    */
   notBegun: boolean;
 
-  /**
-   * @generated from field: string request_id = 15;
-   */
   requestId: string;
 };
 
@@ -1798,9 +1358,6 @@ export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
  * @generated from message kqueuey.v1.ReleaseResponse
  */
 export type ReleaseResponse = Message<"kqueuey.v1.ReleaseResponse"> & {
-  /**
-   * @generated from field: repeated kqueuey.v1.ReceiptResult results = 1;
-   */
   results: ReceiptResult[];
 };
 

@@ -20,29 +20,21 @@ export const file_kqueuey_v1_stream: GenFile = /*@__PURE__*/
 export type StreamHello = Message<"kqueuey.v1.StreamHello"> & {
   /**
    * The highest protocol version that the client supports.
-   *
-   * @generated from field: uint32 protocol_version = 1;
    */
   protocolVersion: number;
 
   /**
    * The lowest protocol version that the client supports.
-   *
-   * @generated from field: uint32 protocol_version_min = 2;
    */
   protocolVersionMin: number;
 
   /**
    * Name and version of the library, for logs and statistics.
-   *
-   * @generated from field: string client = 3;
    */
   client: string;
 
   /**
    * If set, the server rejects the connection unless it belongs to this cluster.
-   *
-   * @generated from field: optional string cluster_id = 4;
    */
   clusterId?: string | undefined;
 };
@@ -62,62 +54,42 @@ export const StreamHelloSchema: GenMessage<StreamHello> = /*@__PURE__*/
 export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
   /**
    * The negotiated protocol version.
-   *
-   * @generated from field: uint32 protocol_version = 1;
    */
   protocolVersion: number;
 
-  /**
-   * @generated from field: string cluster_id = 2;
-   */
   clusterId: string;
 
-  /**
-   * @generated from field: uint32 node_id = 3;
-   */
   nodeId: number;
 
   /**
    * The client URL of the leader of group 0, which may be this node. Absent while the leader is unknown.
-   *
-   * @generated from field: optional string leader_url = 4;
    */
   leaderUrl?: string | undefined;
 
   /**
    * The maximum number of in-flight requests on this connection.
-   *
-   * @generated from field: uint32 max_requests_in_flight = 5;
    */
   maxRequestsInFlight: number;
 
   /**
    * The largest frame that the server accepts.
-   *
-   * @generated from field: uint32 max_frame_bytes = 6;
    */
   maxFrameBytes: number;
 
   /**
    * The cluster's feature level. Permanent failures need level 2. The level never decreases. When it is raised, clients
    * of protocol version 9 and later get another welcome.
-   *
-   * @generated from field: uint32 feature_level = 7;
    */
   featureLevel: number;
 
   /**
    * A random value that distinguishes this cluster from others with the same cluster_id. It is empty while the node does
    * not know it, and absent before protocol version 13. When it or member_urls changes, the client gets another welcome.
-   *
-   * @generated from field: optional string cluster_identity = 8;
    */
   clusterIdentity?: string | undefined;
 
   /**
    * The client URL of each member. An entry is empty while this node does not know that member's URL.
-   *
-   * @generated from field: repeated string member_urls = 9;
    */
   memberUrls: string[];
 };
@@ -136,15 +108,10 @@ export const StreamWelcomeSchema: GenMessage<StreamWelcome> = /*@__PURE__*/
  * @generated from message kqueuey.v1.StreamGoAway
  */
 export type StreamGoAway = Message<"kqueuey.v1.StreamGoAway"> & {
-  /**
-   * @generated from field: string reason = 1;
-   */
   reason: string;
 
   /**
    * The node to reconnect to, if known.
-   *
-   * @generated from field: optional string leader_url = 2;
    */
   leaderUrl?: string | undefined;
 };
