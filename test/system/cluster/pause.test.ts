@@ -27,8 +27,9 @@ test("a paused leader that resumes after a failover steps down without violating
   const response = await until(
     () =>
       call(cluster.url(oldLeader), "QueueService/DescribeQueue", { queue: "work" }).catch(
-        // The node rejects calls until it has confirmed its copy of the metadata. Any other error fails the test.
-        (error: unknown) => (String(error).includes("has not caught up") ? undefined : error),
+        // The node rejects calls until it has heard its peers and confirmed its metadata. Other errors fail the test.
+        (error: unknown) =>
+          /has not caught up|is cut off/.test(String(error)) ? undefined : error,
       ),
     { what: "a response from the resumed node" },
   );
