@@ -1,6 +1,6 @@
 /**
  * Measures a node's load by its stalls. A stall is a long interval between two runs of the engine, during which the
- * process waited for a processor, collected garbage or was blocked. A single stall is over by the time that it is
+ * process waited for a processor, collected garbage or was blocked. A single stall has ended by the time that it is
  * noticed, so only repeated stalls count as overload.
  *
  * A node often looks healthy as soon as it stops leading, because leading caused its load. It therefore continues to
