@@ -23,6 +23,9 @@ import { attributePairs, descriptionToJson } from "./attributes.ts";
 
 type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
 
+/** The statistics wait for every Raft group, so an outage of other queues must not delay this one's description. */
+const STATS_TIMEOUT_MS = 3_000;
+
 /** Registers `kqueuey queue show`. */
 export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
@@ -45,7 +48,7 @@ async function showQueue(
   const { description, stats, status } = await withClient(context, options, async (client) => {
     const description = await client.describeQueue(name, { signal });
     const stats = await client
-      .listQueueStats({ queues: [name], signal })
+      .listQueueStats({ queues: [name], signal, timeoutMs: STATS_TIMEOUT_MS })
       .catch(ignoreUnlessCancelled);
     if ((description.raftGroup ?? description.partitions) === undefined)
       return { description, stats };
