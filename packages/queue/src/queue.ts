@@ -39,8 +39,10 @@ const PARTITION_VERSIONS = 8;
 const HAS = { partition: 1, sealedAt: 2, keyedAt: 4, keepsGroups: 8 } as const;
 /** Added to any of those versions if the unit ends with the fields of job control. */
 const JOB_VERSIONS = 16;
-/** Marks the unit of a remnant, from feature level 6. The other bits of its field are reserved. */
+/** Marks the unit of a remnant, from feature level 6. */
 const REMNANT_FLAG = 1;
+/** Stores `isFollowUpTarget`, from feature level 6. The other bits of the field are reserved. */
+const FOLLOW_UP_TARGET_FLAG = 2;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
@@ -85,6 +87,8 @@ export class QueueState implements Unit {
    * since the seal. It determines how long a sealed partition is kept.
    */
   keyedAtMs: number | undefined = undefined;
+  /** Whether this FIFO queue has had a follow-up message with a deduplication id from an outbox. */
+  isFollowUpTarget = false;
   /** The sequence number of the next message. */
   nextSequence = 1;
   /** The fencing token of the next lease. */
@@ -202,7 +206,9 @@ export class QueueState implements Unit {
     writer.u48(this.delayed);
     writer.u48(this.outbox);
     writer.u53(this.nextOutboxNumber);
-    writer.u16(this.deleted ? REMNANT_FLAG : 0);
+    writer.u16(
+      (this.deleted ? REMNANT_FLAG : 0) | (this.isFollowUpTarget ? FOLLOW_UP_TARGET_FLAG : 0),
+    );
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
@@ -252,9 +258,7 @@ export function decodeQueue(
   queue.delayed = reader.u48();
   queue.outbox = reader.u48();
   queue.nextOutboxNumber = reader.u53();
-  const flags = reader.u16();
-  queue.deleted = flags === REMNANT_FLAG && queue.outbox > 0 && queue.outbox === queue.stored;
-  if (flags !== 0 && !queue.deleted) return undefined;
+  if (!decodeFlags(reader.u16(), queue)) return undefined;
   if ((version === FIFO_QUEUE_UNIT_VERSION) !== (queue.attributes.fifo !== undefined)) {
     return undefined;
   }
@@ -271,6 +275,15 @@ export function decodeQueue(
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;
+}
+
+/** Returns false if a flag is unknown, or does not match the queue. */
+function decodeFlags(flags: number, queue: QueueState): boolean {
+  queue.deleted = (flags & REMNANT_FLAG) !== 0;
+  queue.isFollowUpTarget = (flags & FOLLOW_UP_TARGET_FLAG) !== 0;
+  if (queue.deleted && (queue.outbox === 0 || queue.outbox !== queue.stored)) return false;
+  if (queue.isFollowUpTarget && queue.attributes.fifo === undefined) return false;
+  return flags <= (REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG);
 }
 
 function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {

@@ -224,6 +224,53 @@ describe("a follow-up message from another Raft group", () => {
     expect(driver.take()).toEqual([1]);
   });
 
+  it.each([
+    [1_999, [1]],
+    [2_000, []],
+  ])("its time to live includes the time in transit (%i ms after its arrival)", (ms, received) => {
+    const driver = driverWith({});
+    driver.run([deliver(1, followUp({ delayMs: 1_000, ttlMs: 5_000 }, 4_000))]);
+    driver.advance(ms);
+    expect(driver.take()).toEqual(received);
+  });
+
+  it.each([
+    ["standard", {}, { slot: "s" }],
+    ["FIFO", FIFO_QUEUE, KEYS],
+  ])("one that has expired in transit is never available in a %s queue", (_, queue, options) => {
+    const driver = driverWith(queue);
+    driver.advance(1);
+    driver.run([deliver(1, followUp({ ttlMs: 5_000, ...options }, 60 * MINUTE))]);
+    expect(resumed(driver).machine.available(SOURCE)).toBe(0);
+    expect(driver.take()).toEqual([]);
+    expect(driver.machine.jobs.events(SOURCE)).toMatchObject({ ttlExpired: 1 });
+  });
+
+  it.each([
+    { minutes: 60, others: 0, isKnownTarget: false, added: 0 },
+    { minutes: 60, others: 2_500, isKnownTarget: true, added: 0 },
+    { minutes: 60, others: 2_500, isKnownTarget: false, added: 1 },
+    { minutes: 24 * 60 + 4, others: 0, isKnownTarget: true, added: 0 },
+    { minutes: 24 * 60 + 5, others: 0, isKnownTarget: true, added: 1 },
+  ])(
+    "a duplicate that arrives after $minutes minutes and $others other ids adds $added messages",
+    ({ minutes, others, isKnownTarget, added }) => {
+      const first = driverWith(FIFO_QUEUE);
+      const send = (ids: readonly string[]): void => {
+        const messages = ids.map((deduplicationId) => ({ group: "g", deduplicationId }));
+        first.job({ op: "sendFifoJobs", queue: 1, messages });
+      };
+      if (isKnownTarget) first.run([deliver(1, followUp(KEYS))]);
+      else send(["d"]);
+      for (let sent = 0; sent < others; sent += 500)
+        send(Array.from({ length: 500 }, (_, i) => `${sent + i}`));
+      const driver = resumed(first);
+      const ageMs = minutes * MINUTE;
+      driver.run([deliver(2, followUp(KEYS, ageMs))], driver.timeMs + ageMs);
+      expect(driver.machine.nextSequence(SOURCE)).toBe(2 + others + added);
+    },
+  );
+
   it("after an outage, only messages that were sent within five minutes of each other are duplicates", () => {
     const driver = driverWith(FIFO_QUEUE);
     driver.run([deliver(1, ...[12, 8, 7, 3].map((minutes) => followUp(KEYS, minutes * MINUTE)))]);

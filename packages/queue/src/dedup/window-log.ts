@@ -1,8 +1,8 @@
 /**
  * An append-only, chunked log of records that expire after five minutes, with an index by key. Each FIFO queue has two
  * such logs. One maps deduplication ids to the sequence number of the first send. The other maps receive attempt ids to
- * the leases that the receive created. A record expires exactly five minutes of cluster time after it was written, and
- * its memory is freed with its chunk. A record is:
+ * the leases that the receive created. A record expires exactly five minutes of cluster time after it was written, but
+ * a lookup for an earlier time finds it until its chunk is freed. A record is:
  *
  *     16 bytes of key · u48 cluster time · u16 length · content
  */
@@ -147,6 +147,13 @@ export class WindowLog implements KeyOwner {
       if (chunk.lastAt + FIFO_WINDOW_MS > now && this.#bytes <= bytesMax) return;
       this.#dropFirst();
     }
+  }
+
+  /** Like `expire`, but keeps expired chunks for another `graceMs` while the log is no larger than `graceBytes`. */
+  expireWithGrace(now: number, graceMs: number, graceBytes: number): void {
+    while (this.#bytes > graceBytes && (this.#chunks[0]?.lastAt ?? now) + FIFO_WINDOW_MS <= now)
+      this.#dropFirst();
+    this.expire(now - graceMs);
   }
 
   /** Removes the log's checkpoint units. The log must not be used afterwards. */

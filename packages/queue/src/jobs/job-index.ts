@@ -55,7 +55,8 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
 export function startTimeToLive(core: Core, { page, slot }: Located, availableAt: number): void {
   const job = page.job(slot);
   if (job === undefined || job.ttlMs === 0) return;
-  const expiresAt = availableAt + job.ttlMs;
+  // A follow-up message may have expired before the cluster time of this Raft group began.
+  const expiresAt = Math.max(1, availableAt + job.ttlMs);
   page.setJob(slot, { ...job, expiresAt });
   setExpiryTimer(jobsOf(core, page.queue), { page, slot }, expiresAt);
 }

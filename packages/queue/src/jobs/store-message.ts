@@ -30,6 +30,7 @@ import { type Job, jobFor } from "./job.ts";
 import { countEvent } from "./job-events.ts";
 import {
   attachJob,
+  hasExpired,
   isSuccessor,
   type Located,
   locate,
@@ -44,7 +45,7 @@ export interface NewMessage {
   readonly length: number;
   /** The queue and the sequence number from which the id of a follow-up message from another queue is derived. */
   readonly origin?: Pick<Origin, "queue" | "sequence">;
-  /** How long a follow-up message has been in transit. Its delay and its deduplication window count from its send. */
+  /** How long a follow-up message has been in transit. Its delay, time to live and deduplication count from its send. */
   readonly ageMs?: number;
 }
 
@@ -105,20 +106,21 @@ export function storeMessage(
   if (queue.fifo !== undefined) return storeInFifo(core, queue, message, expected);
   const { options } = message;
   let job = jobFor(options);
-  let dueAt = dueTimeOf(core, message, options.delayMs ?? queue.attributes.delayMs);
+  const sentAt = sendTimeOf(core, message);
+  let dueAt = sentAt + (options.delayMs ?? queue.attributes.delayMs);
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
   if (job !== undefined && job.slot !== "") {
     const waiting = waitingInSlot(queue, job.slot);
     // A message that waits for a retry has already been delivered, so the maximum delay counts from this send.
     const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.slot) === 0;
     const firstSentAt =
-      (isUntried ? waiting.page.job(waiting.slot)?.firstSentAt : undefined) ?? core.now;
+      (isUntried ? waiting.page.job(waiting.slot)?.firstSentAt : undefined) ?? sentAt;
     dueAt = Math.min(dueAt, firstSentAt + (options.maxDelayMs ?? Number.POSITIVE_INFINITY));
-    dueAt = Math.max(dueAt, core.now);
-    job = { ...job, firstSentAt, dueAt };
+    dueAt = Math.max(dueAt, sentAt);
+    job = { ...job, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
     if (waiting !== undefined) {
       countEvent(queue, "replaced");
-      if (dueAt === core.now && keepsPlace(core, waiting, message))
+      if (dueAt <= core.now && keepsPlace(core, waiting, message))
         return replaceInPlace(core, waiting, message, job);
       removeWaiting(core, waiting);
     }
@@ -129,8 +131,9 @@ export function storeMessage(
   return stored.page.firstSequence + stored.slot;
 }
 
-function dueTimeOf(core: Core, { ageMs = 0 }: NewMessage, delayMs: number): number {
-  return core.now + Math.max(0, delayMs - ageMs);
+/** The time is negative if the message is older than this Raft group. */
+function sendTimeOf(core: Core, { ageMs = 0 }: NewMessage): number {
+  return core.now - ageMs;
 }
 
 /** Returns the message of a slot that is not in flight. */
@@ -179,7 +182,7 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
   const enqueuedSecond = page.enqueuedSecond(slot);
   if (origin === undefined) page.clearFlag(slot, FLAG_ORIGIN);
   else page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
-  enqueue(core, waiting, { ...job, keepResultMs }, core.now);
+  enqueue(core, waiting, { ...job, keepResultMs }, job.dueAt);
   return page.firstSequence + slot;
 }
 
@@ -193,7 +196,7 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
   const sequence = stored.page.firstSequence + stored.slot;
   joinGroup(core.pool, stored.page, stored.slot, groupKey);
   const job = jobFor({ ttlMs: options.ttlMs, keepResultMs: options.keepResultMs });
-  enqueue(core, stored, job, dueTimeOf(core, message, queue.attributes.delayMs));
+  enqueue(core, stored, job, sendTimeOf(core, message) + queue.attributes.delayMs);
   if (options.deduplicationKey !== undefined) recordDeduplication(core, queue, keys, sequence);
   return sequence;
 }
@@ -233,7 +236,7 @@ export function append(
 function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: number): void {
   const { page, slot } = message;
   core.chain.number(page.firstSequence + slot);
-  core.chain.number(dueAt);
+  core.chain.number(Math.max(core.now, dueAt));
   if (job !== undefined) attachJob(core, page, slot, job);
   if (job !== undefined && isSuccessor(page, slot)) {
     // No lease lasts this long, so the end of the slot's in-flight message always comes first.
@@ -241,5 +244,6 @@ function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: numb
     return;
   }
   startTimeToLive(core, message, dueAt);
-  putDue(core, page, slot, dueAt);
+  // A message that has expired in transit stays hidden until the timers of the next entry remove it.
+  putDue(core, page, slot, hasExpired(core, page, slot) ? core.now + 1 : dueAt);
 }

@@ -25,6 +25,7 @@ import { deleteMessage, detach, putReady } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { MARK } from "../snapshot/units.ts";
 import { recordExpiry, requeue } from "./dead-letter.ts";
+import { expireDeduplications } from "./send-fifo.ts";
 
 /** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
 const UNLINKED = 0xffff_fffe;
@@ -147,9 +148,10 @@ function enforceRetention(core: Core, steps: number): number {
   }
   core.retentionSecond = second;
   for (const id of core.queueOrder) {
-    const fifo = core.queues.get(id)?.fifo;
-    fifo?.deduplications.expire(core.now);
-    fifo?.attempts.expire(core.now);
+    const queue = core.queues.get(id);
+    if (queue?.fifo === undefined) continue;
+    expireDeduplications(core, queue);
+    queue.fifo.attempts.expire(core.now);
   }
   return left;
 }

@@ -6,7 +6,12 @@ import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import type { WindowLog } from "../dedup/window-log.ts";
 import type { Sequence } from "../ids.ts";
-import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX, FIFO_WINDOW_MS } from "../limits.ts";
+import {
+  DEDUPLICATION_BYTES_MAX,
+  FIFO_GROUPS_MAX,
+  FIFO_WINDOW_MS,
+  UNIFORM_LEVEL,
+} from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
@@ -24,6 +29,13 @@ interface FifoKeys {
    */
   readonly ageMs?: number;
 }
+
+/** How long an expired deduplication record is kept for follow-up messages that are still in transit. */
+const GRACE_MS = 24 * 3_600_000;
+/** Expired records are kept while a queue's records take no more than this, which is about 2,000 of them. */
+const GRACE_BYTES = 64 * 1024;
+/** The same for a queue that has had a follow-up message from an outbox, which is about 450,000 records. */
+const FOLLOW_UP_GRACE_BYTES = 16 * 1024 * 1024;
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
@@ -113,6 +125,13 @@ function sendOne(
   return sequence;
 }
 
+/** Frees the deduplication records that neither a send nor a late follow-up message needs. */
+export function expireDeduplications(core: Core, queue: QueueState): void {
+  const graceMs = core.level >= UNIFORM_LEVEL ? GRACE_MS : 0;
+  const graceBytes = queue.isFollowUpTarget ? FOLLOW_UP_GRACE_BYTES : GRACE_BYTES;
+  queue.fifo?.deduplications.expireWithGrace(core.now, graceMs, graceBytes);
+}
+
 /** Records the deduplication key of a new message, as `lookUpDuplicate` has left it. */
 export function recordDeduplication(
   core: Core,
@@ -149,7 +168,7 @@ export function lookUpDuplicate(core: Core, queue: QueueState, keys: FifoKeys): 
 }
 
 function findOriginal(core: Core, recorded: WindowLog, keys: FifoKeys): number | undefined {
-  const original = recorded.find(keys.deduplication, core.now)?.u48();
+  const original = recorded.find(keys.deduplication, core.now - (keys.ageMs ?? 0))?.u48();
   if (original === undefined) return undefined;
   const apartMs = ageOfRecord(core, recorded, keys.deduplication) - (keys.ageMs ?? 0);
   return Math.abs(apartMs) < FIFO_WINDOW_MS ? original : undefined;
@@ -160,7 +179,7 @@ function findOriginal(core: Core, recorded: WindowLog, keys: FifoKeys): number |
  * number, followed by the time in transit if there was any.
  */
 function ageOfRecord(core: Core, recorded: WindowLog, key: Key): number {
-  const reader = recorded.find(key, core.now);
+  const reader = recorded.find(key, 0);
   if (reader === undefined) return Number.POSITIVE_INFINITY;
   reader.u48();
   return core.now - recorded.timeOf(key) + (reader.remaining > 0 ? reader.u48() : 0);

@@ -62,6 +62,8 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   if (followUp !== undefined) {
     const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };
     const ageMs = core.level >= UNIFORM_LEVEL ? envelope.ageMs : 0;
+    if (core.level >= UNIFORM_LEVEL && envelope.isFifo && followUp.options.deduplicationKey)
+      queue.isFollowUpTarget = true;
     storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });
     return DELIVERY.stored;
   }

@@ -37,26 +37,33 @@ export class FifoRules {
   send(
     queue: Queue,
     fifo: Fifo,
-    sends: readonly (AuditedFifoSend & { readonly id?: MessageId })[],
+    sends: readonly (AuditedFifoSend & { readonly id?: MessageId; readonly ageMs?: number })[],
     at: Moment,
   ): MessageId[] {
     return sends.map((send) => {
       const { group, deduplicationId } = send;
+      const sentAt = at.now - (send.ageMs ?? 0);
       const inGroup = `${group} ${deduplicationId}`;
       for (const known of [fifo.sends.get(deduplicationId), fifo.sends.get(inGroup)]) {
-        if (known !== undefined && at.now < known.atMs + WINDOW_MS) return known.id;
+        if (known !== undefined && Math.abs(sentAt - known.atMs) < WINDOW_MS) return known.id;
       }
       if (queue.turnsAway(send, at)) return MOVED;
       const key = fifo.scope === "queue" && !queue.isSealed ? deduplicationId : inGroup;
       const id = send.id ?? messageIdOf(queue.id, queue.nextSequence);
-      this.#store(queue, { id, ...send }, at);
-      if (deduplicationId !== "") fifo.sends.set(key, { id, atMs: at.now });
+      this.#store(queue, { id, ...send }, sentAt, at);
+      const isLatest = sentAt >= (fifo.sends.get(key)?.atMs ?? sentAt);
+      if (deduplicationId !== "" && isLatest) fifo.sends.set(key, { id, atMs: sentAt });
       return id;
     });
   }
 
-  #store(queue: Queue, send: AuditedFifoSend & { readonly id: MessageId }, at: Moment): void {
-    const delayedUntil = at.now + queue.number("delayMs");
+  #store(
+    queue: Queue,
+    send: AuditedFifoSend & { readonly id: MessageId },
+    sentAt: number,
+    at: Moment,
+  ): void {
+    const delayedUntil = sentAt + queue.number("delayMs");
     const enqueuedSecond = Math.floor(at.now / 1_000);
     const arrival = {
       entry: at.index,

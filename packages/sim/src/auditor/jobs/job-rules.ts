@@ -48,9 +48,16 @@ export class JobRules {
 
   /** Like `putDue`, but also starts the message's time to live from the time at which it is due. */
   putFirstDue(message: Message, dueAt: number, at: Moment): void {
-    const { ttlMs } = message.job ?? PLAIN_JOB;
-    if (ttlMs > 0) message.expiresAt = dueAt + ttlMs;
     this.putDue(message, dueAt, at);
+    this.startTimeToLive(message, dueAt, at);
+  }
+
+  /** Sets the expiry of a new message. One that has expired in transit is hidden until the next entry removes it. */
+  startTimeToLive(message: Message, dueAt: number, at: Moment): void {
+    const { ttlMs } = message.job ?? PLAIN_JOB;
+    if (ttlMs === 0) return;
+    message.expiresAt = Math.max(1, dueAt + ttlMs);
+    if (hasExpired(message, at)) this.putDue(message, at.now + 1, at);
   }
 
   /** Handles the expiry of a lease. */

@@ -32,7 +32,7 @@ export class JobStore {
     if (message !== undefined) {
       message.job = jobFor({ ttlMs: send.ttlMs, keepResultMs: send.keepResultMs });
       queue.jobs.isUsed ||= message.job !== undefined;
-      if (send.ttlMs > 0) message.expiresAt = message.delayedUntil + send.ttlMs;
+      this.#rules.jobs.startTimeToLive(message, message.delayedUntil, at);
     }
     return must(id, "an id for each message");
   }
@@ -40,15 +40,16 @@ export class JobStore {
   #storeInStandard(queue: Queue, send: NewMessage, at: Moment): MessageId {
     let job = jobFor(send);
     const delayMs = send.delayMs ?? queue.number("delayMs");
-    let dueAt = at.now + Math.max(0, delayMs - (send.ageMs ?? 0));
+    const sentAt = at.now - (send.ageMs ?? 0);
+    let dueAt = sentAt + delayMs;
     const waiting = waitingInSlot(queue, send.slot);
     if (job !== undefined && send.slot !== "") {
       const untried = waiting === undefined || isRedelivered(waiting) ? undefined : waiting;
-      const firstSentAt = untried?.job?.firstSentAt ?? at.now;
+      const firstSentAt = untried?.job?.firstSentAt ?? sentAt;
       const latest = firstSentAt + (send.maxDelayMs ?? Number.POSITIVE_INFINITY);
-      dueAt = Math.max(at.now, Math.min(dueAt, latest));
-      job = { ...job, firstSentAt, dueAt };
-      if (waiting !== undefined && dueAt === at.now && keepsPlace(waiting, send, this.#rules))
+      dueAt = Math.max(sentAt, Math.min(dueAt, latest));
+      job = { ...job, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
+      if (waiting !== undefined && dueAt <= at.now && keepsPlace(waiting, send, this.#rules))
         return this.#replaceInPlace(waiting, send, job, at);
       if (waiting !== undefined) this.#rules.remove(waiting, "replaced", at);
     }
@@ -85,7 +86,7 @@ export class JobStore {
     leave(waiting, id === waiting.id ? "overwritten" : "displaced", at);
     const changes = { id, body, bytes, offset, entry: at.index, job: { ...job, keepResultMs } };
     const message = this.#rules.append(queue, { ...waiting, ...changes }, at, sequence);
-    this.#rules.jobs.putFirstDue(message, at.now, at);
+    this.#rules.jobs.putFirstDue(message, job.dueAt, at);
     return message.id;
   }
 }
