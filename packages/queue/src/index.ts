@@ -204,6 +204,7 @@ export {
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_WINDOW_MS } from "./dedup/dedup-key-archive.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
+export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";

@@ -24,6 +24,7 @@ import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { encodeCommand, recordBytes, type TestCommand } from "../../queue/test/commands.ts";
 import { type EngineReply, failure } from "../src/api/engine-request.ts";
 import { Courier } from "../src/courier/courier.ts";
+import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
 import type { PendingCommand } from "../src/leader/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
 
@@ -118,6 +119,7 @@ export class TestGroup extends Log {
     const harness = this.#harness;
     const statusOf = (ref: BodyRef): BodyStatus => harness.lost.get(this.idAt(ref)) ?? "intact";
     return new Courier({
+      duplicates: new DroppedDuplicates(),
       group: this.id,
       machine: () => this.machine,
       propose: (command, _operations, pending) => this.proposed.push({ command, pending }),

@@ -41,6 +41,7 @@ import {
 } from "./command-fields.ts";
 import type { CommandRow, EarlyAdmission } from "./command-row.ts";
 import {
+  changeMessageVersion,
   createVersion,
   deliverVersion,
   extendVersion,
@@ -338,12 +339,13 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     ...RAISES_TO_JOBS,
   },
   changeMessage: {
-    version: 6,
+    version: changeMessageVersion,
     target: "queue",
     walk: one(readChangeMessage),
     bodies: "none",
     replay: "job",
-    ...RAISES_TO_JOBS,
+    admittedEarly: [JOBS_IN_DATA_GROUPS, { version: 7, fromLevel: JOBS_LEVEL, groups: "data" }],
+    raisesLevel: JOBS_LEVEL,
   },
   claimKey: {
     version: 7,

@@ -6,6 +6,7 @@
 import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
+import { readChangeMessage } from "./job-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
 
@@ -63,6 +64,11 @@ export function syncVersion(command: Uint8Array, fields: number): number {
 /** A `partitionQueue` needs version 7 if it divides the queue by message group. */
 export function partitionVersion(command: Uint8Array, fields: number): number {
   return readPartitionQueue(new ByteReader(command, fields)).isByGroup === true ? 7 : 5;
+}
+
+/** A `changeMessage` needs version 7 if it has the id of its message. */
+export function changeMessageVersion(command: Uint8Array, fields: number): number {
+  return readChangeMessage(new ByteReader(command, fields)).origin === undefined ? 6 : 7;
 }
 
 /** A `purgeQueue` needs version 2 if it has a minimum interval. */

@@ -7,7 +7,8 @@
  *                             u8 uses the retry policy · u32 hold of the group · text failure reason
  *     complete                u48 sequence · u48 token · blob result · u8 count
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
- *     changeMessage           u8 action · u32 delay · u8 has a slot · (u48 sequence | text slot)
+ *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
+ *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
  */
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
 import { decodeShortText } from "../jobs/job.ts";
@@ -101,9 +102,14 @@ export interface MessageChange {
   readonly action: (typeof MESSAGE_ACTIONS)[number];
   /** A sequence number, or the name of a slot. No message has the sequence number 0. */
   readonly message: number | string;
+  /** With a sequence number, the id that the message must have. A replacement in its slot may have taken its position. */
+  readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
   /** For "reschedule", the new delay from now: 0 to 2^32 - 1. */
   readonly delayMs?: number | undefined;
 }
+
+/** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
+const SELECTORS = ["sequence", "slot", "origin"] as const;
 
 /** Appends a `sendJobs` or a `sendFifoJobs`. */
 export function encodeSendJobs(writer: ByteWriter, command: SendJobsCommand, crc32: Crc32): void {
@@ -225,12 +231,20 @@ export function encodeChangeMessage(
   command: MessageChange & QueueCommand,
 ): void {
   const start = begin(writer, COMMAND.changeMessage, command.requestId, command.queueId);
-  const { message } = command;
+  const { message, origin } = command;
   writer.u8(MESSAGE_ACTIONS.indexOf(command.action));
   writer.u32(command.delayMs ?? 0);
-  writer.u8(typeof message === "string" ? 1 : 0);
-  if (typeof message === "string") writer.text(message);
-  else writer.u48(message);
+  if (typeof message === "string") {
+    writer.u8(SELECTORS.indexOf("slot"));
+    writer.text(message);
+  } else {
+    writer.u8(SELECTORS.indexOf(origin === undefined ? "sequence" : "origin"));
+    writer.u48(message);
+    if (origin !== undefined) {
+      writer.u48(origin.queue);
+      writer.u48(origin.sequence);
+    }
+  }
   end(writer, start);
 }
 
@@ -238,7 +252,10 @@ export function encodeChangeMessage(
 export function readChangeMessage(reader: ByteReader): MessageChange {
   const action = decodeChoice(reader, MESSAGE_ACTIONS);
   const delayMs = reader.u32();
-  return { action, delayMs, message: decodeFlag(reader) ? decodeSlotName(reader) : reader.u48() };
+  const selector = decodeChoice(reader, SELECTORS);
+  const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
+  if (selector !== "origin") return { action, delayMs, message };
+  return { action, delayMs, message, origin: { queue: reader.u48(), sequence: reader.u48() } };
 }
 
 function readEach<Item>(reader: ByteReader, read: () => Item): Item[] {

@@ -76,6 +76,8 @@ export interface SentOutcome {
    * retry record does not hold it, and leaders of earlier versions do not report it.
    */
   readonly newFrom?: Sequence | undefined;
+  /** The duplicates of follow-up messages whose ids come from an outbox. It is never empty, and needs feature level 6. */
+  readonly originals?: readonly Original[] | undefined;
   /** True if this is the stored outcome for a retry, so that nothing was enqueued this time. */
   readonly replayed: boolean;
 }
@@ -182,6 +184,8 @@ export interface DeliveredOutcome {
   readonly kind: "delivered";
   /** One `DELIVERY` value per item of the shipment. */
   readonly results: Uint8Array;
+  /** The follow-up messages that were dropped as duplicates. It is never empty, and needs feature level 6. */
+  readonly originals?: readonly Original[] | undefined;
 }
 
 /** The outcome of `startMove` and `cancelMove`. */
@@ -225,6 +229,12 @@ export type JobResult = (typeof JOB_RESULTS)[number];
 export interface StoredMessage {
   readonly queueId: QueueId;
   readonly sequence: Sequence;
+}
+
+/** The id of the stored message that one of a command's messages duplicates. */
+export interface Original extends StoredMessage {
+  /** The index of the duplicate in its command. */
+  readonly position: number;
 }
 
 /** The outcome of `complete`, `changeMessage` and the commands of schedules. */

@@ -22,6 +22,7 @@ import { type Call, reject } from "../operations/call.ts";
 import { hasToken } from "../operations/granting.ts";
 import { grantedOutcome } from "../operations/receive.ts";
 import { STATE } from "../pages/page.ts";
+import { decodeOriginals } from "./originals.ts";
 
 /**
  * Gives the call the outcome of its first execution. A retried receive gets only those of its messages whose leases are
@@ -65,7 +66,8 @@ function outcomeOf(
       const firstSequence = reader.u48() as Sequence;
       const sent = { kind: "sent", queueId, firstSequence, count: reader.u16() } as const;
       const each = reader.remaining > 0 ? { sequences: readSequences(reader, sent.count) } : {};
-      return { ...sent, ...each, replayed: true };
+      const ids = reader.remaining > 0 ? { originals: decodeOriginals(reader) } : {};
+      return { ...sent, ...each, ...ids, replayed: true };
     }
     case "settled": {
       const count = reader.u16();

@@ -5,9 +5,10 @@ import type { Core } from "../core.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { type Call, finishJob, queueOf, reject } from "../operations/call.ts";
+import { originFor } from "../operations/dead-letter.ts";
 import { STATE } from "../pages/page.ts";
 import { detach, putDue } from "../pages/state-transitions.ts";
-import { restartRetryWindow } from "../partitions/sealed.ts";
+import { raiseLevel, restartRetryWindow } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
@@ -21,6 +22,8 @@ export function applyChangeMessage(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   const wanted = readChangeMessage(call.reader());
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (wanted.origin !== undefined) raiseLevel(core, UNIFORM_LEVEL);
   const result = change(core, queue, wanted);
   const isSealed = queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL;
   const hasLeft =
@@ -32,12 +35,14 @@ export function applyChangeMessage(core: Core, call: Call): void {
 function change(
   core: Core,
   queue: QueueState,
-  { action, message, delayMs }: MessageChange,
+  { action, message, delayMs, origin }: MessageChange,
 ): JobResult {
   const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
   const found = sequence === undefined ? undefined : locate(queue, sequence);
   const state = found?.page.state(found.slot) ?? STATE.dead;
   if (found === undefined || state === STATE.dead) return "gone";
+  const actual = origin && originFor(found.page, found.slot);
+  if (actual?.queue !== origin?.queue || actual?.sequence !== origin?.sequence) return "gone";
   if (state === STATE.leased) return "in-flight";
   if (state === STATE.outbox) return "moving";
   core.touch(queue);

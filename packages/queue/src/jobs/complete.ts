@@ -20,7 +20,13 @@ import { jobsOf, type QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { attachJob, type Located, locate, storeResult } from "./job-index.ts";
-import { append, exceedsHardLimits, exceedsLength, storeMessage } from "./store-message.ts";
+import {
+  append,
+  exceedsHardLimits,
+  exceedsLength,
+  findOriginalId,
+  storeMessage,
+} from "./store-message.ts";
 
 type FollowUp = Completion["messages"][number];
 
@@ -130,6 +136,8 @@ function storeLocally(core: Core, message: Routed): StoredMessage[] {
   const target = message.local;
   if (target === undefined) return [];
   core.touch(target);
+  const original = findOriginalId(core, target, message.options);
+  if (original !== undefined) return [original];
   const stored = storeMessage(core, target, message);
   return [{ queueId: queueId(message.target), sequence: sequence(stored) }];
 }

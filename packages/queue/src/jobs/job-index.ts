@@ -33,6 +33,14 @@ export function locate(queue: QueueState, sequence: number): Located | undefined
   return page && { page, slot: sequence - page.firstSequence };
 }
 
+/** Like `locate`, for the number that a send has returned. A replacement in a slot may be at an earlier position. */
+export function locateSent(queue: QueueState, sequence: number): Located | undefined {
+  const position = queue.jobs?.positions.get(sequence);
+  if (position !== undefined) return locate(queue, position);
+  const found = locate(queue, sequence);
+  return found?.page.originQueue(found.slot) === 0 ? found : undefined;
+}
+
 /** Gives a detached message its job record, and adds it to the indexes. */
 export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
   const { queue } = page;
@@ -48,6 +56,8 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
   if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
   if (job.expiresAt > 0) setExpiryTimer(jobs, { page, slot }, job.expiresAt);
   if (job.slot === "") return;
+  if (page.originQueue(slot) === queue.id)
+    jobs.positions.set(page.originSequence(slot), page.firstSequence + slot);
   jobs.slots.set(job.slot, [...(jobs.slots.get(job.slot) ?? []), page.firstSequence + slot]);
 }
 
@@ -92,6 +102,7 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
     expiryTimers[slot] = undefined;
   }
   if (job.slot === "") return undefined;
+  if (page.originQueue(slot) === queue.id) jobs.positions.delete(page.originSequence(slot));
   const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + slot);
   if (others === undefined || others.length === 0) jobs.slots.delete(job.slot);
   else jobs.slots.set(job.slot, others);
@@ -191,6 +202,7 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   if (jobs === undefined) return;
   jobs.expiries.clear();
   jobs.slots = new Map();
+  jobs.positions = new Map();
   jobs.waitingFollowUps = 0;
   jobs.histories = 0;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });

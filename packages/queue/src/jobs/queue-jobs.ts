@@ -73,6 +73,8 @@ export class QueueJobs {
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
   /** The sequence numbers of each slot's messages. If there are two, the first is in flight and the second waits. */
   slots: Map<string, number[]> = new Map();
+  /** The positions of the messages that have replaced another in place, by the sequence numbers of their ids. */
+  positions: Map<number, number> = new Map();
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
 

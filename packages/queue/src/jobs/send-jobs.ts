@@ -7,7 +7,7 @@ import { type Call, queueOf, reject, rejectAsFull } from "../operations/call.ts"
 import { completeSend } from "../operations/send-fifo.ts";
 import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
 import { readSendMessages } from "../partitions/send-messages.ts";
-import { exceedsHardLimits, exceedsLength, storeMessage } from "./store-message.ts";
+import { exceedsHardLimits, exceedsLength, findOriginalId, storeMessage } from "./store-message.ts";
 
 /** Applies `sendJobs` or `sendFifoJobs`, or any standard send to a sealed partition. */
 export function applySendJobs(core: Core, call: Call): void {
@@ -54,5 +54,10 @@ export function applySendJobs(core: Core, call: Call): void {
       : storeMessage(core, queue, message, messages.length - i);
   }
   const hasDuplicates = isFifo && queue.nextSequence - first < messages.length;
-  completeSend(call, queue, sequences, hasDuplicates ? sequence(first) : undefined);
+  const originals = (hasDuplicates ? messages : []).flatMap(({ options }, position) => {
+    const id = findOriginalId(core, queue, options);
+    return id === undefined ? [] : { position, ...id };
+  });
+  const duplicates = hasDuplicates ? { newFrom: sequence(first), originals } : undefined;
+  completeSend(call, queue, sequences, duplicates);
 }

@@ -1,6 +1,7 @@
 /** Stores one new message with job options, whether a client, a schedule or an acknowledgement sends it. */
 import { must } from "@kqueuey/base";
 import type { MessageOptions } from "../commands/message-options.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey, sameKey } from "../dedup/key-index.ts";
 import {
@@ -10,10 +11,10 @@ import {
   SLOTS_MAX,
   UNIFORM_LEVEL,
 } from "../limits.ts";
-import { lookUpDuplicate, recordDeduplication } from "../operations/send-fifo.ts";
+import { lookUpDuplicate, recordDeduplication, recordedId } from "../operations/send-fifo.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { FLAG_ORIGIN, type Origin, STATE } from "../pages/page.ts";
+import { type Origin, STATE } from "../pages/page.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import {
   appendMessage,
@@ -94,8 +95,8 @@ export function exceedsLength(
 
 /**
  * Stores a message in a queue that the caller has touched. Returns its sequence number, that of the message that it
- * duplicates or has replaced in place, or `MOVED_SEQUENCE`. `expected` is the number of messages that the command has
- * left.
+ * duplicates, or `MOVED_SEQUENCE`. `locateSent` finds the message by that number. `expected` is the number of messages
+ * that the command has left.
  */
 export function storeMessage(
   core: Core,
@@ -153,36 +154,48 @@ export function removeWaiting(core: Core, message: Located): void {
 }
 
 /**
- * Whether a new message takes the sequence number and position of the one it replaces. Otherwise a slot that is updated
- * more often than the backlog turns over would never reach the front of the queue.
+ * Whether a new message takes the position of the one it replaces. Otherwise a slot that is updated more often than the
+ * backlog turns over would never reach the front of the queue.
  */
 function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: NewMessage): boolean {
   if (page.state(slot) !== STATE.fresh) return false;
-  // A follow-up message from an outbox has its own id, and a kept result cannot pass from one id to another.
-  const changesId = origin !== undefined || page.originQueue(slot) !== 0;
-  const keepsResult = (page.job(slot)?.keepResultMs ?? 0) > 0;
-  if (changesId && (core.level < UNIFORM_LEVEL || keepsResult)) return false;
+  const hasForeignId = origin !== undefined || page.originQueue(slot) !== 0;
+  if (hasForeignId && core.level < UNIFORM_LEVEL) return false;
   const group = page.group(slot);
   if (group === 0 || options.groupKey === undefined)
     return group === 0 && options.groupKey === undefined;
   return sameKey(must(page.queue.fair, "the queue's groups").tenants.keyOf(group), groupKey);
 }
 
+/**
+ * From feature level 6, the new message inherits only the position, and has its own id, age and result. Below that
+ * level, it shares all of them with the message that it replaces.
+ */
 function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: Job): number {
   const { page, slot } = waiting;
-  // The sender of the replaced message has the same id, and may be waiting for its result.
+  const sharesId = core.level < UNIFORM_LEVEL;
+  const sequence = sharesId ? page.firstSequence + slot : skipSequence(core, page.queue, message);
   const keepResultMs = Math.max(job.keepResultMs, page.job(slot)?.keepResultMs ?? 0);
   core.touch(page);
   detach(core, page, slot);
+  if (!sharesId) storeResult(core, waiting, "cancelled");
   releaseJob(core, page, slot);
   core.releasedBodies.add(page.entry(slot), 1);
   core.addedBodies.add(core.appliedIndex, 1);
   page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));
-  const { origin } = message;
-  const enqueuedSecond = page.enqueuedSecond(slot);
-  if (origin === undefined) page.clearFlag(slot, FLAG_ORIGIN);
-  else page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
-  enqueue(core, waiting, { ...job, keepResultMs }, job.dueAt);
+  if (!sharesId) {
+    const { origin = { queue: page.queue.id, sequence } } = message;
+    const enqueuedSecond = Math.floor(core.now / 1_000);
+    page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
+  }
+  enqueue(core, waiting, sharesId ? { ...job, keepResultMs } : job, job.dueAt);
+  return sequence;
+}
+
+/** Takes the next sequence number and leaves its position empty. The numbers within a page must be consecutive. */
+function skipSequence(core: Core, queue: QueueState, message: NewMessage): number {
+  const { page, slot } = append(core, queue, message, 1);
+  deleteMessage(core, page, slot);
   return page.firstSequence + slot;
 }
 
@@ -197,7 +210,8 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
   joinGroup(core.pool, stored.page, stored.slot, groupKey);
   const job = jobFor({ ttlMs: options.ttlMs, keepResultMs: options.keepResultMs });
   enqueue(core, stored, job, sendTimeOf(core, message) + queue.attributes.delayMs);
-  if (options.deduplicationKey !== undefined) recordDeduplication(core, queue, keys, sequence);
+  if (options.deduplicationKey !== undefined)
+    recordDeduplication(core, queue, { origin: message.origin, ...keys }, sequence);
   return sequence;
 }
 
@@ -214,6 +228,18 @@ export function findDuplicate(
   if (options.deduplicationKey === undefined) return undefined;
   readKey(options.deduplicationKey, 0, deduplicationKey);
   return lookUpDuplicate(core, queue, keys);
+}
+
+/** Returns the id of the FIFO message that the queue has stored for the deduplication key in `options`. */
+export function findOriginalId(
+  core: Core,
+  queue: QueueState,
+  options: MessageOptions,
+  ageMs = 0,
+): StoredMessage | undefined {
+  if (queue.fifo === undefined || findDuplicate(core, queue, options, ageMs) === undefined)
+    return undefined;
+  return recordedId(queue, deduplicationKey);
 }
 
 /** Appends a detached message whose body is in the entry that is being applied. */

@@ -5,6 +5,7 @@ import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { type Restriction, restrictionOf } from "../jobs/delivery-limits.ts";
+import { locateSent } from "../jobs/job-index.ts";
 import { FIFO_IN_FLIGHT_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { noisyTenants, priorityOf } from "../order/fair.ts";
 import { STATE } from "../pages/page.ts";
@@ -130,11 +131,8 @@ function explainGone(
 
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
 export function findById(core: Core, queue: QueueState, { id, own }: Sought): Found | undefined {
-  const page = own === undefined ? undefined : queue.find(own);
-  if (own !== undefined && page !== undefined) {
-    const slot = own - page.firstSequence;
-    if (page.state(slot) !== STATE.dead && page.originQueue(slot) === 0) return { page, slot };
-  }
+  const found = own === undefined ? undefined : locateSent(queue, own);
+  if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
   return findMoved(queue, inverterOf(core, id));
 }
 

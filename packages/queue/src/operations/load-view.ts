@@ -72,7 +72,8 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
 
 /**
  * Returns the cluster second in which the queue's oldest message was enqueued, or undefined if it is empty. A dead
- * letter keeps its age, so it can be older than the messages before it. Only the first pages are searched for one.
+ * letter can be older than the messages before it, and a replacement in a slot can be younger than those after it. Only
+ * the first pages are searched for these.
  */
 export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined {
   const pages = core.queues.get(queueId)?.pages;
@@ -81,9 +82,10 @@ export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined
     const page = pages?.at(position);
     if (page === undefined) break;
     for (let slot = 0; slot < page.used; slot++) {
-      if (oldest !== undefined && (page.origin === undefined || page.oldestSecond >= oldest)) break;
+      if (oldest !== undefined && page.oldestSecond >= oldest) break;
       if (page.state(slot) === STATE.dead) continue;
       oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, page.enqueuedSecond(slot));
+      if (page.origin === undefined) break;
     }
   }
   return oldest;
@@ -134,8 +136,9 @@ function waitingSinceIn(page: Page): number {
     if (state === STATE.dead || state === STATE.delayed) continue;
     const enqueued = page.enqueuedSecond(slot);
     const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
-    if (due <= enqueued) return Math.min(since, enqueued);
-    since = Math.min(since, due);
+    since = Math.min(since, Math.max(due, enqueued));
+    // A replacement in a slot has an origin, and can be younger than the messages after it.
+    if (due <= enqueued && page.originQueue(slot) === 0) return since;
   }
   return since;
 }

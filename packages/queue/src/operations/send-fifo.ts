@@ -1,11 +1,13 @@
 /** Applies sends to FIFO queues. Each message is appended to its group unless its deduplication id is already known. */
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
+import type { Original, StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { encodeOriginals } from "../dedup/originals.ts";
 import type { WindowLog } from "../dedup/window-log.ts";
-import type { Sequence } from "../ids.ts";
+import { sequence as asSequence, queueId, type Sequence } from "../ids.ts";
 import {
   DEDUPLICATION_BYTES_MAX,
   FIFO_GROUPS_MAX,
@@ -13,6 +15,7 @@ import {
   UNIFORM_LEVEL,
 } from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
+import type { Origin } from "../pages/page.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
 import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";
@@ -28,6 +31,8 @@ interface FifoKeys {
    * that a backlog cannot turn two distinct messages into duplicates.
    */
   readonly ageMs?: number;
+  /** The id of a follow-up message from an outbox. */
+  readonly origin?: Pick<Origin, "queue" | "sequence"> | undefined;
 }
 
 /** How long an expired deduplication record is kept for follow-up messages that are still in transit. */
@@ -40,7 +45,7 @@ const FOLLOW_UP_GRACE_BYTES = 16 * 1024 * 1024;
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
 const keys: FifoKeys = { group: groupKey, deduplication: deduplicationKey };
-const scratch = new ByteWriter(16);
+const scratch = new ByteWriter(24);
 
 /** Applies `sendFifo`. */
 export function applySendFifo(core: Core, call: Call): void {
@@ -67,8 +72,12 @@ export function applySendFifo(core: Core, call: Call): void {
   core.touch(queue);
   const first = queue.nextSequence;
   const sequences = new Float64Array(count);
+  const originals: Original[] = [];
   for (let i = 0; i < count; i++) {
-    sequences[i] = sendOne(core, call, { queue, expected: count - i });
+    const sequence = sendOne(core, call, { queue, expected: count - i });
+    sequences[i] = sequence;
+    const id = sequence < first ? recordedId(queue, deduplicationKey) : undefined;
+    if (id !== undefined) originals.push({ position: i, ...id });
   }
   const stored = queue.nextSequence - first;
   if (stored > 0) core.addedBodies.add(call.index, stored);
@@ -76,7 +85,12 @@ export function applySendFifo(core: Core, call: Call): void {
   core.chain.number(queue.id);
   core.chain.number(first);
   core.chain.mix(stored);
-  completeSend(call, queue, sequences, stored < count ? (first as Sequence) : undefined);
+  completeSend(
+    call,
+    queue,
+    sequences,
+    stored < count ? { newFrom: asSequence(first), originals } : undefined,
+  );
 }
 
 /** Counts the messages of the call that are not duplicates, without moving its cursor. */
@@ -140,13 +154,17 @@ export function recordDeduplication(
   sequence: number,
 ): void {
   if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
-  const { ageMs = 0 } = keys;
+  const { ageMs = 0, origin } = keys;
   const recorded = queue.fifo?.deduplications;
   // The record of a later send must stay, because that send may still be repeated.
   if (ageMs > 0 && recorded && ageOfRecord(core, recorded, keys.deduplication) < ageMs) return;
   scratch.truncate(0);
   scratch.u48(sequence);
-  if (ageMs > 0) scratch.u48(ageMs);
+  if (origin !== undefined && core.level >= UNIFORM_LEVEL) {
+    scratch.u48(ageMs);
+    scratch.u48(origin.queue);
+    scratch.u48(origin.sequence);
+  }
   recorded?.record(keys.deduplication, core.now, scratch.view());
 }
 
@@ -176,13 +194,23 @@ function findOriginal(core: Core, recorded: WindowLog, keys: FifoKeys): number |
 
 /**
  * Returns the time since the recorded message was sent, or infinity if the key has no record. A record holds a sequence
- * number, followed by the time in transit if there was any.
+ * number. For a follow-up message from an outbox, the time in transit and the two numbers of its id follow.
  */
 function ageOfRecord(core: Core, recorded: WindowLog, key: Key): number {
   const reader = recorded.find(key, 0);
   if (reader === undefined) return Number.POSITIVE_INFINITY;
   reader.u48();
   return core.now - recorded.timeOf(key) + (reader.remaining > 0 ? reader.u48() : 0);
+}
+
+/** Returns the id of the message that is recorded under a key, as `lookUpDuplicate` has left it. */
+export function recordedId(queue: QueueState, key: Key): StoredMessage | undefined {
+  const reader = queue.fifo?.deduplications.find(key, 0);
+  if (reader === undefined) return undefined;
+  const sequence = asSequence(reader.u48());
+  if (reader.remaining === 0) return { queueId: queue.id, sequence };
+  reader.u48();
+  return { queueId: queueId(reader.u48()), sequence: asSequence(reader.u48()) };
 }
 
 /** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */
@@ -198,16 +226,25 @@ export function completeSend(
   call: Call,
   queue: QueueState,
   sequences: Float64Array,
-  newFrom: Sequence | undefined,
+  duplicates: { readonly newFrom: Sequence; readonly originals: readonly Original[] } | undefined,
 ): void {
+  const newFrom = duplicates?.newFrom;
+  // The caller derives every other id from the sequence number.
+  const foreign = duplicates?.originals.filter(
+    (each) => each.queueId !== queue.id || each.sequence !== sequences[each.position],
+  );
+  const originals = foreign?.length === 0 ? undefined : foreign;
   const count = sequences.length;
   const first = sequences[0] ?? 0;
   const isRun =
-    first !== MOVED_SEQUENCE && sequences.every((sequence, i) => sequence === first + i);
+    originals === undefined &&
+    first !== MOVED_SEQUENCE &&
+    sequences.every((sequence, i) => sequence === first + i);
   const record = call.beginRecord();
   record?.u48(first);
   record?.u16(count);
   if (!isRun) for (const sequence of sequences) record?.u48(sequence);
+  if (record !== undefined && originals !== undefined) encodeOriginals(record, originals);
   if (!call.needsOutcome) return;
   call.outcome = {
     kind: "sent",
@@ -216,6 +253,7 @@ export function completeSend(
     count,
     ...(isRun ? {} : { sequences }),
     ...(newFrom === undefined ? {} : { newFrom }),
+    ...(originals && { originals }),
     replayed: false,
   };
 }

@@ -90,8 +90,11 @@ function checkRound(fifo: FifoState): string | undefined {
 function checkWindowLogs(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
   const checkSent = (reader: ByteReader): string | undefined => {
     const sequence = reader.u48();
-    // The record of a follow-up message also has its time in transit.
-    if (core.level >= UNIFORM_LEVEL && reader.remaining > 0) reader.u48();
+    // The record of a follow-up message also has its time in transit and its id.
+    if (core.level >= UNIFORM_LEVEL && reader.remaining > 0) {
+      reader.u48();
+      if (reader.u48() === 0 || reader.u48() === 0) reader.fail();
+    }
     const known = reader.ok && reader.remaining === 0 && sequence > 0;
     return known && sequence < queue.nextSequence
       ? undefined

@@ -6,7 +6,7 @@
 import type { Core } from "../core.ts";
 import { sequence } from "../ids.ts";
 import { countEvent } from "../jobs/job-events.ts";
-import { locate } from "../jobs/job-index.ts";
+import { locateSent } from "../jobs/job-index.ts";
 import { exceedsHardLimits, exceedsLength, storeMessage } from "../jobs/store-message.ts";
 import { type Call, finishJob, queueOf } from "../operations/call.ts";
 import { STATE } from "../pages/page.ts";
@@ -62,7 +62,7 @@ function decide(
 
 /** Whether the message with this sequence number is waiting or in flight. */
 export function holdsMessage(queue: QueueState, number: number): boolean {
-  const found = locate(queue, number);
+  const found = locateSent(queue, number);
   const state = found?.page.state(found.slot) ?? STATE.dead;
   return state !== STATE.dead && state !== STATE.outbox;
 }

@@ -4,6 +4,7 @@
  * of an older shipment are no longer needed.
  */
 
+import type { Original, StoredMessage } from "../commands/outcome.ts";
 import {
   DELIVERY,
   type Envelope,
@@ -13,7 +14,7 @@ import {
 } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
 import { carriedJob } from "../jobs/job.ts";
-import { exceedsHardLimits, findDuplicate, storeMessage } from "../jobs/store-message.ts";
+import { exceedsHardLimits, findOriginalId, storeMessage } from "../jobs/store-message.ts";
 import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
@@ -35,7 +36,23 @@ export function applyDeliver(core: Core, call: Call): void {
     for (const result of results) core.chain.mix(result);
   }
   if (number !== last.number) reject(core, call, "not-as-expected");
-  else if (call.needsOutcome) call.outcome = { kind: "delivered", results: last.results.slice() };
+  else if (call.needsOutcome) {
+    const originals = originalsOf(core, messages);
+    const results = last.results.slice();
+    call.outcome = { kind: "delivered", results, ...(originals.length > 0 && { originals }) };
+  }
+}
+
+/** Finds the follow-up messages of an applied shipment whose deduplication keys belong to other messages. */
+function originalsOf(core: Core, messages: readonly (LocatedMessage | undefined)[]): Original[] {
+  return messages.flatMap((message, position) => {
+    if (message === undefined) return [];
+    const { target, originQueue, originSequence } = message.envelope;
+    const queue = core.queues.get(target);
+    const id = queue && originalOf(core, queue, message.envelope);
+    const isItself = id?.queueId === originQueue && id.sequence === originSequence;
+    return id === undefined || isItself ? [] : { position, ...id };
+  });
 }
 
 /** Stores one message of the log entry `entry`, and returns its `DELIVERY` result. */
@@ -50,7 +67,7 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     followUp === undefined
       ? turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)
       : turnsMessageAway(core, queue, followUp.options);
-  if (hasMoved) return isDuplicate(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
+  if (hasMoved) return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
@@ -85,7 +102,11 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
 }
 
 /** A sealed partition recognises a duplicate follow-up message even after its group has left, as it does for a send. */
-function isDuplicate(core: Core, queue: QueueState, { job, ageMs }: Envelope): boolean {
-  if (core.level < UNIFORM_LEVEL || job?.followUp === undefined) return false;
-  return findDuplicate(core, queue, job.followUp.options, ageMs) !== undefined;
+function originalOf(
+  core: Core,
+  queue: QueueState,
+  { job, ageMs }: Envelope,
+): StoredMessage | undefined {
+  if (core.level < UNIFORM_LEVEL || job?.followUp === undefined) return undefined;
+  return findOriginalId(core, queue, job.followUp.options, ageMs);
 }

@@ -7,7 +7,10 @@ import type { TestLease } from "../commands.ts";
 import type { JobCommand, TestJob } from "../job-driver.ts";
 
 interface Message {
+  /** The position in the queue. */
   readonly sequence: number;
+  /** The sequence number that the send returned. */
+  id: number;
   job: TestJob;
   /** "blocked" waits for the in-flight message of its slot. */
   state: "ready" | "delayed" | "leased" | "blocked";
@@ -24,6 +27,7 @@ export class JobModel {
   deadLetters = 0;
   messages: Message[] = [];
   readonly #jobs: JobAttributes;
+  readonly #level: number;
   readonly #maximumReceives: number;
   readonly #results = new Map<number, { status: string; until: number }>();
   /** In ms of refill time, by group. The queue's own bucket has the name "". */
@@ -32,7 +36,8 @@ export class JobModel {
   #nextSequence = 1;
   #nextToken = 1;
 
-  constructor(jobs: JobAttributes, maximumReceives: number) {
+  constructor(jobs: JobAttributes, maximumReceives: number, level: number) {
+    this.#level = level;
     this.#jobs = jobs;
     this.#maximumReceives = maximumReceives;
   }
@@ -45,7 +50,7 @@ export class JobModel {
   }
 
   status(sequence: number): string {
-    const state = this.messages.find((m) => m.sequence === sequence)?.state;
+    const state = this.messages.find((m) => m.id === sequence)?.state;
     if (state !== undefined) return state === "leased" ? "running" : "waiting";
     const result = this.#results.get(sequence);
     return result !== undefined && result.until > this.now ? result.status : "unknown";
@@ -89,7 +94,7 @@ export class JobModel {
     const message = this.#leased(command.lease);
     if (typeof message === "string") return message;
     if (command.op === "complete") {
-      if (this.#isFull(command.messages ?? [], 1)) return "queue-full";
+      if (this.#level < 6 && this.#isFull(command.messages ?? [], 1)) return "queue-full";
       this.#end(message, "done");
       for (const job of command.messages ?? []) this.#store(job);
       return "completed";
@@ -187,17 +192,15 @@ export class JobModel {
       dueAt === this.now &&
       old.job.group === job.group
     ) {
-      old.job = {
-        ...job,
-        keepResultMs: Math.max(job.keepResultMs ?? 0, old.job.keepResultMs ?? 0),
-      };
+      this.#replace(old, job);
       this.#start(old, dueAt);
-      return old.sequence;
+      return old.id;
     }
     if (old !== undefined) this.#end(old, "cancelled");
     const isBlocked = job.slot !== undefined && this.messages.some((m) => m.job.slot === job.slot);
     const times = { until: dueAt, expiresAt: Infinity, firstSentAt };
     const message: Message = {
+      id: this.#nextSequence,
       sequence: this.#nextSequence++,
       job,
       state: "blocked",
@@ -224,6 +227,17 @@ export class JobModel {
     else if (message.receives === 0) this.#start(message, this.now + delayMs);
     else this.#put(message, delayMs > 0 ? "delayed" : "ready", this.now + delayMs);
     return action === "cancel" ? "cancelled" : "rescheduled";
+  }
+
+  #replace(old: Message, job: TestJob): void {
+    const keptMs = old.job.keepResultMs ?? 0;
+    if (this.#level < 6) {
+      old.job = { ...job, keepResultMs: Math.max(job.keepResultMs ?? 0, keptMs) };
+      return;
+    }
+    this.#results.set(old.id, { status: "cancelled", until: this.now + keptMs });
+    old.id = this.#nextSequence++;
+    old.job = job;
   }
 
   #start(message: Message, dueAt: number): void {
@@ -259,7 +273,7 @@ export class JobModel {
   #end(message: Message, status: string): void {
     this.messages = this.messages.filter((m) => m !== message);
     if (status === "dead") this.deadLetters += 1;
-    this.#results.set(message.sequence, {
+    this.#results.set(message.id, {
       status,
       until: this.now + (message.job.keepResultMs ?? 0),
     });

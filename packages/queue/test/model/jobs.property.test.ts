@@ -135,7 +135,13 @@ function compareWithModel(seed: number, deviation: Deviation = {}): void {
   const jobs = draw.attributes();
   const attributes = { ...deadLettersTo(2, 3), jobs: { ...jobs, ...deviation.attributes } };
   const driver = new JobDriver(attributes, {});
-  const model = new JobModel(new JobDriver({ jobs }).machine.attributes(queueId(1))?.jobs ?? {}, 3);
+  const level = 5 + (seed % 2);
+  driver.run([{ op: "raise", level }]);
+  const model = new JobModel(
+    new JobDriver({ jobs }).machine.attributes(queueId(1))?.jobs ?? {},
+    3,
+    level,
+  );
   for (let step = 0; step < STEPS; step++) {
     driver.timeMs += draw.one(0, 0, 10, 50);
     model.advanceTo(driver.timeMs);
@@ -242,6 +248,7 @@ function compareWithRestored(seed: number): void {
   const [original, copy] = [new JobDriver(...queues), new JobDriver(...queues)];
   const store: UnitStore = new Map();
   for (let step = 0; step < 2 * STEPS; step++) {
+    if (step === STEPS) for (const each of [original, copy]) each.run([{ op: "raise", level: 6 }]);
     const queue = draw.one(STANDARD, STANDARD, FIFO, FIFO, REMOTE);
     original.timeMs += draw.one(0, 0, 10, 40);
     copy.timeMs = original.timeMs;

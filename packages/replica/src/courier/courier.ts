@@ -29,6 +29,7 @@ import type { PendingCommand } from "../leader/proposals.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Destinations } from "./destinations.ts";
+import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import { FullLanes } from "./full-lanes.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
 
@@ -52,6 +53,7 @@ export interface CourierNode {
 export interface CourierDeps {
   readonly group: GroupId;
   readonly node: CourierNode;
+  readonly duplicates: DroppedDuplicates;
   machine(): Pick<QueueMachine, "transfers" | "level">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns a function that tells which bodies are lost now. */
@@ -265,6 +267,8 @@ export class Courier {
   /** Only the target's results end a shipment. After any other reply, an earlier copy may still have been applied. */
   #onReply(group: GroupId, number: number, reply: EngineReply): void {
     const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
+    if (outcome?.kind === "delivered" && outcome.originals !== undefined)
+      this.#deps.duplicates.record(this.#deps.machine().transfers.shipment(group), outcome);
     if (outcome?.kind === "delivered") this.#settle(group, number, outcome.results);
     else this.#retryLater(group);
   }

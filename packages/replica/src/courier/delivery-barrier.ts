@@ -10,6 +10,7 @@
 import type { LaneScope, LaneTail, QueueMachine } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { DroppedDuplicates } from "./dropped-duplicates.ts";
 
 /** Longer than an election in the target's group, so that a failover there does not change the order of messages. */
 export const STALLED_AFTER_MS = 2_000;
@@ -54,6 +55,7 @@ interface Wait {
 
 /** The waiting replies of one period of leadership. The router's limit on calls in flight bounds their number. */
 export class DeliveryBarrier {
+  readonly duplicates: DroppedDuplicates = new DroppedDuplicates();
   readonly #deps: DeliveryBarrierDeps;
   /** The outbox number of each lane's first message, and when this leader first saw it there. */
   readonly #heads = new Map<
@@ -77,10 +79,10 @@ export class DeliveryBarrier {
 
   /** Sends a reply once the selected messages of a queue have been delivered. */
   reply(ticket: Ticket, reply: EngineReply, queue: number, scope: LaneScope): void {
-    if (this.isClear(queue)) ticket.reply(reply);
+    if (this.isClear(queue)) ticket.reply(this.duplicates.correct(reply));
     else
       this.wait({ queue, scope }, (end) =>
-        ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : reply),
+        ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : this.duplicates.correct(reply)),
       );
   }
 

@@ -140,6 +140,7 @@ export class Leadership {
     this.#reconciler = new Reconciler(metadataDeps);
     this.#drains = new DrainMonitor(metadataDeps);
     this.#courier = new Courier({
+      duplicates: this.#barrier.duplicates,
       machine,
       propose,
       node,

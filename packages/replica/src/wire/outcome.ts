@@ -13,7 +13,15 @@ import type {
   SentOutcome,
   StoredMessage,
 } from "@kqueuey/queue";
-import { JOB_RESULTS, queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
+import {
+  decodeOriginals,
+  encodeOriginals,
+  JOB_RESULTS,
+  queueId,
+  sequence,
+  sessionId,
+  TASK_ID_BYTES,
+} from "@kqueuey/queue";
 
 type Plain = Exclude<Outcome, GrantedOutcome>;
 
@@ -28,6 +36,8 @@ const MOVE = 8;
 const HELD = 16;
 /** Only the commands of feature level 5 have this outcome. */
 const JOB = 17;
+/** Only a group at feature level 6 reports the originals of duplicates, with this outcome or with `HAS_ORIGINALS`. */
+const DELIVERED_DUPLICATES = 18;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -35,6 +45,8 @@ const HAS_SEQUENCES = 2;
  * earlier versions, which ignore this flag, do not use that number.
  */
 const HAS_NEW_FROM = 4;
+/** A flag of a `sent` outcome: the originals of duplicates follow, before the sequence numbers. */
+const HAS_ORIGINALS = 8;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
   "session-expired",
@@ -96,8 +108,9 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(outcome.replayed ? 1 : 0);
       return;
     case "delivered":
-      writer.u8(DELIVERED);
+      writer.u8(outcome.originals === undefined ? DELIVERED : DELIVERED_DUPLICATES);
       writer.blob(outcome.results);
+      if (outcome.originals !== undefined) encodeOriginals(writer, outcome.originals);
       return;
     case "job":
       writer.u8(JOB);
@@ -113,7 +126,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
 }
 
 function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
-  const { firstSequence, count, sequences, newFrom } = outcome;
+  const { firstSequence, count, sequences, newFrom, originals } = outcome;
   const hasSequences = sequences !== undefined || newFrom !== undefined;
   writer.u48(outcome.queueId);
   writer.u48(newFrom ?? firstSequence);
@@ -121,8 +134,10 @@ function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
   writer.u8(
     (outcome.replayed ? 1 : 0) |
       (hasSequences ? HAS_SEQUENCES : 0) |
-      (newFrom === undefined ? 0 : HAS_NEW_FROM),
+      (newFrom === undefined ? 0 : HAS_NEW_FROM) |
+      (originals === undefined ? 0 : HAS_ORIGINALS),
   );
+  if (originals !== undefined) encodeOriginals(writer, originals);
   if (!hasSequences) return;
   for (let at = 0; at < count; at++) writer.u48(sequences?.[at] ?? firstSequence + at);
 }
@@ -165,6 +180,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     }
     case DELIVERED:
       return { kind: "delivered", results: reader.blob() };
+    case DELIVERED_DUPLICATES:
+      return { kind: "delivered", results: reader.blob(), originals: decodeOriginals(reader) };
     case JOB:
       return decodeJob(reader);
     case MOVE: {
@@ -193,6 +210,7 @@ function decodeSent(reader: ByteReader): SentOutcome | undefined {
   const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];
   if (!reader.ok || id === 0 || first === 0) return undefined;
   const flags = reader.u8();
+  const originals = (flags & HAS_ORIGINALS) === 0 ? undefined : decodeOriginals(reader);
   const sequences = (flags & HAS_SEQUENCES) === 0 ? undefined : readSequences(reader, count);
   if (!reader.ok) return undefined;
   const replayed = (flags & 1) === 1;
@@ -202,6 +220,7 @@ function decodeSent(reader: ByteReader): SentOutcome | undefined {
     firstSequence: sequence(first),
     count,
     replayed,
+    ...(originals && { originals }),
   } as const;
   if (sequences === undefined) return sent;
   if ((flags & HAS_NEW_FROM) === 0) return { sequences, ...sent };

@@ -22,8 +22,7 @@ export type MessageState = "ready" | "delayed" | "leased" | "outbox" | "gone";
 
 /**
  * The reason why a message left its queue. "retired" means that it was lost with a partition that had not drained. A
- * newer message of its slot has "replaced" it, has "overwritten" it and taken its id and position, or has "displaced"
- * it and taken only its position. A later message in that position can have the displaced id again.
+ * newer message of its slot has "replaced" it or, below feature level 6, has "overwritten" it and taken its id.
  */
 export type Fate =
   | "tombstoned"
@@ -35,7 +34,6 @@ export type Fate =
   | "retired"
   | "cancelled"
   | "replaced"
-  | "displaced"
   | "overwritten";
 
 /** The reason why a lease ended. */

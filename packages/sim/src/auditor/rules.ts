@@ -156,7 +156,7 @@ export class Rules {
       leftAt: 0,
       departures: [],
       isFromOtherGroup: false,
-      isMoved: id !== messageIdOf(queue.id, sequence),
+      isMoved: [sequence, queue.nextSequence].every((own) => id !== messageIdOf(queue.id, own)),
       job,
       expiresAt: 0,
       delays: [],

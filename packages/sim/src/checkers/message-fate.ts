@@ -79,9 +79,7 @@ export class MessageFate implements Checker {
     for (const stored of records.values()) {
       // One group's model cannot account for a message that crosses groups. `cross-group-messages` follows it.
       if (stored.some((each) => each.isFromOtherGroup || each.departures.length > 0)) continue;
-      const here = stored.filter(({ fate }, at) =>
-        fate === "displaced" ? at === stored.length - 1 : !CONTINUING_FATES.has(fate),
-      );
+      const here = stored.filter(({ fate }) => !CONTINUING_FATES.has(fate));
       if (here.length === 1) continue;
       const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.state}`);
       this.#violations.report(`${stored[0]?.body}: ${where.join(", ")}`);

@@ -19,6 +19,7 @@ import {
   type MessageView,
   type QueueId,
   type RequestId,
+  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../engine-call.ts";
@@ -132,7 +133,11 @@ export class MessageChanges {
     for (let lookups = 1; found !== undefined; lookups++) {
       const refusal = await this.#check(call, found);
       if (refusal !== undefined) return refusal;
-      const result = await this.#propose(call, found.where, found.message.sequence);
+      const { sequence, job, originQueue, originSequence } = found.message;
+      const mayBeReplaced =
+        (job?.slot ?? "") !== "" && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
+      const origin = mayBeReplaced ? { queue: originQueue, sequence: originSequence } : undefined;
+      const result = await this.#propose(call, found.where, sequence, origin);
       if (result !== "gone") return outcomeOf(call, result);
       if (lookups === LOOKUPS_MAX) return "moving";
       found = await this.#find(call, id);
@@ -197,7 +202,12 @@ export class MessageChanges {
     return (await Promise.all(results)).find((result) => result !== undefined);
   }
 
-  async #propose(call: ChangeCall, holder: Holder, message: number | string): Promise<JobResult> {
+  async #propose(
+    call: ChangeCall,
+    holder: Holder,
+    message: number | string,
+    origin?: { readonly queue: number; readonly sequence: number },
+  ): Promise<JobResult> {
     const { context, queue, change, sent } = call;
     const { group, queueId } = holder;
     const { action, delayMs } = change;
@@ -207,6 +217,7 @@ export class MessageChanges {
       queueId,
       action,
       message,
+      origin,
       delayMs,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
@@ -232,7 +243,7 @@ export class MessageChanges {
 
 /** A message that a lookup has found. */
 interface Located extends Pick<FoundMessage, "where"> {
-  readonly message: Pick<MessageView, "sequence" | "state" | "sourceQueue">;
+  readonly message: Omit<MessageView, "entry" | "offset">;
   /** Set if the message is in the dead-letter queue of the queue that the call names. */
   readonly deadLetterQueue: QueueId | undefined;
 }

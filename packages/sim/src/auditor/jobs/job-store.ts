@@ -23,7 +23,7 @@ export class JobStore {
     this.#fifoRules = new FifoRules(rules);
   }
 
-  /** Returns the id of the new message, or that of the message that it duplicates or has replaced in place. */
+  /** Returns the id of the new message, or that of the message that it duplicates. */
   store(queue: Queue, send: NewMessage, at: Moment): MessageId {
     const { fifo, nextSequence } = queue;
     if (fifo === undefined) return this.#storeInStandard(queue, send, at);
@@ -81,14 +81,36 @@ export class JobStore {
   /** The old record ends, so that its grants keep their body, and a new record takes its sequence number. */
   #replaceInPlace(waiting: Message, send: NewMessage, job: Job, at: Moment): MessageId {
     const { queue, sequence } = waiting;
-    const { id = messageIdOf(queue.id, sequence), body, bytes, offset } = send;
-    const keepResultMs = Math.max(job.keepResultMs, waiting.job?.keepResultMs ?? 0);
-    leave(waiting, id === waiting.id ? "overwritten" : "displaced", at);
-    const changes = { id, body, bytes, offset, entry: at.index, job: { ...job, keepResultMs } };
+    const { body, bytes, offset } = send;
+    const identity = this.#rules.isUniform
+      ? this.#endReplaced(waiting, send, at)
+      : overwrite(waiting, job, at);
+    const changes = { body, bytes, offset, entry: at.index, job, ...identity };
     const message = this.#rules.append(queue, { ...waiting, ...changes }, at, sequence);
+    if (this.#rules.isUniform) queue.nextSequence += 1;
     this.#rules.jobs.putFirstDue(message, job.dueAt, at);
     return message.id;
   }
+
+  /** Ends the replaced message, and returns the id and the age of the new one. */
+  #endReplaced(
+    waiting: Message,
+    send: NewMessage,
+    at: Moment,
+  ): Pick<Message, "id" | "enqueuedSecond"> {
+    const { queue } = waiting;
+    const id = send.id ?? messageIdOf(queue.id, queue.nextSequence);
+    this.#rules.remove(waiting, "replaced", at);
+    return { id, enqueuedSecond: Math.floor(at.now / 1_000) };
+  }
+}
+
+/** Below feature level 6, the new message continues the old one, and keeps the result for both senders. */
+function overwrite(waiting: Message, job: Job, at: Moment): { readonly job: Job } {
+  leave(waiting, "overwritten", at);
+  return {
+    job: { ...job, keepResultMs: Math.max(job.keepResultMs, waiting.job?.keepResultMs ?? 0) },
+  };
 }
 
 function needsMoreThan(room: number, queue: Queue, sends: readonly SendOptions[]): boolean {
@@ -113,6 +135,5 @@ function waitingInSlot(queue: Queue, slot: string): Message | undefined {
 function keepsPlace(waiting: Message, send: NewMessage, { isUniform }: Rules): boolean {
   const hasOwnId = waiting.id === messageIdOf(waiting.queue.id, waiting.sequence);
   const keepsId = hasOwnId && send.id === undefined;
-  const mayChangeId = isUniform && waiting.job?.keepResultMs === 0;
-  return isFresh(waiting) && (keepsId || mayChangeId) && waiting.group === send.group;
+  return isFresh(waiting) && (keepsId || isUniform) && waiting.group === send.group;
 }

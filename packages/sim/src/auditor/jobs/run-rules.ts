@@ -1,5 +1,6 @@
 /** The reference implementation of `storeRuns`. Unlike the state machine, the model never forgets a decision. */
 import type { MessageId } from "../../history/event.ts";
+import { messageIdOf } from "../../workload/response.ts";
 import type { Moment, Queue } from "../model.ts";
 import { type AuditedOutcome, done } from "../outcome.ts";
 import type { RunOffer } from "./job-commands.ts";
@@ -22,7 +23,12 @@ export function storeRuns(
 
 function decide(queue: Queue, offer: RunOffer, at: Moment, store: JobStore): MessageId {
   const { action, message } = offer;
-  const previous = queue.live.get(offer.previous);
+  // A replacement in a slot has the position of an earlier message.
+  const previous = [...queue.live.values()].find(
+    ({ id, sequence, job }) =>
+      id === messageIdOf(queue.id, offer.previous) &&
+      (sequence === offer.previous || (job?.slot ?? "") !== ""),
+  );
   if (action === "skip" || (previous !== undefined && previous.state !== "outbox"))
     return "skipped";
   if (message === undefined || queue.turnsAway(message, at)) return "moved";

@@ -8,7 +8,6 @@ import type { Run } from "../../auditor/jobs/schedule-rules.ts";
 import type { Grant, Message, Queue } from "../../auditor/model.ts";
 import type { GrantedMessage, MessageId } from "../../history/event.ts";
 import type { Call, History } from "../../history/history.ts";
-import { messageIdOf } from "../../workload/response.ts";
 import type { CalmPeriods, Period } from "../calm-periods.ts";
 import type { GroupAudit } from "../observed-groups.ts";
 import { bodyIn, idOf, type Snapshot } from "./job-state.ts";
@@ -103,7 +102,8 @@ function arrivalsOf(
       const key = `${view.sequence} ${view.entry} ${view.offset}`;
       if (arrivals.has(key)) continue;
       const id = idOf(view);
-      const isMoved = id !== messageIdOf(model.id, view.sequence);
+      // A replacement in a slot has a position before the sequence number of its id.
+      const isMoved = view.originQueue !== model.id || view.originSequence < view.sequence;
       arrivals.set(key, { index, view, id, isMoved, body: bodyIn(auditor, view) });
     }
   }
