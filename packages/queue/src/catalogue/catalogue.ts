@@ -146,6 +146,12 @@ export class Catalogue {
     return this.#byId.get(id);
   }
 
+  /** Whether a queue is deleted or being deleted. Ids are assigned in order and never reused. */
+  isDeleted(id: QueueId): boolean {
+    const record = this.#byId.get(id);
+    return record === undefined ? id < this.nextQueueId : record.state === "deleting";
+  }
+
   /** Finds a partition and the record of its queue. */
   partition(id: QueueId): { record: CatalogueRecord; partition: Partition } | undefined {
     const record = this.#byId.get(this.remotes.parents.get(id) ?? 0);

@@ -21,6 +21,8 @@ export class RemoteIndex {
   readonly unconfirmed: Map<GroupId, Set<QueueId>> = new Map();
   /** The wall-clock time at which each paused queue was paused. */
   readonly paused: Map<QueueId, number> = new Map();
+  /** For each dead-letter queue, the queues whose policy names it. The order differs between replicas. */
+  readonly deadLetterSources: Map<QueueId, Set<QueueId>> = new Map();
   /** The queue of each partition. */
   readonly parents: Map<QueueId, QueueId> = new Map();
   /** The partitions whose groups have not confirmed their creation. */
@@ -33,6 +35,9 @@ export class RemoteIndex {
     const { queueId, group, remote, partitions } = record;
     const pausedAtMs = remote?.definition.pausedAtMs;
     if (pausedAtMs !== undefined) this.paused.set(queueId, pausedAtMs);
+    const target = remote?.definition.attributes.deadLetter?.queueId;
+    if (target !== undefined && record.state !== "deleting")
+      addMember(this.deadLetterSources, target, queueId);
     const version = remote?.version ?? 0;
     if (partitions === undefined)
       this.#addQueue(group, queueId, (remote?.confirmed ?? 0) < version);
@@ -54,9 +59,10 @@ export class RemoteIndex {
   /** Removes a record from all indexes. */
   remove(record: Indexed): void {
     this.paused.delete(record.queueId);
+    const target = record.remote?.definition.attributes.deadLetter?.queueId;
+    if (target !== undefined) removeMember(this.deadLetterSources, target, record.queueId);
     for (const { group, queueId } of record.partitions ?? [record]) {
-      const queues = this.unconfirmed.get(group);
-      if (queues?.delete(queueId) === true && queues.size === 0) this.unconfirmed.delete(group);
+      removeMember(this.unconfirmed, group, queueId);
       const left = (this.counts.get(group) ?? 0) - 1;
       if (left > 0) this.counts.set(group, left);
       else this.counts.delete(group);
@@ -66,7 +72,15 @@ export class RemoteIndex {
 
   #addQueue(group: GroupId, queueId: QueueId, isUnconfirmed: boolean): void {
     if (group !== 0) this.counts.set(group, (this.counts.get(group) ?? 0) + 1);
-    if (!isUnconfirmed) return;
-    this.unconfirmed.set(group, (this.unconfirmed.get(group) ?? new Set<QueueId>()).add(queueId));
+    if (isUnconfirmed) addMember(this.unconfirmed, group, queueId);
   }
+}
+
+function addMember<Key>(sets: Map<Key, Set<QueueId>>, key: Key, queueId: QueueId): void {
+  sets.set(key, (sets.get(key) ?? new Set<QueueId>()).add(queueId));
+}
+
+function removeMember<Key>(sets: Map<Key, Set<QueueId>>, key: Key, queueId: QueueId): void {
+  const queues = sets.get(key);
+  if (queues?.delete(queueId) === true && queues.size === 0) sets.delete(key);
 }

@@ -30,6 +30,16 @@ export class RemoteQueuesView {
     return this.#catalogue.remotes.paused;
   }
 
+  /** For each dead-letter queue, the remote queues whose policy names it. */
+  get deadLetterSources(): ReadonlyMap<QueueId, ReadonlySet<QueueId>> {
+    return this.#catalogue.remotes.deadLetterSources;
+  }
+
+  /** Whether a queue of any group is deleted or being deleted. */
+  isDeleted(queueId: QueueId): boolean {
+    return this.#catalogue.isDeleted(queueId);
+  }
+
   /** Returns undefined for a queue that is in group 0, is not created yet, or is completely deleted. */
   get(queueId: QueueId): RemoteQueue | undefined {
     return this.#catalogue.byId(queueId)?.remote;

@@ -5,11 +5,11 @@
  */
 import type { CatalogueRecord } from "../catalogue/catalogue.ts";
 import type { RemoteQueue } from "../catalogue/remote-queue.ts";
-import { changeAttributes } from "../commands/attributes.ts";
+import { changeAttributes, type QueueAttributes } from "../commands/attributes.ts";
 import { PAUSE_FLAG } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { GROUPS_LEVEL } from "../limits.ts";
+import { GROUPS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { confirmPartition, divideByGroupIfNeeded } from "../partitions/generations.ts";
 import { type Call, finish, reject } from "./call.ts";
 import { hashQueueCommand, readCreation, readUpdate } from "./queues.ts";
@@ -88,7 +88,10 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
     return;
   }
   const { extra, tags } = changes;
-  const attributes = changeAttributes(before.attributes, changes.attributes);
+  const attributes = withoutDeletedTarget(
+    core,
+    changeAttributes(before.attributes, changes.attributes),
+  );
   const time =
     isPaused === undefined
       ? { modifiedAtMs: core.wall }
@@ -98,6 +101,13 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
   const reason = changes.attributes.jobs && divideByGroupIfNeeded(core, record, next);
   if (reason === undefined) store(core, call, record, next);
   else reject(core, call, reason);
+}
+
+/** Removes a dead-letter policy whose queue has been deleted. */
+function withoutDeletedTarget(core: Core, attributes: QueueAttributes): QueueAttributes {
+  const target = attributes.deadLetter?.queueId;
+  if (core.level < UNIFORM_LEVEL || target === undefined) return attributes;
+  return core.catalogue.isDeleted(target) ? { ...attributes, deadLetter: undefined } : attributes;
 }
 
 function purge(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {

@@ -2,18 +2,22 @@
 import { type GroupId, groupId, monotonic, must, nodeId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
+  encodeMarkDeleting,
   encodePurgeQueue,
   encodeRaiseLevel,
   encodeReserveQueue,
+  encodeSetQueue,
   NO_REQUEST_ID,
   type QueueId,
   queueId,
+  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { Reconciler, SYNC_RETRY_MS, SYNCS_PER_GROUP_MAX } from "./reconciler.ts";
+import { REMOVALS_MAX } from "./policy-remover.ts";
+import { Reconciler, SOURCES_WAIT_MS, SYNC_RETRY_MS, SYNCS_PER_GROUP_MAX } from "./reconciler.ts";
 
 const DONE: EngineReply = {
   kind: "outcome",
@@ -30,12 +34,18 @@ interface InFlight {
 class Bench {
   readonly logs = [0, 1, 2].map((id) => new ManualLog(groupId(id)));
   readonly inFlight: InFlight[] = [];
+  /** While it is set, proposals wait here instead of being applied. */
+  proposed: (() => void)[] | undefined;
   reconciler = this.elect();
   #nowMs = 0;
   #queues = 0;
 
-  constructor() {
-    this.log(0).write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 3 }));
+  constructor(level = 3) {
+    this.raiseLevel(level);
+  }
+
+  raiseLevel(level: number): void {
+    this.log(0).write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level }));
   }
 
   log(group: number): ManualLog {
@@ -46,7 +56,11 @@ class Bench {
     return new Reconciler({
       machine: () => this.log(0).machine,
       propose: (command, _, pending) => {
-        for (const outcome of this.log(0).write(command)) pending?.settled(outcome);
+        const apply = (): void => {
+          for (const outcome of this.log(0).write(command)) pending?.settled(outcome);
+        };
+        if (this.proposed === undefined) apply();
+        else this.proposed.push(apply);
       },
       call: (group, request, done) => {
         const deliver = (): void => {
@@ -68,6 +82,28 @@ class Bench {
     const reserve = { requestId: NO_REQUEST_ID, name, group: groupId(group), ...settings };
     this.log(0).write(encoded(encodeReserveQueue, reserve), creationOf(id, name));
     return id;
+  }
+
+  /** Gives `source` a dead-letter queue in group 2. */
+  setPolicy(source: QueueId, target: QueueId): void {
+    const deadLetter = { queueId: target, group: groupId(2), maximumReceives: 1 };
+    const changes = { attributes: { deadLetter }, extra: new Map(), tags: new Map() };
+    this.log(0).write(
+      encoded(encodeSetQueue, { requestId: NO_REQUEST_ID, queueId: source, ...changes }),
+    );
+  }
+
+  /** Creates and deletes a dead-letter queue for `sources`, which are in group 1. */
+  deleteTargetOf(...sources: QueueId[]): QueueId {
+    const target = this.create(2);
+    for (const source of sources) this.setPolicy(source, target);
+    this.settle();
+    this.log(0).write(encoded(encodeMarkDeleting, { requestId: NO_REQUEST_ID, queueId: target }));
+    return target;
+  }
+
+  targetOf(source: QueueId): QueueId | undefined {
+    return must(this.log(1).machine.attributes(source), "the source").deadLetter?.queueId;
   }
 
   purge(id: QueueId): void {
@@ -134,6 +170,51 @@ test("a deposed leader's purge that arrives after the reply spares the later sen
   must(late, "the first leader's command").deliver();
   expect(bench.log(1).machine.available(id)).toBe(1);
   expect(bench.log(0).machine.appliedIndex).toBe(appliedIndex);
+});
+
+test.each(["responds", "is unavailable"])(
+  "the deletion of a dead-letter queue waits for a source whose group %s",
+  (state) => {
+    const bench = new Bench(UNIFORM_LEVEL);
+    const source = bench.create(1);
+    const deleted = bench.reply(bench.deleteTargetOf(source));
+    const [deletion, removal] = bench.run();
+    deletion?.deliver();
+    bench.run(SOURCES_WAIT_MS / 2);
+    expect(deleted).toEqual([]);
+    if (state === "responds") removal?.deliver();
+    bench.run(state === "responds" ? 0 : SOURCES_WAIT_MS / 2);
+    expect(deleted).toEqual([DONE]);
+    removal?.deliver();
+    expect(bench.targetOf(source)).toBeUndefined();
+  },
+);
+
+test("a policy whose queue was deleted at an earlier level is removed after the upgrade", () => {
+  const bench = new Bench();
+  const source = bench.create(1);
+  const target = bench.deleteTargetOf(source);
+  bench.setPolicy(source, target);
+  bench.settle();
+  expect(bench.targetOf(source)).toBe(target);
+  bench.raiseLevel(UNIFORM_LEVEL);
+  bench.settle();
+  expect(bench.targetOf(source)).toBeUndefined();
+});
+
+test("policies are removed in batches, and a policy that was replaced meanwhile stays", () => {
+  const bench = new Bench(UNIFORM_LEVEL);
+  const [replaced, successor] = [bench.create(1), bench.create(2)];
+  const others = Array.from({ length: REMOVALS_MAX }, () => bench.create(1));
+  bench.deleteTargetOf(replaced, ...others);
+  bench.proposed = [];
+  bench.run();
+  expect(bench.proposed).toHaveLength(REMOVALS_MAX);
+  bench.setPolicy(replaced, successor);
+  for (const apply of bench.proposed) apply();
+  bench.proposed = undefined;
+  bench.settle();
+  expect([replaced, ...others].flatMap((id) => bench.targetOf(id) ?? [])).toEqual([successor]);
 });
 
 test("a data group that does not respond delays only its own queues", () => {

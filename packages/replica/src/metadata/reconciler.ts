@@ -12,6 +12,7 @@ import { encodeConfirmSync, encodeSyncQueue } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
+import { PolicyRemover } from "./policy-remover.ts";
 
 /**
  * The maximum number of queues of one data group that are being copied at a time. Each takes two commits, so this
@@ -20,7 +21,9 @@ import type { PendingCommand } from "../leader/proposals.ts";
 export const SYNCS_PER_GROUP_MAX = 128;
 /** The pause after a data group has failed or rejected a command. */
 export const SYNC_RETRY_MS = 50;
-/** How often held replies are checked for callers that have gone. */
+/** How long the deletion of a dead-letter queue waits for its source queues, whose groups may be unavailable. */
+export const SOURCES_WAIT_MS = 2_000;
+/** How often held replies are checked for callers that have gone, and for the end of that wait. */
 const PRUNE_EVERY_MS = 1_000;
 
 /** The collaborators of {@link Reconciler}. */
@@ -38,6 +41,9 @@ interface HeldReply {
   readonly reply: EngineReply;
   readonly queueId: QueueId;
   readonly version: number;
+  /** For a deleted dead-letter queue, the versions of its source queues that no longer name it. */
+  readonly sources: ReturnType<PolicyRemover["pendingVersions"]>;
+  readonly sourcesUntilMs: number;
 }
 
 /** The work in progress for one data group. */
@@ -51,6 +57,7 @@ interface GroupProgress {
 export class Reconciler {
   readonly #deps: ReconcilerDeps;
   readonly #groups = new Map<GroupId, GroupProgress>();
+  readonly #policies: PolicyRemover;
   #held: HeldReply[] = [];
   /** The machine's change counter when the held replies were last checked. */
   #checkedChanges = 0;
@@ -60,6 +67,7 @@ export class Reconciler {
 
   constructor(deps: ReconcilerDeps) {
     this.#deps = deps;
+    this.#policies = new PolicyRemover(deps);
   }
 
   /**
@@ -68,14 +76,18 @@ export class Reconciler {
    */
   reply(ticket: Ticket, queueId: QueueId, reply: EngineReply): void {
     const version = this.#deps.machine().remoteQueues.get(queueId)?.version ?? 0;
-    if (this.#isConfirmed(queueId, version)) ticket.reply(reply);
-    else this.#held.push({ ticket, reply, queueId, version });
+    const sources = this.#policies.pendingVersions(queueId);
+    const sourcesUntilMs = this.#nowMs + SOURCES_WAIT_MS;
+    const held = { ticket, reply, queueId, version, sources, sourcesUntilMs };
+    if (this.#isDue(held)) ticket.reply(reply);
+    else this.#held.push(held);
   }
 
   /** Releases the replies that are confirmed, and starts copying the changes that are not. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#held.length > 0) this.#release();
+    this.#policies.run();
     const { unconfirmed } = this.#deps.machine().remoteQueues;
     if (unconfirmed.size === 0) return;
     for (const [group, queues] of unconfirmed) {
@@ -95,6 +107,12 @@ export class Reconciler {
     for (const { ticket } of this.#held.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 
+  #isDue({ queueId, version, sources, sourcesUntilMs }: HeldReply): boolean {
+    if (!this.#isConfirmed(queueId, version)) return false;
+    if (this.#nowMs >= sourcesUntilMs) return true;
+    return sources.every((source) => this.#isConfirmed(source.queueId, source.version));
+  }
+
   /** A queue without a record is either in this group or completely deleted. */
   #isConfirmed(queueId: QueueId, version: number): boolean {
     const remote = this.#deps.machine().remoteQueues.get(queueId);
@@ -107,7 +125,7 @@ export class Reconciler {
     this.#checkedChanges = queueChanges;
     this.#pruneAtMs = this.#nowMs + PRUNE_EVERY_MS;
     for (const held of this.#held.splice(0)) {
-      if (this.#isConfirmed(held.queueId, held.version)) held.ticket.reply(held.reply);
+      if (this.#isDue(held)) held.ticket.reply(held.reply);
       else if (!held.ticket.cancelled) this.#held.push(held);
     }
   }
