@@ -117,6 +117,7 @@ export function engineRequests(): readonly EngineRequest[] {
     { kind: "locate", queueId: queueId(77) },
     { kind: "watch", queueId: queueId(78), waitMs: 5_000, polls: 3 },
     { kind: "knowsReceive", command: receive },
+    { kind: "catchUp" },
     { kind: "drainStage", queueId: queueId(78) },
   ];
 }
@@ -177,6 +178,7 @@ function partitionReplies(records: readonly Uint8Array[]): readonly EngineReply[
       messages: [{ queueId: queueId(9), sequence: sequence(4), isDuplicate: true }],
     },
     { kind: "watched", receivable: 3 },
+    { kind: "applied", index: 79 },
     { kind: "drained", stage: "quiet" },
     { kind: "outcome", outcome: { kind: "rejected", reason: "moved" } },
   ];

@@ -52,6 +52,8 @@ export type EngineRequest =
   | { readonly kind: "knowsReceive"; readonly command: Uint8Array }
   /** Asks how far a sealed partition has drained. */
   | { readonly kind: "drainStage"; readonly queueId: QueueId }
+  /** Waits briefly until this node's replica of group 0 has every confirmed change. See metadata-barrier.ts. */
+  | { readonly kind: "catchUp" }
   | SchedulesRequest
   | ResultRequest
   | {
@@ -194,6 +196,8 @@ export type EngineReply =
     }
   /** The number of messages or FIFO message groups that no receive has claimed. It is 0 if the watch expired. */
   | { readonly kind: "watched"; readonly receivable: number }
+  /** The applied index of the replica that answers a `catchUp`. */
+  | { readonly kind: "applied"; readonly index: number }
   | { readonly kind: "drained"; readonly stage: "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }

@@ -96,7 +96,17 @@ interface AdmittedCommand {
 /** A linearizable read. */
 type Read = Extract<
   EngineRequest,
-  { kind: "describe" | "moveTasks" | "find" | "locate" | "isKnown" | "list" | "schedules" }
+  {
+    kind:
+      | "describe"
+      | "moveTasks"
+      | "find"
+      | "locate"
+      | "isKnown"
+      | "list"
+      | "schedules"
+      | "catchUp";
+  }
 >;
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
@@ -142,6 +152,7 @@ export class RequestAdmission {
       case "find":
       case "locate":
       case "isKnown":
+      case "catchUp":
       case "list":
       case "schedules":
         this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
@@ -461,6 +472,8 @@ export class RequestAdmission {
       }
       case "isKnown":
         return { kind: "known", isKnown: machine.isKnownRequestHash(request.hash) };
+      case "catchUp":
+        return { kind: "applied", index: machine.appliedIndex };
       case "list":
         return { kind: "listed", names: machine.list(request).map((each) => each.name) };
     }

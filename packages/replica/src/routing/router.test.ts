@@ -3,6 +3,8 @@ import {
   clusterTime,
   duration,
   groupId,
+  type LogIndex,
+  logIndex,
   monotonic,
   type NodeId,
   nodeId,
@@ -10,7 +12,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { queueId } from "@kqueuey/queue";
+import { queueId, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -23,6 +25,7 @@ import { undoGrantCommand } from "../receives/undo-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
+import { CATCH_UP_MS_MAX } from "./metadata-barrier.ts";
 import { type RoutedReplica, Router } from "./router.ts";
 
 const GROUP = groupId(0);
@@ -70,6 +73,10 @@ function grantOf(bytes: number): Granted {
 /** One node's router. Its frames are recorded, and the test replies to the requests that it executes. */
 class Bench {
   readonly router: Router;
+  readonly machine: { level: number; appliedIndex: LogIndex } = {
+    level: UNIFORM_LEVEL,
+    appliedIndex: logIndex(1),
+  };
   readonly sent: Frame[] = [];
   readonly tickets: Ticket[] = [];
   readonly undone: GrantedOutcome[] = [];
@@ -82,6 +89,7 @@ class Bench {
     const isLeader = id === LEADER;
     const replica: RoutedReplica = {
       isLeader,
+      machine: this.machine,
       role: { role: isLeader ? "leader" : "follower", leader: LEADER, term: term(1) },
       submit: (ticket) => this.tickets.push(ticket),
       cancel: (ticket) => {
@@ -128,6 +136,64 @@ function forward(frame: Frame | undefined, to: Bench): void {
   if (frame?.kind === "request") to.router.onRequest(FOLLOWER, frame);
   if (frame?.kind === "reply") to.router.onReply(LEADER, frame.serial, frame.reply);
 }
+
+describe("the metadata barrier", () => {
+  const CATCH_UP = { kind: "catchUp" } as const;
+
+  /** Starts a call at a follower. A receive is granted a dead letter with a lease of one second. */
+  function start(request: EngineRequest, bench = new Bench(FOLLOWER, 1)) {
+    const { router, sent, machine } = bench;
+    const replies: string[] = [];
+    const handle = router.call(GROUP, request, ({ kind }) => replies.push(kind));
+    const granted = grantOf(100);
+    const one = new Float64Array([2]);
+    const grant = { ...granted.grant, originQueues: one, originSequences: one, sourceQueues: one };
+    if (request === RECEIVE) router.onReply(LEADER, handle, encodeReply({ ...granted, grant }));
+    router.run(monotonic(0));
+    return { router, sent, machine, replies, handle, grant };
+  }
+
+  test.each([CATCH_UP, RECEIVE])(
+    "a $kind waits until the follower has applied the leader's index",
+    (request) => {
+      const { router, machine, replies, handle } = start(request);
+      router.onReply(LEADER, handle + 1, encodeReply({ kind: "applied", index: 2 }));
+      router.run(monotonic(1));
+      expect([replies, router.hasUnstartedCalls]).toEqual([[], false]);
+      machine.appliedIndex = logIndex(2);
+      expect(router.hasUnstartedCalls).toBe(true);
+      router.run(monotonic(1));
+      expect(replies).toHaveLength(1);
+    },
+  );
+
+  test.each([
+    { request: CATCH_UP, ms: CATCH_UP_MS_MAX, reply: "applied" },
+    { request: RECEIVE, ms: 125, reply: "granted" },
+  ])("a $request.kind succeeds after $ms ms if the leader is silent", ({ request, ms, reply }) => {
+    const { router, replies } = start(request);
+    router.run(monotonic(ms - 1));
+    expect(replies).toEqual([]);
+    router.run(monotonic(ms));
+    expect([replies, router.calls]).toEqual([[reply], 0]);
+  });
+
+  test("a grant that is cancelled at the barrier is undone", () => {
+    const { router, sent, replies, handle, grant } = start(RECEIVE);
+    router.cancel(handle);
+    router.run(monotonic(CATCH_UP_MS_MAX));
+    const last = sent.at(-1);
+    const undo = last?.kind === "request" && decodeRequest(last.request, undefined);
+    expect(undo).toMatchObject({ command: undoGrantCommand(grant) });
+    expect(replies).toEqual([]);
+  });
+
+  test("a follower below feature level 6 does not ask the leader for its index", () => {
+    const bench = new Bench(FOLLOWER, 1);
+    bench.machine.level = UNIFORM_LEVEL - 1;
+    expect(start(CATCH_UP, bench)).toMatchObject({ replies: ["applied"], sent: [] });
+  });
+});
 
 describe("forwarded requests", () => {
   test("the response to a forwarded request reaches its caller", () => {

@@ -7,6 +7,7 @@ import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
 import type {
   EngineReply,
+  Granted,
   RequestHandle,
   ServedCall,
   TracedRequest,
@@ -22,7 +23,15 @@ import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
+import {
+  CATCH_UP_MS_MAX,
+  grantWaitMsMax,
+  hasDeadLetters,
+  MetadataBarrier,
+  type MetadataBarrierDeps,
+} from "./metadata-barrier.ts";
 import { ResponseBacklog } from "./response-backlog.ts";
+import { asUncertain, BUSY, isResult, METADATA_BEHIND, RETRY_REPLY } from "./router-replies.ts";
 
 /** The range of the random delay before retrying a request that found no leader or the wrong one. */
 const RETRY_DELAY_MS = { from: 5, to: 25 };
@@ -43,7 +52,9 @@ const REJECTIONS_MAX = 1_000;
 const SERIALS_PER_PROCESS = 2 ** 20;
 
 /** The part of a replica that the router uses. */
-export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo">;
+export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo"> & {
+  readonly machine?: ReturnType<MetadataBarrierDeps["machine"]>;
+};
 
 /** The collaborators of {@link Router}. */
 export interface RouterDeps {
@@ -128,6 +139,12 @@ export class Router {
   readonly #unsentReplies = new Map<string, Requester>();
   /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
   readonly #abandoned = new TransientMap<number, AbandonedReceive>();
+  readonly #barrier = new MetadataBarrier({
+    machine: () => this.#deps.replica(METADATA_GROUP)?.machine,
+    isFollower: () => ![0, this.#deps.id].includes(this.leaderOf(METADATA_GROUP)),
+    askLeader: (done) => this.#start(METADATA_GROUP, { kind: "catchUp" }, done),
+    cancel: (handle) => this.cancel(handle),
+  });
   /** The serial of the last call. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
@@ -147,14 +164,14 @@ export class Router {
     return this.#calls.size;
   }
 
-  /** True if calls are waiting for a leader or for their retry delay. */
+  /** True if calls are waiting for a leader, for their retry delay or at the metadata barrier. */
   get hasWaitingCalls(): boolean {
-    return this.#waiting.size > 0;
+    return this.#waiting.size + this.#barrier.size > 0;
   }
 
-  /** True if calls to data groups are waiting for the next `run`. */
+  /** True if calls are waiting only for the next `run`. */
   get hasUnstartedCalls(): boolean {
-    return this.#unchecked.length > 0;
+    return this.#unchecked.length > 0 || this.#barrier.isDue;
   }
 
   /**
@@ -171,9 +188,18 @@ export class Router {
 
   /** Starts a call. Unless it is cancelled, `done` is called once, possibly synchronously. */
   call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
+    if (request.kind !== "catchUp") return this.#start(group, request, done);
     this.#serial += 1;
     const serial = this.#serial;
-    const isFull = this.#calls.size >= this.#callsMax;
+    const proceed = (): void => done({ kind: "applied", index: this.#barrier.appliedIndex });
+    this.#barrier.wait(serial, { waitMsMax: CATCH_UP_MS_MAX, proceed });
+    return serial;
+  }
+
+  #start(group: GroupId, request: TracedRequest, done: Call["done"]): RequestHandle {
+    this.#serial += 1;
+    const serial = this.#serial;
+    const isFull = this.#calls.size + this.#barrier.size >= this.#callsMax;
     if (isFull && !isUndo(request)) {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
@@ -199,8 +225,8 @@ export class Router {
   /** Cancels a call whose caller has gone. If it is a receive, its grant is undone. */
   cancel(handle: RequestHandle): void {
     const call = this.#calls.get(handle);
-    if (call === undefined) return;
-    this.#abandon(call, call.deadlineMs);
+    if (call === undefined) this.#barrier.cancel(handle);
+    else this.#abandon(call, call.deadlineMs);
   }
 
   /**
@@ -221,6 +247,7 @@ export class Router {
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "deferrable"));
+    this.#barrier.run(nowMs);
     if (this.#unchecked.length > 0) this.#startUnchecked();
     for (const call of this.#waiting) {
       if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
@@ -376,6 +403,7 @@ export class Router {
 
   /** Fails every call in flight, for a shutdown without a reachable leader. */
   endCalls(): void {
+    this.#barrier.releaseAll();
     for (const call of this.#calls.values()) {
       this.#end(call, "this node is stopping and cannot reach a leader: retry on another node");
     }
@@ -489,7 +517,19 @@ export class Router {
       return;
     }
     this.#forget(call);
-    call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
+    if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#holdGrant(call, reply);
+    else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
+  }
+
+  #holdGrant({ serial, group, done }: Call, reply: Granted): void {
+    this.#barrier.wait(serial, {
+      waitMsMax: grantWaitMsMax(reply.grant),
+      proceed: () => done(reply),
+      cancelled: () => {
+        this.#deps.released(reply.records);
+        this.#undo(group, reply);
+      },
+    });
   }
 
   /** Handles a response to an abandoned call by undoing its grant, if it has one. */
@@ -497,9 +537,12 @@ export class Router {
     const call = this.#abandoned.get(serial);
     if (call === undefined) return;
     this.#abandoned.delete(serial);
-    if (reply?.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
-    const command = undoGrantCommand(reply.grant);
-    this.call(call.group, { kind: "command", command }, () => undefined);
+    if (reply?.kind === "granted") this.#undo(call.group, reply);
+  }
+
+  #undo(group: GroupId, { grant }: Granted): void {
+    if (grant.count === 0 || grant.replayed) return;
+    this.call(group, { kind: "command", command: undoGrantCommand(grant) }, () => undefined);
   }
 
   /**
@@ -565,19 +608,6 @@ export class Router {
   }
 }
 
-/** Encoded once, because a broken connection may leave thousands of requests without a response. */
-const RETRY_REPLY = encodeReply({ kind: "not-leader", leader: 0 });
-
-const BUSY: EngineReply = failure(
-  "THROTTLED",
-  "too many large messages are in flight between two nodes: retry shortly",
-);
-
-const METADATA_BEHIND: EngineReply = failure(
-  "UNAVAILABLE",
-  "this node has not caught up with the cluster's metadata: retry shortly or on another node",
-);
-
 function isUndo(request: TracedRequest): boolean {
   return request.kind === "command" && isUndoGrant(request.command);
 }
@@ -586,25 +616,4 @@ function urgencyOf(frame: readonly Uint8Array[]): Urgency {
   let length = 0;
   for (const chunk of frame) length += chunk.length;
   return length > URGENT_BYTES_MAX ? "deferrable" : "urgent";
-}
-
-/** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */
-function isResult(reply: EngineReply | undefined): reply is EngineReply {
-  return reply !== undefined && reply.kind !== "failed" && reply.kind !== "not-leader";
-}
-
-/**
- * Turns a rejection into UNAVAILABLE. A rejection promises that nothing was executed, which is not certain if an
- * earlier attempt may have run. Likewise, a replayed send may be the result of that attempt rather than a duplicate.
- */
-function asUncertain(reply: EngineReply): EngineReply {
-  if (reply.kind === "outcome" && reply.outcome.kind === "sent" && reply.outcome.replayed) {
-    return { wasResent: true, ...reply };
-  }
-  if (reply.kind !== "failed") return reply;
-  if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;
-  return failure(
-    "UNAVAILABLE",
-    `${reply.message}; an earlier attempt may have been executed: retry with the same request id`,
-  );
 }

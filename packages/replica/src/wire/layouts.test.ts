@@ -89,6 +89,7 @@ const REQUESTS: Pinned<EngineRequest> = [
     { kind: "watch", queueId: queueId(1), waitMs: 2, polls: 3 },
   ],
   ["15 0506", { kind: "knowsReceive", command: data }],
+  ["28", { kind: "catchUp" }],
   ["16 010000000000", { kind: "drainStage", queueId: queueId(1) }],
   ["07 10 010000000000", { kind: "inspect", query: { kind: "history", queueId: queueId(1) } }],
   ["07 10 000000000000", { kind: "inspect", query: { kind: "history", queueId: 0 } }],

@@ -354,6 +354,7 @@ const REPLIES: Pinned<EngineReply> = [
   ["07 0000", { kind: "not-leader", leader: 0 }],
   ["10 01", { kind: "known", isKnown: true }],
   ["11 020000000000", { kind: "watched", receivable: 2 }],
+  ["1e 070000000000", { kind: "applied", index: 7 }],
   ["12 00", { kind: "drained", stage: "sealed" }],
   ["12 02", { kind: "drained", stage: "finished" }],
   [

@@ -65,6 +65,7 @@ const REGULAR_REPLY = union<RegularReply>({
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],
   // The replies from here on go only to nodes with the feature `level-6`.
+  applied: [30, { index: u48 }],
   described: [
     23,
     {

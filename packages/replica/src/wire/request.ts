@@ -37,6 +37,8 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   // The requests from here on need the feature `level-5`.
   schedules: [24, { queueId: QUEUE_ID, name: text, after: text, limit: u16 }],
   result: [25, { queueId: QUEUE_ID, id: MESSAGE_ID, waitMs: u32 }],
+  // The requests from here on need the feature `level-6`.
+  catchUp: [40, {}],
 });
 
 /** Encodes a request, without its precondition, which the frame carries. */

@@ -2,7 +2,7 @@
  * The `Broker` implementation on top of this node's engine (the layer that runs the Raft replicas). It turns API calls
  * into commands and reads for the queue's Raft group.
  */
-import type { NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
 import { readClusterStatus } from "./cluster-status.ts";
 import { Inspector } from "./inspector.ts";
@@ -39,7 +39,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     pauses,
     groupsForNewQueue: () => groupsForNewQueue(engine, deps.after),
   });
-  return {
+  return withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ engine, settings: deps.settings, admin, pauses })),
     ...operationsOf(new MoveTasks(calls)),
@@ -50,6 +50,22 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     getResult: (...args) => readResult(calls, ...args),
     getQueueHistory: (...args) => getQueueHistory(engine, deps, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),
+  });
+}
+
+/** Lets the local replica of group 0 catch up before each operation that reports pauses or names from it. */
+function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
+  const catchUp = (): Promise<unknown> =>
+    new Promise((resolve) => {
+      if (engine.replica(METADATA_GROUP)?.isLeader === true) resolve(undefined);
+      else engine.call(METADATA_GROUP, { kind: "catchUp" }, resolve);
+    });
+  return {
+    ...broker,
+    clusterStatus: (...args) => catchUp().then(() => broker.clusterStatus(...args)),
+    describeQueue: (...args) => catchUp().then(() => broker.describeQueue(...args)),
+    explainMessage: (...args) => catchUp().then(() => broker.explainMessage(...args)),
+    listQueueStats: (...args) => catchUp().then(() => broker.listQueueStats(...args)),
   };
 }
 

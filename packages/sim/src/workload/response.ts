@@ -50,6 +50,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
     }
     case "tasks":
     case "watched":
+    case "applied":
     case "drained":
     case "known":
     case "schedules":
