@@ -24,8 +24,8 @@ export function mayDiffer(field: string, expected: unknown, actual: unknown): bo
   if (IDENTIFIERS.test(field)) return typeof expected === typeof actual;
   if (LAYOUT.test(field) || ESTIMATES.test(field)) return true;
   const distance = Math.abs(Number(expected) - Number(actual));
+  if (field === "oldestMs" || field === "lastExpiredAtMs") return distance <= AGE_ERROR_MS_MAX;
   if (TIMES.test(field)) return distance <= DRIFT_MS_MAX;
-  if (field === "oldestMs") return distance <= AGE_ERROR_MS_MAX;
   // The other timestamps of SQS are in seconds.
   return field.endsWith("Timestamp") && distance <= 1;
 }

@@ -17,7 +17,7 @@ export interface EquivalenceBug {
   readonly seed: number;
 }
 
-/** One bug for each rule. */
+/** One bug for each rule that a healthy cluster can break. The partial-failure tests have the others. */
 export const PLANTED_BUGS: readonly EquivalenceBug[] = [
   {
     name: "purge-drops-messages-in-transit",

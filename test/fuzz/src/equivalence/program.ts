@@ -134,8 +134,6 @@ function toleranceOf({ without }: Program, { hasPartitions }: Layout): Tolerance
   return (field, expected, actual) => {
     if (field === "results" && hasPartitions && Number(actual) > Number(expected))
       return without.includes("result-counts");
-    if (/^(deadLetterSource|DeadLetterQueueSourceArn)$/.test(field) && expected === undefined)
-      return without.includes("stale-metadata");
     return isFreedom(field, expected, actual);
   };
 }

@@ -1,9 +1,50 @@
 /** Shrunk programs that once had different results on a cluster, and that need its stepwise network to show it. */
 import { expect, test } from "vitest";
+import { pausedQueues } from "./generators/inspection.ts";
 import { receiveAll, release, send } from "./generators/messages.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
 import { formatFinding } from "./shrink.ts";
-import { step } from "./step.ts";
+import { type Step, step } from "./step.ts";
+
+const DEAD_LETTERING = [
+  step("createQueues('dead', 'q')", async ({ client }) => {
+    await client.createQueue("dead");
+    await client.createQueue("q");
+    await client.setQueueAttributes("q", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+  }),
+  send("q", [{ body: "m" }]),
+  receiveAll("q"),
+];
+
+function change(method: "deleteQueue" | "pauseQueue", queue: string): Step {
+  return step(`${method}('${queue}')`, async ({ client }) => client[method](queue));
+}
+
+test.each([
+  { name: "a pause", before: [change("pauseQueue", "q")], after: [pausedQueues()] },
+  {
+    name: "the deletion of a dead letter's source",
+    before: [release("q", ["m"]), change("deleteQueue", "q")],
+    after: [receiveAll("dead")],
+  },
+  {
+    name: "the deletion of a dead-letter queue",
+    before: [change("deleteQueue", "dead")],
+    after: [release("q", ["m"], { delayMs: 9_000 }), receiveAll("q")],
+  },
+])("the next call at a stale node sees $name", async ({ before, after }) => {
+  const cleanUp = [change("deleteQueue", "q"), change("deleteQueue", "dead")];
+  const lines = [1, 2, 3, 4, 5].flatMap((slowNode) => [
+    ...[...DEAD_LETTERING, ...before].map((each) => ({
+      step: each,
+      node: (slowNode % 5) + 1,
+      slowNode,
+    })),
+    ...[...after, ...cleanUp].map((each) => ({ step: each, node: slowNode, slowNode })),
+  ]);
+  const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
+  expect(finding && formatFinding(finding)).toBeUndefined();
+});
 
 test("a stale node does not take a deleted queue for a drained partition", async () => {
   const repartition = step("repartition('q', 2)", async ({ client, deployment }) => {

@@ -34,13 +34,11 @@ export const FEATURES = [
  * leave them out by default, and docs/internals/equivalence.md describes each.
  */
 export const KNOWN_DIFFERENCES = [
-  "deleted-dead-letter-queue",
   "follow-up-ids",
   "gone-causes",
   "late-group-limits",
   "result-counts",
   "slots-across-groups",
-  "stale-metadata",
 ] as const;
 
 /** The name of a feature or a known difference. */
@@ -105,12 +103,6 @@ export class Choices {
   /** Picks any queue, but mostly a source. */
   queue(): QueueRole {
     return this.random.pick([...this.sources, ...this.queues]);
-  }
-
-  /** Picks a queue to delete. */
-  deletable(): QueueRole {
-    const isAny = this.has("deleted-dead-letter-queue") || !this.has("dead-letters");
-    return isAny ? this.queue() : this.source();
   }
 
   duration(kind: keyof typeof DURATIONS): number {

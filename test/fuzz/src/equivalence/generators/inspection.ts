@@ -61,7 +61,7 @@ export const INSPECTION_GENERATORS = {
       return [step(callText("waitForHistory", queue), run, (hasSamples) => hasSamples)];
     },
   },
-  clusterStatus: { weight: 1, generate: (choices) => [pausedQueues(choices)] },
+  clusterStatus: { weight: 1, generate: () => [pausedQueues()] },
 } satisfies Record<string, Generator>;
 
 /** A step that describes a queue. */
@@ -82,9 +82,8 @@ export function explain(choices: Choices, { queue, label }: Target): Step {
 }
 
 /** A step that reads the part of the cluster's status that does not describe the layout. */
-export function pausedQueues(choices: Choices): Step {
+export function pausedQueues(): Step {
   return step("clusterStatus().pausedQueues", async (caller) => {
-    if (!choices.has("stale-metadata")) await caller.sleepUntil(ROUND_MS);
     return (await caller.client.clusterStatus()).pausedQueues;
   });
 }

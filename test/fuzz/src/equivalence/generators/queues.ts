@@ -20,7 +20,7 @@ export const QUEUE_GENERATORS = {
   createQueue: {
     weight: 1,
     generate(choices) {
-      const queue = choices.deletable();
+      const queue = choices.queue();
       return [
         ...(choices.uses("removal", 2) ? [deleteQueue(queue.name)] : []),
         createQueue(choices, queue),
@@ -41,7 +41,7 @@ export const QUEUE_GENERATORS = {
     weight: 1,
     needs: ["removal"],
     generate(choices) {
-      const queue = choices.deletable();
+      const queue = choices.queue();
       return [
         deleteQueue(queue.name),
         receiveAll(choices.queue().name),
@@ -83,7 +83,7 @@ export const QUEUE_GENERATORS = {
         change("pauseQueue"),
         ...maybeRepartition(choices, queue),
         receiveAll(name),
-        pausedQueues(choices),
+        pausedQueues(),
         change("resumeQueue"),
       ];
     },
@@ -104,9 +104,12 @@ export function createQueue(choices: Choices, queue: QueueRole): Step {
     (given) =>
       step(
         callText("createQueue", name, given),
-        async ({ client, deployment }) => {
+        async ({ client, deployment, fencingTokens }) => {
           // An existing queue may have another number of partitions, which would be a conflict on this layout alone.
           const { queues } = await client.listQueues();
+          // The tokens of a new queue are unrelated to those of a deleted queue with the same name.
+          for (const key of queues.includes(name) ? [] : fencingTokens.keys())
+            if (key.startsWith(`${name} `)) fencingTokens.delete(key);
           const { partitions: _, ...others } = given;
           const attributes =
             deployment.layout.hasPartitions && !queues.includes(name) ? given : others;

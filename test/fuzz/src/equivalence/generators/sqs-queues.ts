@@ -52,7 +52,7 @@ export const SQS_QUEUE_GENERATORS: Readonly<Record<string, Generator>> = {
   DeleteQueue: sqsGenerator(
     1,
     (choices) => {
-      const queue = choices.deletable();
+      const queue = choices.queue();
       return [
         onQueue("DeleteQueue", queue.name),
         getAttributes(queue.name),
