@@ -3,17 +3,20 @@
  * replicas on one node's disk may not, if the node had received a change to a queue in only one of the two groups.
  */
 import type { Core } from "../core.ts";
+import { losesSchedules } from "../schedules/handover.ts";
 
 const ALL = { prefix: "", after: "", limit: Number.POSITIVE_INFINITY };
 
 /** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
-export function findQueueMismatch({ catalogue }: Core, data: Core): string | undefined {
+export function findQueueMismatch(metadata: Core, data: Core): string | undefined {
+  const { catalogue } = metadata;
   for (const { id, name, synced } of data.queues.values()) {
     const { record, partition } = catalogue.holder(id) ?? {};
     const remote = record?.remote;
     const version = synced?.version ?? 0;
     if (remote === undefined || version > remote.version) return name;
     if (version < (partition ?? remote).confirmed) return name;
+    if (losesSchedules(metadata, data, id)) return name;
   }
   for (const { group, name, queueId, partitions } of catalogue.list(ALL)) {
     const confirmed = catalogue.byId(queueId)?.remote?.confirmed ?? 0;

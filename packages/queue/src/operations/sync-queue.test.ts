@@ -2,6 +2,8 @@
 import { clusterTime, groupId, logIndex, must, wallTime } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { confirmSync, encoded, syncQueue } from "../../test/group-commands.ts";
+import { encodeJobCommand } from "../../test/job-driver.ts";
+import { dropSchedules } from "../../test/schedule-commands.ts";
 import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "../commands/attributes.ts";
 import { NO_REQUEST_ID, type SetQueueCommand } from "../commands/command.ts";
 import * as encoders from "../commands/command-encoders.ts";
@@ -196,4 +198,20 @@ describe("a data group", () => {
     group.restart();
     expect(group.write(syncQueue(1, 1, {}, 1))).toEqual(rejected("queue-deleted"));
   });
+});
+
+test("a data group still knows after a restart that it has handed over a schedule", () => {
+  const [metadata, data] = [new Group(0), new Group(1)];
+  const raise = (level: number): Uint8Array =>
+    encoded((to) => encoders.encodeRaiseLevel(to, { ...TARGET, level }));
+  metadata.write(raise(5), reserve("a", [1]), CREATE, confirmSync(1, 1));
+  data.write(raise(5), syncQueue(1, 1, {}));
+  data.write(
+    encodeJobCommand({ op: "putSchedule", queue: 1, name: "n", cron: "", everyMs: 1_000 }),
+  );
+  for (const group of [metadata, data]) group.write(raise(6));
+  expect(metadata.machine.queueMismatch(data.machine)).toBeUndefined();
+  data.write(dropSchedules(data.machine.jobs.registry.localSchedules()));
+  data.restart();
+  expect(metadata.machine.queueMismatch(data.machine)).toBe("q1");
 });

@@ -60,7 +60,26 @@ export function applyDropSchedules(core: Core, call: Call): void {
     if (jobs === undefined || record === undefined) continue;
     jobs.ticks.remove(record);
     jobs.schedules.remove(record);
+    const { handedOver } = core.schedules;
+    if (core.group !== 0) handedOver.set(queue, (handedOver.get(queue) ?? 0) + 1);
     core.chain.number(queue);
   }
   finish(call, true);
+}
+
+/**
+ * Whether a cluster that is rebuilt from these two states would lose schedules of a queue in the data group. That
+ * happens if the state of group 0 is from before it adopted schedules that the data group has already dropped.
+ */
+export function losesSchedules(metadata: Core, data: Core, queueId: QueueId): boolean {
+  if (data.level < UNIFORM_LEVEL || metadata.catalogue.byId(queueId)?.state !== "active")
+    return false;
+  if (metadata.level >= UNIFORM_LEVEL && !awaitsHandover(metadata, queueId)) return false;
+  const local = data.queues.get(queueId)?.jobs?.schedules;
+  // An upgrade that skips level 5 awaits no group, so the data group would drop the rest as outdated.
+  if (metadata.level < JOBS_LEVEL && (local?.size ?? 0) > 0) return true;
+  // No schedule of an awaited group can be created or deleted, so comparing the numbers is exact.
+  const adopted = [...(metadata.schedules.queues.get(queueId)?.schedules.values() ?? [])];
+  const moved = adopted.filter(({ key }) => local?.get(key) === undefined);
+  return moved.length < (data.schedules.handedOver.get(queueId) ?? 0);
 }

@@ -55,7 +55,7 @@ export function resetTimer({ ticks, pendingTicks }: ScheduleSet, record: Schedul
   else ticks.set(record, record.progress.nextTickMs);
 }
 
-/** The registry of one Raft group. It stays empty in a data group. */
+/** The registry of one Raft group. A data group uses only `handedOver`. */
 export class ScheduleRegistry {
   readonly #deps: UnitDeps;
   readonly #ticks: DueBound;
@@ -67,6 +67,8 @@ export class ScheduleRegistry {
   readonly runTotal: ByteTotal = { bytes: 0 };
   /** The groups that may still have schedules from feature level 5. See handover.ts. */
   awaitedGroups: readonly number[] = [];
+  /** In a data group, the number of each queue's schedules that it has dropped because group 0 had adopted them. */
+  readonly handedOver: Map<number, number> = new Map();
   nextRun = 1;
 
   constructor(deps: UnitDeps, ticks: DueBound) {

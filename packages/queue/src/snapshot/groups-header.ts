@@ -4,11 +4,13 @@
  *     u32 layout version, or 0 · [u32 length · layout] · u48 created below
  *     transfers (see transfer/transfer-state.ts)
  *     in group 0 from feature level 6: u48 next run · u16 count · u16 for each group that may still have schedules
+ *     in a data group from feature level 6: u32 count · for each queue, u48 id · u32 schedules that it has handed over
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
+import { sortedEntries } from "./sorted-entries.ts";
 
 /** Appends the fields. */
 export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
@@ -21,6 +23,7 @@ export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
   writer.u48(createdBelow);
   transfers.encode(writer);
   if (hasRegistry(core)) core.schedules.encodeHeader(writer);
+  else if (core.level >= UNIFORM_LEVEL) encodeHandedOver(core, writer);
 }
 
 /** Reads the fields into `core`. Malformed fields fail the reader. */
@@ -30,8 +33,22 @@ export function decodeGroupsHeader(reader: ByteReader, core: Core): void {
   core.createdBelow = reader.u48();
   core.transfers.decode(reader);
   if (hasRegistry(core)) core.schedules.decodeHeader(reader);
+  else if (core.level >= UNIFORM_LEVEL) decodeHandedOver(core, reader);
 }
 
 function hasRegistry({ group, level }: Core): boolean {
   return group === 0 && level >= UNIFORM_LEVEL;
+}
+
+function encodeHandedOver({ schedules }: Core, writer: ByteWriter): void {
+  writer.u32(schedules.handedOver.size);
+  for (const [queue, count] of sortedEntries(schedules.handedOver)) {
+    writer.u48(queue);
+    writer.u32(count);
+  }
+}
+
+function decodeHandedOver({ schedules }: Core, reader: ByteReader): void {
+  for (let left = reader.u32(); left > 0 && reader.ok; left--)
+    schedules.handedOver.set(reader.u48(), reader.u32());
 }
