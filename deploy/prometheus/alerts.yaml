@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: Messages outlived their retention period and were deleted without being acknowledged.
           description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or give failing messages a dead-letter queue."
+      - alert: KQueueyEarlyEvictions
+        expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total[30m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster evicted {{ $labels.kind }} records early because they reached their memory limit."
+          description: The busiest queues may store a repeated send again, or lose results. Partition them, send in batches, or keep results for a shorter time.
       - alert: KQueueyBackupOld
         expr: time() - max by (job, cluster, namespace, service) (kqueuey_last_backup_timestamp_seconds) > 26 * 3600
         for: 10m

@@ -45,7 +45,9 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   // These repeat their cases on many clusters.
   "packages/cli/src/commands/cluster/members.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
+  "packages/queue/test/result-eviction.test.ts",
   "packages/server/src/backup/groups.test.ts",
+  "packages/server/src/backup/schedule-handover.test.ts",
   "packages/server/src/backup/recover-group.test.ts",
   "packages/server/src/broker/jobs/schedule-runs.test.ts",
   "packages/server/test/auth/authorization.test.ts",

@@ -354,6 +354,12 @@ export class QueueMachine {
     return this.#core.expired;
   }
 
+  /** The numbers of records that were evicted at a size limit since this machine was created or loaded. */
+  get earlyEvictions(): Readonly<Record<"request" | "deduplication" | "result", number>> {
+    const { calls, keys } = this.#core.requests.archive.evicted;
+    return { request: calls, deduplication: keys, result: this.#core.jobs.results.evicted };
+  }
+
   /** Lists the queues in which messages have expired since this machine was created or loaded, most recent first. */
   expiries(): readonly QueueExpiries[] {
     return viewExpiries(this.#core);

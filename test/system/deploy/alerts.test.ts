@@ -70,6 +70,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyMessagesExpired"],
   ],
   [
+    "an evicted result",
+    [{ ...LEADER, 'kqueuey_early_evictions_total kind="result"': "0x10 1x20" }],
+    ["KQueueyEarlyEvictions"],
+  ],
+  [
     "an empty dead-letter queue",
     [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "0x30" }],
     [],

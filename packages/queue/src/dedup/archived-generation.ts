@@ -14,10 +14,14 @@ import { ARCHIVED_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
 /** The size of a send's retry record: kind, queue, first sequence number and count. */
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
+/** Every retry record starts with the command's kind and its queue. */
+const OUTCOME_HEADER_BYTES = 7;
+/** The average size of a record's index entry, including free slots. */
+export const INDEX_ENTRY_BYTES = 7;
 
 /**
- * The archived records of one generation (about one minute of requests). The records are identical on all replicas,
- * which store them on disk and fetch missing generations from each other.
+ * The archived records of one generation (about one minute of requests). Replicas archive the same records, store them
+ * on disk and fetch missing generations from each other. At the size limit, each replica evicts records on its own.
  */
 export interface ArchivedGeneration {
   /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
@@ -31,6 +35,8 @@ export interface ArchivedGeneration {
 /** Chunks of archived records with an index by hash. */
 export class IndexedRecords {
   readonly chunks: Uint8Array[] = [];
+  /** The bytes of the indexed records and their index entries, by queue. */
+  readonly usage: Map<number, number> = new Map();
   readonly #index = new RecordIndex(this.chunks, HASH_BYTES);
   #bytes = 0;
   /** The chunk and the offset of the first record that is not indexed yet. */
@@ -82,8 +88,11 @@ export class IndexedRecords {
       const reader = new ByteReader(chunk, this.#nextOffset);
       const end = this.#nextOffset + budget;
       while (reader.remaining > 0 && reader.position < end) {
-        this.#index.add(this.#nextChunk, reader.position);
-        skipRecord(reader);
+        const start = reader.position;
+        this.#index.add(this.#nextChunk, start);
+        const queue = skipRecord(reader);
+        const used = reader.position - start + INDEX_ENTRY_BYTES;
+        this.usage.set(queue, (this.usage.get(queue) ?? 0) + used);
       }
       budget = end - reader.position;
       this.#nextOffset = reader.position;
@@ -120,11 +129,24 @@ export class RecordChunker {
   }
 }
 
-function skipRecord(reader: ByteReader): void {
+/** Moves the reader past a record. Returns the id of the record's queue, or 0 if it has none. */
+export function skipRecord(reader: ByteReader): number {
   reader.skip(HASH_BYTES);
   const length = reader.u8();
-  if (length > 0) reader.skip(length);
-  else for (let i = 0; i < 3; i++) reader.varint();
+  if (length === 0) {
+    const queue = reader.varint();
+    reader.varint();
+    reader.varint();
+    return queue;
+  }
+  if (length < OUTCOME_HEADER_BYTES) {
+    reader.skip(length);
+    return 0;
+  }
+  reader.skip(1);
+  const queue = reader.u48();
+  reader.skip(length - OUTCOME_HEADER_BYTES);
+  return queue;
 }
 
 function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {

@@ -59,7 +59,7 @@ function generation(
 function archiveAll(archive: RequestArchive, closed: ClosedGeneration): void {
   archive.beginArchiving(closed);
   while (archive.archiveStep()) {}
-  archive.advance(closed.endedAt);
+  for (let entry = 0; entry < 200; entry++) archive.advance(closed.endedAt);
 }
 
 describe("RequestArchive", () => {
@@ -83,7 +83,19 @@ describe("RequestArchive", () => {
     expect(archive.find(hashOf(49_999))).toEqual(sent(49_999));
   });
 
-  test("a generation is kept at exactly the size limit and evicted one byte above it", () => {
+  test("a flood of sends evicts no request id of another queue, and every eviction is counted", () => {
+    const archive = new RequestArchive(100_000);
+    const other = Uint8Array.of(COMMAND.purgeQueue, 6, 0, 0, 0, 0, 0, 1);
+    const outcomeOf = (n: number): Uint8Array => (n % 100 === 0 ? other : sent(n));
+    for (let i = 0; i < 4; i++)
+      archiveAll(archive, generation({ from: i * 3_000, end: (i + 1) * 3_000 }, i, outcomeOf));
+    const ids = Array.from({ length: 12_000 }, (_, n) => n);
+    const lost = ids.filter((n) => archive.find(hashOf(n)) === undefined);
+    expect(lost).toEqual(ids.filter((n) => n % 100 !== 0).slice(0, archive.evicted.calls));
+    expect(archive.bytes).toBeLessThanOrEqual(100_000);
+  });
+
+  test("the oldest request id is kept at exactly the size limit and evicted one byte above it", () => {
     const closed = generation({ from: 0, end: 1_000 }, 0);
     const archive = new RequestArchive();
     archiveAll(archive, closed);
@@ -99,8 +111,8 @@ describe("RequestArchive", () => {
     const archive = new RequestArchive(0);
     const closed = generation({ from: 0, end: STEP_RECORDS + 1 }, 0);
     archive.beginArchiving({ ...closed, find: () => sent(1) });
-    const isKnown = [1, 2].map(() => {
-      archive.advance(GENERATION_MS + ARCHIVING_MS);
+    const isKnown = [1, 20].map((entries) => {
+      for (let entry = 0; entry < entries; entry++) archive.advance(GENERATION_MS + ARCHIVING_MS);
       return archive.find(hashOf(1)) !== undefined;
     });
     expect([isKnown, archive.bytes]).toEqual([[true, false], 0]);
@@ -123,6 +135,20 @@ describe("RequestArchive", () => {
     archiveAll(archive, closed);
     expect(archive.find(hashOf(0))).toBeUndefined();
     expect(archive.find(hashOf(1))).toEqual(outcomes[1]);
+  });
+
+  test("records that only the ledger has count as evicted if the next generation ends early", () => {
+    const counts = [0, 1].map((earlyMs) => {
+      const archive = new RequestArchive();
+      archiveAll(
+        archive,
+        generation({ from: 0, end: 3 }, 0, () => Uint8Array.of(COMMAND.receive)),
+      );
+      const next = generation({ from: 3, end: 4 }, GENERATION_MS);
+      archiveAll(archive, { ...next, endedAt: next.endedAt - earlyMs });
+      return archive.evicted.calls;
+    });
+    expect(counts).toEqual([0, 3]);
   });
 
   test("a generation is searchable while being archived, and is listed only when complete", () => {

@@ -12,20 +12,20 @@
  */
 import { ByteReader, type ByteWriter } from "@kqueuey/base";
 import { findCommandSpec } from "../commands/command-spec.ts";
-import { type ArchivedGeneration, IndexedRecords, RecordChunker } from "./archived-generation.ts";
-import { DedupKeyArchive } from "./dedup-key-archive.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../limits.ts";
+import type { ArchiveSegment } from "./archive-segment.ts";
+import { type ArchivedGeneration, RecordChunker } from "./archived-generation.ts";
+import { createKeyArchive } from "./dedup-key-archive.ts";
+import { GenerationStore, STEP_BYTES } from "./generation-store.ts";
 import { isKeyHash } from "./request-hash.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
-/** Above this size the oldest generations are evicted early. It is enough for 25,000 individual sends per second. */
+/** Above this size request ids are evicted early. It is enough for 25,000 individual sends per second. */
 export const ARCHIVE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
-/**
- * How many bytes of ledger records one step archives, which is about 250 records. This code runs only once a minute, so
- * it is often not optimised, and a whole chunk would then block the event loop for tens of milliseconds.
- */
-const STEP_BYTES = 8 * 1024;
+/** The eviction steps for each new chunk of the ledger. They outpace the new records, however large the entries are. */
+const EVICTION_STEPS_PER_CHUNK = 16;
 /**
  * The steps of one generation are spread over this time. All replicas start at the same entry, so steps without pauses
  * would slow down a whole quorum. The generation must be on disk well before the ledger drops it, a minute later.
@@ -44,47 +44,51 @@ export interface ClosedGeneration {
   find(hash: Uint8Array): Uint8Array | undefined;
 }
 
-interface IndexedGeneration {
-  readonly startedAt: number;
-  readonly endedAt: number;
-  readonly records: IndexedRecords;
+/** The part of a pending generation that goes to one store. */
+interface Destination {
+  readonly of: ArchivedGeneration["of"];
+  readonly chunks: Uint8Array[];
+  /** It is undefined for deduplication keys until there are any. */
+  segment: ArchiveSegment | undefined;
 }
 
 /** A generation that is being copied into the archive. */
 interface PendingGeneration {
   readonly from: ClosedGeneration;
-  readonly into: IndexedGeneration;
-  readonly keys: Uint8Array[];
+  readonly into: readonly Destination[];
   readonly calls: RecordChunker;
   readonly keyed: RecordChunker;
-  /** The destinations that have copied records left to index. */
-  readonly unindexed: Set<IndexedRecords>;
   /** The index of the next chunk to copy, and the offset of its next record. */
   next: number;
   offset: number;
+  /** The number of records that were left out because their commands are safe to repeat. */
+  skipped: number;
 }
 
 /** Keeps the outcomes of commands after the request ledger has dropped them. */
 export class RequestArchive {
-  readonly #bytesMax: number;
-  /** Oldest first. */
-  readonly #generations: IndexedGeneration[] = [];
-  readonly #keys = new DedupKeyArchive();
+  readonly #calls: GenerationStore;
+  readonly #keys = createKeyArchive();
   /** The generations that are being archived in steps, oldest first. */
   readonly #pending: PendingGeneration[] = [];
+  /** The number of records of the last archived generation that only the ledger has. */
+  #skipped = 0;
+  #skippedEvicted = 0;
 
   constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
-    this.#bytesMax = bytesMax;
+    this.#calls = new GenerationStore(bytesMax, ({ startedAt, endedAt }) => ({
+      startedAt,
+      expiresAt: endedAt + RETRY_WINDOW_MS,
+    }));
   }
 
   get bytes(): number {
-    return this.#generationBytes + this.#keys.bytes;
+    return this.#calls.bytes + this.#keys.bytes;
   }
 
-  get #generationBytes(): number {
-    let bytes = 0;
-    for (const { records } of this.#generations) bytes += records.bytes;
-    return bytes;
+  /** The numbers of records that were evicted because of a size limit, including that of the ledger. */
+  get evicted(): Readonly<Record<ArchivedGeneration["of"], number>> {
+    return { calls: this.#calls.evicted + this.#skippedEvicted, keys: this.#keys.evicted };
   }
 
   /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
@@ -93,12 +97,7 @@ export class RequestArchive {
       const record = from.find(hash);
       if (record !== undefined) return unlessSafeToRepeat(record);
     }
-    if (isKeyHash(hash)) return this.#keys.find(hash);
-    for (let i = this.#generations.length - 1; i >= 0; i--) {
-      const record = this.#generations[i]?.records.find(hash);
-      if (record !== undefined) return record;
-    }
-    return undefined;
+    return (isKeyHash(hash) ? this.#keys : this.#calls).find(hash);
   }
 
   /**
@@ -107,11 +106,7 @@ export class RequestArchive {
    */
   *generations(): Iterable<ArchivedGeneration> {
     this.archiveStep();
-    for (const generation of this.#generations) {
-      if (this.#pending.some(({ into }) => into === generation)) continue;
-      const { startedAt, endedAt, records } = generation;
-      yield { of: "calls", startedAt, endedAt, chunks: records.chunks };
-    }
+    yield* this.#calls.generations();
     yield* this.#keys.generations();
   }
 
@@ -120,49 +115,36 @@ export class RequestArchive {
    * malformed.
    */
   restore(generation: ArchivedGeneration): boolean {
-    const { startedAt, endedAt, chunks } = generation;
-    if (generation.of === "keys") {
-      // A generation that is still being archived will be complete soon, so it is not added.
-      return (
-        this.#pending.some(({ from }) => from.startedAt === startedAt) || this.#keys.add(generation)
-      );
-    }
-    if (this.#generations.some((each) => each.startedAt === startedAt)) return true;
-    const records = new IndexedRecords();
-    if (!chunks.every((chunk) => records.add(chunk))) return false;
-    this.#insert({ startedAt, endedAt, records });
-    return true;
+    // A generation that is still being archived will be complete soon, so it is not added.
+    if (this.#pending.some(({ from }) => from.startedAt === generation.startedAt)) return true;
+    return (generation.of === "keys" ? this.#keys : this.#calls).add(generation);
   }
 
   /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
   beginArchiving(from: ClosedGeneration): void {
-    const known = this.#generations.findIndex(
-      (generation) => generation.startedAt === from.startedAt,
-    );
-    if (known >= 0) this.#generations.splice(known, 1);
-    const { startedAt, endedAt } = from;
-    const into: IndexedGeneration = { startedAt, endedAt, records: new IndexedRecords() };
-    const keys: Uint8Array[] = [];
-    const hasKeys = this.#keys.has(startedAt);
-    const unindexed = new Set<IndexedRecords>();
-    const append = (records: IndexedRecords, chunk: Uint8Array): void => {
-      records.append(chunk);
-      unindexed.add(records);
+    // A generation that filled up early has also pushed its predecessor out of the ledger early.
+    if (from.endedAt - from.startedAt < IDEMPOTENCY_WINDOW_MS)
+      this.#skippedEvicted += this.#skipped;
+    this.#skipped = 0;
+    this.#calls.remove(from.startedAt);
+    const calls: Destination = { of: "calls", chunks: [], segment: this.#calls.begin(from) };
+    const keys: Destination = { of: "keys", chunks: [], segment: undefined };
+    const hasKeys = this.#keys.has(from.startedAt);
+    const append = (store: GenerationStore, to: Destination, chunk: Uint8Array): void => {
+      to.segment ??= store.begin(from);
+      to.segment.openIndex().append(chunk);
+      to.chunks.push(chunk);
     };
-    this.#insert(into);
     this.#pending.push({
       from,
-      into,
-      keys,
-      calls: new RecordChunker((chunk) => append(into.records, chunk)),
+      into: [calls, keys],
+      calls: new RecordChunker((chunk) => append(this.#calls, calls, chunk)),
       keyed: new RecordChunker((chunk) => {
-        if (hasKeys) return;
-        append(this.#keys.recordsFor(startedAt), chunk);
-        keys.push(chunk);
+        if (!hasKeys) append(this.#keys, keys, chunk);
       }),
-      unindexed,
       next: 0,
       offset: 0,
+      skipped: 0,
     });
   }
 
@@ -170,11 +152,7 @@ export class RequestArchive {
   advance(now: number): void {
     this.archiveIfDue(now);
     this.#keys.evict(now);
-    const [oldest] = this.#generations;
-    if (oldest === undefined || oldest === this.#pending[0]?.into) return;
-    if (now - oldest.endedAt > RETRY_WINDOW_MS || this.#generationBytes > this.#bytesMax) {
-      this.#generations.shift();
-    }
+    this.#calls.evict(now);
   }
 
   /** Archives a few records. Returns true if more remain. */
@@ -194,6 +172,10 @@ export class RequestArchive {
    */
   keepPace(filled: number): void {
     if (this.#isBehind(2 * filled)) this.#archive(Number.POSITIVE_INFINITY);
+    for (let step = 0; step < EVICTION_STEPS_PER_CHUNK; step++) {
+      this.#calls.continueEviction();
+      this.#keys.continueEviction();
+    }
   }
 
   #isDue(now: number): boolean {
@@ -216,18 +198,15 @@ export class RequestArchive {
   #archive(bytes: number): void {
     const [source] = this.#pending;
     if (source === undefined) return;
-    const { from, keys, unindexed } = source;
-    const isCopied = copyStep(source, bytes);
-    for (const records of unindexed) if (records.indexRecords(bytes)) unindexed.delete(records);
-    if (!isCopied || unindexed.size > 0) return;
-    const { startedAt, endedAt } = from;
-    if (keys.length > 0) this.#keys.end({ of: "keys", startedAt, endedAt, chunks: keys });
+    let isDone = copyStep(source, bytes);
+    for (const { segment } of source.into)
+      if (segment?.indexRecords(bytes) === false) isDone = false;
+    if (!isDone) return;
+    const { startedAt, endedAt } = source.from;
+    for (const { of, chunks, segment } of source.into)
+      segment?.end({ of, startedAt, endedAt, chunks });
+    this.#skipped = source.skipped;
     this.#pending.shift();
-  }
-
-  #insert(generation: IndexedGeneration): void {
-    this.#generations.push(generation);
-    this.#generations.sort((a, b) => a.startedAt - b.startedAt);
   }
 }
 
@@ -263,8 +242,8 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
   while (reader.remaining > 0 && reader.position - offset < bytes) {
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
-    if (isSafeToRepeat(outcome)) continue;
-    if (isKeyHash(hash)) keyed.add(hash, outcome);
+    if (isSafeToRepeat(outcome)) source.skipped += 1;
+    else if (isKeyHash(hash)) keyed.add(hash, outcome);
     else calls.add(hash, outcome);
   }
   return reader.position;

@@ -2,7 +2,7 @@
  * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots, and its
  * result. It changes no message's state, so pages/state-transitions.ts can call it.
  */
-import { must, toHex } from "@kqueuey/base";
+import { toHex } from "@kqueuey/base";
 import { messageIdRun } from "../commands/message-id.ts";
 import type { Core } from "../core.ts";
 import { sequence as asSequence, queueId } from "../ids.ts";
@@ -184,10 +184,24 @@ export function storeResult(
   const failure = status === "done" ? "" : page.failure(slot);
   const result = { status, value: new Uint8Array(value), progress: job.progress, failure };
   const record = new ResultRecord(key, result);
-  while (core.jobs.results.bytes + record.bytes > RESULTS_BYTES_MAX && jobs.results.size > 0)
-    dropResult(jobs, must(jobs.resultTimers.first, "a result"));
+  evictResults(core, jobs, record.bytes);
   jobs.results.add(record);
   jobs.resultTimers.set(record, core.now + job.keepResultMs);
+}
+
+/** Makes room for a result. From feature level 6 the queue that uses the most loses results, and below it `own` does. */
+function evictResults(core: Core, own: QueueJobs, bytes: number): void {
+  const budget = core.jobs.results;
+  const isFair = core.level >= UNIFORM_LEVEL;
+  // Level 5 can exceed the budget by one result per queue, and removing all of that excess would be unbounded work.
+  const bytesMax = isFair ? Math.max(RESULTS_BYTES_MAX, budget.bytes) : RESULTS_BYTES_MAX;
+  while (budget.bytes + bytes > bytesMax) {
+    const jobs = isFair ? (core.queues.get(budget.largestQueue)?.jobs ?? own) : own;
+    const { first } = jobs.resultTimers;
+    if (first === undefined) return;
+    dropResult(jobs, first);
+    budget.evicted += 1;
+  }
 }
 
 /** Removes a result. */

@@ -18,6 +18,7 @@ import {
   type ResultRecord,
   type ScheduleRecord,
 } from "./records.ts";
+import { ResultBudget } from "./result-budget.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timer-heap.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
@@ -35,7 +36,7 @@ export class GroupJobs {
   readonly timers: DueBound = { dueAt: Number.POSITIVE_INFINITY };
   /** In wall-clock time. */
   readonly ticks: DueBound = { dueAt: Number.POSITIVE_INFINITY };
-  readonly results: ByteTotal = { bytes: 0 };
+  readonly results: ResultBudget = new ResultBudget();
   readonly schedules: ByteTotal = { bytes: 0 };
   ended: EndedMessage[] = [];
 }

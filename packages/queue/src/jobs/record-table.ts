@@ -26,6 +26,8 @@ export interface TableRecord<Key> {
 /** The total size of the records in several tables. */
 export interface ByteTotal {
   bytes: number;
+  /** Called after the size of one queue's table has changed by `change` bytes. */
+  onResize?(queueId: number, change: number): void;
 }
 
 /** Which of a queue's tables a chunk belongs to. */
@@ -111,7 +113,7 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
     this.#records.delete(record.key);
     chunk.records.delete(record);
     chunk.bytes -= record.bytes;
-    this.#total.bytes -= record.bytes;
+    this.#resize(-record.bytes);
     if (chunk.records.size > 0) return;
     this.#chunks.splice(this.#chunks.indexOf(chunk), 1);
     this.#deps.units.remove(chunk);
@@ -123,7 +125,7 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
 
   /** Removes the table's checkpoint units. The table must not be used afterwards. */
   drop(): void {
-    this.#total.bytes -= this.bytes;
+    this.#resize(-this.bytes);
     for (const chunk of this.#chunks) this.#deps.units.remove(chunk);
   }
 
@@ -149,7 +151,12 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
     this.#records.set(record.key, record);
     chunk.records.add(record);
     chunk.bytes += record.bytes;
-    this.#total.bytes += record.bytes;
+    this.#resize(record.bytes);
+  }
+
+  #resize(change: number): void {
+    this.#total.bytes += change;
+    this.#total.onResize?.(this.#id.queueId, change);
   }
 }
 

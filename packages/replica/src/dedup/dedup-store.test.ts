@@ -88,6 +88,14 @@ describe("DedupStore", () => {
     expect(synced).toHaveLength(3);
   });
 
+  test("the file of a generation is rewritten after some of its records were evicted", () => {
+    const disk = new MemoryDisk();
+    persistAll(restart(disk).store, disk, machineWith(one));
+    const smaller = { ...one, chunks: one.chunks.slice(1) };
+    persistAll(restart(disk).store, disk, machineWith(smaller));
+    expect(restart(disk).known).toEqual([smaller]);
+  });
+
   test("the records of a busy minute are written without further entries", () => {
     const log = new ManualLog();
     const queue = queueId(1);

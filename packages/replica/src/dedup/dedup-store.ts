@@ -39,10 +39,8 @@ interface Ports {
 export class DedupStore {
   readonly #ports: Ports;
   readonly #group: GroupId;
-  /** The files that exist on disk. */
-  readonly #files = new Set<string>();
-  /** The corrupt files. Each is rewritten once its complete generation is available. */
-  readonly #corrupt = new Set<string>();
+  /** The files on disk, each with the size of its records, or undefined if it is corrupt. */
+  readonly #files = new Map<string, number | undefined>();
   #isBusy = false;
 
   constructor(ports: Ports, group: GroupId) {
@@ -81,8 +79,7 @@ export class DedupStore {
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
-          this.#files.add(path);
-          if (generation?.isWhole !== true) this.#corrupt.add(path);
+          this.#files.set(path, generation?.isWhole === true ? sizeOf(generation) : undefined);
           next();
         });
       };
@@ -90,13 +87,13 @@ export class DedupStore {
     });
   }
 
-  /** Writes the next generation that is not yet on disk, or else removes one expired file. */
+  /** Writes the next generation whose file is missing, is corrupt or has evicted records, or else removes one file. */
   persist(machine: QueueMachine): void {
     if (this.#isBusy) return;
-    const expired = new Set(this.#files);
+    const expired = new Set(this.#files.keys());
     for (const generation of machine.archivedGenerations()) {
       const path = generationPath(this.#group, generation);
-      if (!expired.delete(path) || this.#corrupt.has(path)) {
+      if (!expired.delete(path) || this.#files.get(path) !== sizeOf(generation)) {
         this.#write(generation);
         return;
       }
@@ -105,7 +102,6 @@ export class DedupStore {
       this.#isBusy = true;
       this.#ports.disk.remove(path, () => {
         this.#files.delete(path);
-        this.#corrupt.delete(path);
         this.#isBusy = false;
       });
       return;
@@ -120,8 +116,7 @@ export class DedupStore {
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
       // A failed write is not retried, because a failing disk has more important data to write.
-      this.#files.add(path);
-      this.#corrupt.delete(path);
+      this.#files.set(path, sizeOf(generation));
       this.#isBusy = false;
       if (failure !== undefined) file.discard(() => {});
     };
@@ -164,6 +159,10 @@ export function encodeGeneration(
   crc32: Crc32,
 ): readonly Uint8Array[] {
   return [encodeHeader(generation, crc32), ...framed(generation.chunks, crc32)];
+}
+
+function sizeOf({ chunks }: Pick<ArchivedGeneration, "chunks">): number {
+  return chunks.reduce((sum, chunk) => sum + chunk.length, 0);
 }
 
 function encodeHeader(generation: ArchivedGeneration, crc32: Crc32): Uint8Array {

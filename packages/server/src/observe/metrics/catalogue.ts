@@ -54,6 +54,11 @@ export const METRICS = {
     help: "Number of messages in the Raft group's queues that outlived the retention period, since the node loaded its state. Every replica counts the same messages.",
     labels: ["group"],
   },
+  kqueuey_early_evictions_total: {
+    type: "counter",
+    help: "Number of request ids, deduplication ids and results that the replica evicted at a memory limit, since the node loaded its state. The kind is request, deduplication or result.",
+    labels: ["kind", "group"],
+  },
   kqueuey_queue_messages: {
     type: "gauge",
     help: "Number of messages in a queue, by state (reported by the queue's leader only, for the largest queues).",

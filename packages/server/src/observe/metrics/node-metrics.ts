@@ -147,6 +147,8 @@ function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
   exposition.add("kqueuey_log_commit_index", status.commit, labels);
   exposition.add("kqueuey_log_applied_index", status.applied, labels);
   exposition.add("kqueuey_messages_expired_total", replica.machine.expired, labels);
+  for (const [kind, count] of Object.entries(replica.machine.earlyEvictions))
+    exposition.add("kqueuey_early_evictions_total", count, { kind, ...labels });
   if (!isLeader) return;
   for (const { id, match } of status.peers) {
     if (id === status.id) continue;
