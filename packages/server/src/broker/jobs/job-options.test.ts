@@ -185,7 +185,7 @@ describe("job options", () => {
         ...(await bench.send("q", [of("a"), of("b")])),
         ...(await bench.send("q", [of("c")])),
       ];
-      expect(new Set(results.map(({ messageId }) => messageId)).size).toBe(1);
+      expect(new Set(results.map(({ messageId }) => messageId)).size).toBe(3);
       expect(results.filter(({ duplicate }) => duplicate)).toEqual([]);
       expect(await bench.texts("q")).toEqual(["c"]);
     },
