@@ -16,6 +16,26 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
     expect((await client.queue("next.fifo").result(followUp?.id ?? "")).status).toBe("running");
   });
 
+  test("a redrive to several sources waits at the first message for a full one", async () => {
+    const { kq, client, queue } = await startJobCluster({ deadLetter, maxMessages: 1 }, { nodes });
+    await client.ensureQueue("free");
+    await client.setQueueAttributes("free", { deadLetter });
+    for (const [position, name] of ["free", "q", "free", "q", "free"].entries()) {
+      const source = client.queue(name);
+      await source.send(`${position}`);
+      for (const message of await source.receive()) await message.release();
+      await source.receive();
+    }
+    const { taskId } = await client.startMoveTask("other");
+    await kq.advance("2s");
+    const { messages } = await client.peekMessages("other", { state: "next" });
+    expect(messages.map(({ text }) => text)).toEqual(["3", "4"]);
+    for (const message of await queue.receive()) await message.ack();
+    await kq.advance("1s");
+    const tasks = await client.listMoveTasks("other");
+    expect(tasks).toMatchObject([{ taskId, status: "completed", moved: 5 }]);
+  });
+
   test("an explanation tells an acknowledgement from an expiry in the dead-letter queue", async () => {
     const { kq, client, queue } = await startJobCluster({ deadLetter }, { nodes });
     await client.setQueueAttributes("other", { retentionMs: 60_000 });

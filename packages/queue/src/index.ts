@@ -198,6 +198,7 @@ export {
   DELIVERY,
   encodeDeliver,
   encodeRecall,
+  encodeReportRoom,
   encodeSettleShipment,
   encodeShip,
 } from "./commands/transfer-commands.ts";
@@ -244,6 +245,7 @@ export {
   UNIFORM_LEVEL,
 } from "./limits.ts";
 export { QueueMachine } from "./machine.ts";
+export type { RoomRequest } from "./moves/destination-room.ts";
 export {
   MOVE_FAILURES,
   MOVE_STATUSES,

@@ -91,6 +91,7 @@ deliver, retry                  174    e006f482  6              2           [80 
 settleShipment                  24     61577f02  4              2           []            3
 settleShipment, queue full      24     ff33eaa1  6              2           []            3
 recall                          51     a02a0d0c  4              2           []            3
+reportRoom                      28     910ae0ae  7              1           []            3
 hold                            20     f0055a1b  4              1           []            3
 endHold                         24     1409c8d4  4              1           []            3
 recoverGroup                    32     25fa1660  4              1           []            3
@@ -148,6 +149,7 @@ ship              28             done                yes
 deliver           none
 settleShipment    30             done                yes
 recall            31             done                yes
+reportRoom        62             done                yes
 hold              32             done                yes
 endHold           33             done                yes
 recoverGroup      34             done                yes

@@ -5,6 +5,7 @@
 
 import { groupId, logIndex } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
+import { encodeReportRoom } from "../src/commands/transfer-commands.ts";
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
@@ -121,6 +122,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   settleShipment: command(settle(1, DELIVERY.stored, DELIVERY.full)),
   "settleShipment, queue full": command(settle(1, DELIVERY.stored, DELIVERY.queueFull)),
   recall: command(recall(itemsOf(queue, 2, 3, 4))),
+  reportRoom: encoded((writer) => encodeReportRoom(writer, { source: queue, target: 2, room: 3 })),
   hold: holdCommand(5, 250),
   endHold: endHoldCommand(5, logIndex(9)),
   recoverGroup: encoded((writer) =>

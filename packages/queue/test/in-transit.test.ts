@@ -4,21 +4,25 @@ import { describe, expect, it } from "vitest";
 import type { MessageOptions } from "../src/commands/message-options.ts";
 import {
   DELIVERY,
+  encodeReportRoom,
   type OutboxMessage,
   type QueueAttributeChanges,
   queueId,
   UNIFORM_LEVEL,
 } from "../src/index.ts";
 import { PLAIN_JOB } from "../src/jobs/job.ts";
+import { ROOMS_MAX } from "../src/moves/move-tasks.ts";
 import { keyOf } from "./commands.ts";
 import {
   checkpoint,
   type Driver,
+  entryOf,
   observableState,
   restored,
   resumed,
   type UnitStore,
 } from "./driver.ts";
+import { encoded } from "./group-commands.ts";
 import { deadLettersTo, FIFO_QUEUE, JobDriver, type TestJob } from "./job-driver.ts";
 import { arriving, deliver, recall, settle, ship } from "./transfer-commands.ts";
 
@@ -145,11 +149,19 @@ describe.each([
 describe("a redrive to a full queue in another Raft group", () => {
   const taskOf = ({ machine }: Driver) => machine.moveTasks(SOURCE)?.[0];
 
-  function redriving(): JobDriver {
+  /** Reports the room in a destination, and lets the task take its next step. */
+  function report(driver: Driver, room: number, target = REMOTE): void {
+    const command = encoded((writer) => encodeReportRoom(writer, { source: SOURCE, target, room }));
+    driver.apply(entryOf(command, driver.timeMs));
+    driver.run([]);
+  }
+
+  function redriving(room = 10): JobDriver {
     const driver = driverWith({});
     driver.send(...Array.from({ length: 10 }, () => ({})));
     driver.run([{ op: "startMove", queue: 1, task: 1, destination: REMOTE }]);
     driver.advance(100);
+    report(driver, room);
     return driver;
   }
 
@@ -168,18 +180,34 @@ describe("a redrive to a full queue in another Raft group", () => {
     expect(driver.take()).toEqual([3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  it("the task offers one message after 500 ms, and speeds up once there is room", () => {
-    const first = redriving();
+  it("the task takes only as many messages as the destination has room for", () => {
+    const driver = redriving(2);
+    report(driver, 5, REMOTE + 1);
+    driver.advance(1_000);
+    const requests = resumed(driver).machine.transfers.roomRequests();
+    expect(requests).toMatchObject([{ source: SOURCE, target: REMOTE, offered: 2 }]);
+    expect(driver.take()).toEqual([3, 4, 5, 6, 7, 8, 9, 10]);
+  });
+
+  it("after a refusal, the task offers nothing until room is reported again", () => {
+    const first = redriving(100);
     transfer(first, queueFull);
     const driver = resumed(first);
-    const offers = [499, 1, 100, 100, 100, 100, 100].map((ms) => {
-      driver.run([], driver.timeMs + ms);
-      const offered = outboxOf(driver).map(({ sequence }) => sequence);
-      if (offered.length > 0) transfer(driver, ...offered.map(() => stored));
-      return offered;
-    });
-    expect(offers).toEqual([[], [1], [2], [3, 4], [5, 6, 7, 8], [9, 10], []]);
-    expect(taskOf(driver)).toMatchObject({ status: "completed", moved: 10 });
+    driver.run([], driver.timeMs + 1_000);
+    expect(outboxOf(driver)).toEqual([]);
+    report(driver, 3);
+    expect(outboxOf(driver).map(({ sequence }) => sequence)).toEqual([1, 2, 3]);
+  });
+
+  it("a task with more destinations than it can remember asks again about the first", () => {
+    const driver = driverWith({});
+    const targets = Array.from({ length: ROOMS_MAX + 1 }, (_, i) => REMOTE + i);
+    for (const [i, sourceQueue] of [...targets, REMOTE + 1, REMOTE].entries())
+      driver.run([deliver(i + 1, arriving(1, { sourceQueue }))]);
+    driver.run([{ op: "startMove", queue: 1, task: 1 }]);
+    driver.advance(200);
+    for (const target of targets) report(driver, 9, target);
+    expect(resumed(driver).machine.transfers.roomRequests()).toMatchObject([{ target: REMOTE }]);
   });
 
   it.each([
@@ -191,6 +219,7 @@ describe("a redrive to a full queue in another Raft group", () => {
       const driver = redriving();
       transfer(driver, stored, queueFull);
       driver.advance(100);
+      report(driver, 1);
       driver.run([ship(2, outboxOf(driver)), command]);
       expect(driver.machine.transfers.shipment(groupId(7))).toEqual([undefined]);
       driver.run([settle(2, queueFull)]);

@@ -67,7 +67,13 @@ import {
 import { readRecoverGroup } from "./recover-command.ts";
 import { readChangeSchedule, readFireSchedule, readPutSchedule } from "./schedule-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
-import { readDeliver, readRecall, readResults, readShip } from "./transfer-commands.ts";
+import {
+  readDeliver,
+  readRecall,
+  readResults,
+  readRoomReport,
+  readShip,
+} from "./transfer-commands.ts";
 
 /** A data group admits job control before it has followed group 0 to level 5, because the caller checks group 0. */
 const JOBS_IN_DATA_GROUPS: EarlyAdmission = { version: 6, fromLevel: GROUPS_LEVEL, groups: "data" };
@@ -287,6 +293,13 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     version: 4,
     target: "group",
     walk: (reader) => readRecall(reader).items.length,
+    bodies: "none",
+    replay: "done",
+  },
+  reportRoom: {
+    version: 7,
+    target: "group",
+    walk: one(readRoomReport),
     bodies: "none",
     replay: "done",
   },

@@ -67,6 +67,7 @@ export const COMMAND = {
   settleRuns: 57,
   adoptSchedules: 58,
   dropSchedules: 59,
+  reportRoom: 62,
 } as const;
 
 /** The name of a command. */

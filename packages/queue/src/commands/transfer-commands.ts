@@ -6,6 +6,7 @@
  *     deliver         u16 source group · u48 number · u16 count · one message per item of the shipment
  *     settleShipment  u16 target group · u48 number · u16 count · one result byte per item of the shipment
  *     recall          u8 reason · u16 count · items
+ *     reportRoom      u48 source queue · u48 target queue · u32 room
  *
  *     item     u48 source queue · u48 sequence · u48 target queue
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
@@ -115,6 +116,13 @@ export interface RecallCommand {
   readonly items: readonly OutboxItem[];
 }
 
+/** Tells the move task of a queue how many more messages its destination can take. */
+export interface RoomReport {
+  readonly source: number;
+  readonly target: number;
+  readonly room: number;
+}
+
 const PRESENT = 1;
 const FIFO = 2;
 const GROUPED = 4;
@@ -159,6 +167,15 @@ export function encodeRecall(writer: ByteWriter, command: RecallCommand): void {
   });
 }
 
+/** Appends a `reportRoom`. A room that does not fit in 32 bits is reduced. */
+export function encodeReportRoom(writer: ByteWriter, report: RoomReport): void {
+  encode(writer, COMMAND.reportRoom, () => {
+    writer.u48(report.source);
+    writer.u48(report.target);
+    writer.u32(Math.min(report.room, 0xffff_ffff));
+  });
+}
+
 /** Reads the fields of a `ship`. In this and the other readers, invalid fields fail the reader. */
 export function readShip(reader: ByteReader): ShipCommand {
   return { ...readShipmentId(reader), items: readItems(reader) };
@@ -190,6 +207,11 @@ export function readRecall(reader: ByteReader): RecallCommand {
   const reason = RECALL_REASONS[reader.u8()];
   if (reason === undefined) reader.fail();
   return { reason: reason ?? "target-gone", items: readItems(reader) };
+}
+
+/** Reads the fields of a `reportRoom`. */
+export function readRoomReport(reader: ByteReader): RoomReport {
+  return { source: readPositive(reader), target: readPositive(reader), room: reader.u32() };
 }
 
 /** Reads the group and the number with which the fields of a shipment's commands begin. */

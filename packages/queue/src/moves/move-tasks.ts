@@ -13,17 +13,16 @@ import {
   MOVE_SHARES_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
-  OUTBOX_MOVES_MAX,
 } from "../limits.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
 
 const MOVES_UNIT_VERSION = 1;
 /** The unit version in which each task ends with its number of shares. */
 const SHARED_UNIT_VERSION = 2;
-/** The unit version in which each task ends with its number of shares and its window. */
-const WINDOW_UNIT_VERSION = 3;
-/** The time between two offers to a full destination. Each offer writes one body to the destination's log. */
-const FULL_DESTINATION_STEP_MS = 500;
+/** The unit version in which each task ends with its number of shares and what it knows about its destinations. */
+const ROOMS_UNIT_VERSION = 3;
+/** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
+export const ROOMS_MAX = 1_024;
 /** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
 /**
@@ -75,12 +74,10 @@ export interface MoveTask {
   steppedAt: number;
   /** The unused allowance of the rate limiter. See `CREDIT_PER_MESSAGE`. */
   credit: number;
-  /**
-   * How many messages the task may have in the outbox, where consumers cannot receive them. It is `OUTBOX_MOVES_MAX`
-   * until a destination is full. It then drops to the number that the last shipment stored, and grows by one with each
-   * moved message. While it is 0, the task occasionally offers a single message.
-   */
-  window: number;
+  /** How many more messages the task may put in the outbox for each destination, oldest report first. */
+  readonly rooms: Map<number, number>;
+  /** The destination for whose `reportRoom` the task waits, or 0. */
+  awaited: number;
 }
 
 /** The tasks of one queue, oldest first. */
@@ -108,7 +105,8 @@ export class MoveTasks extends TrackedUnit {
 
   /** The oldest unit version that can hold the tasks. */
   get unitVersion(): number {
-    if (this.tasks.some(({ window }) => window < OUTBOX_MOVES_MAX)) return WINDOW_UNIT_VERSION;
+    if (this.tasks.some(({ rooms, awaited }) => rooms.size > 0 || awaited !== 0))
+      return ROOMS_UNIT_VERSION;
     return this.tasks.some(({ shares }) => shares > 1) ? SHARED_UNIT_VERSION : MOVES_UNIT_VERSION;
   }
 
@@ -130,7 +128,7 @@ export class MoveTasks extends TrackedUnit {
       writer.u48(task.steppedAt);
       writer.u32(task.credit);
       if (version >= SHARED_UNIT_VERSION) writer.u16(task.shares);
-      if (version >= WINDOW_UNIT_VERSION) writer.u16(task.window);
+      if (version >= ROOMS_UNIT_VERSION) encodeRooms(writer, task);
     }
   }
 }
@@ -152,10 +150,28 @@ export function creditMax(task: MoveTask): number {
 
 /** Returns the cluster time of a running task's next step. */
 export function nextStepOf(task: MoveTask): number {
-  if (task.window === 0) return task.steppedAt + FULL_DESTINATION_STEP_MS;
+  if (task.awaited !== 0) return task.steppedAt + MOVE_STEP_MS;
   if (task.credit >= CREDIT_PER_MESSAGE) return task.steppedAt;
   const wait = Math.ceil(((CREDIT_PER_MESSAGE - task.credit) * task.shares) / rateOf(task));
   return task.steppedAt + Math.max(MOVE_STEP_MS, wait);
+}
+
+function encodeRooms(writer: ByteWriter, { awaited, rooms }: MoveTask): void {
+  writer.u48(awaited);
+  writer.u16(rooms.size);
+  for (const [destination, room] of rooms) {
+    writer.u48(destination);
+    writer.u32(room);
+  }
+}
+
+function decodeRooms(reader: ByteReader, version: number): Pick<MoveTask, "awaited" | "rooms"> {
+  const rooms = new Map<number, number>();
+  if (version < ROOMS_UNIT_VERSION) return { awaited: 0, rooms };
+  const [awaited, count] = [reader.u48(), reader.u16()];
+  for (let i = 0; i < count && reader.ok; i++) rooms.set(reader.u48(), reader.u32());
+  if (count > ROOMS_MAX || rooms.size !== count || awaited >= ID_END) reader.fail();
+  return { awaited, rooms };
 }
 
 function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
@@ -172,14 +188,13 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const steppedAt = reader.u48();
   const credit = reader.u32();
   const shares = version >= SHARED_UNIT_VERSION ? reader.u16() : 1;
-  const window = version >= WINDOW_UNIT_VERSION ? reader.u16() : OUTBOX_MOVES_MAX;
+  const { awaited, rooms } = decodeRooms(reader, version);
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
-  const task = { ...settings, moved, status, failure, steppedAt, credit, window };
+  const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms };
   const isValid =
     destination < ID_END &&
     perSecond <= MOVE_RATE_MAX &&
-    window <= OUTBOX_MOVES_MAX &&
     shares >= 1 &&
     shares <= MOVE_SHARES_MAX &&
     startedAt <= steppedAt &&
@@ -238,6 +253,8 @@ export class MoveTaskTable {
     if (task === undefined) return;
     task.status = status;
     task.failure = failure;
+    task.awaited = 0;
+    task.rooms.clear();
     this.#running = this.#running.filter((other) => other !== tasks);
   }
 

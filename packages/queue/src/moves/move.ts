@@ -28,6 +28,7 @@ import { detach } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { putOutbox, returnWaitingMoves } from "../transfer/outbox.ts";
 import type { ShippedItem } from "../transfer/transfer-state.ts";
+import { takeRoom } from "./destination-room.ts";
 import {
   CREDIT_PER_MESSAGE,
   creditFor,
@@ -79,7 +80,8 @@ export function applyStartMove(core: Core, call: Call): void {
     failure: "none",
     steppedAt: core.now,
     credit: 0,
-    window: OUTBOX_MOVES_MAX,
+    rooms: new Map(),
+    awaited: 0,
   };
   core.moves.start(source.id, task);
   hashTaskStatus(core, source.id, "running");
@@ -146,6 +148,7 @@ function stepTask(
   const earned = creditFor(task, core.now - task.steppedAt);
   task.credit = Math.min(task.credit + earned, creditMax(task));
   task.steppedAt = core.now;
+  task.awaited = 0;
   if (core.now - task.startedAt > MOVE_DURATION_MS_MAX) {
     endTask(core, tasks, "failed", "too-long");
     return steps;
@@ -162,10 +165,11 @@ function stepTask(
       return left;
     }
     if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
-    if (source.outboxMoves >= Math.max(1, task.window) || isDestinationFull(core, task, next)) {
+    if (source.outboxMoves >= OUTBOX_MOVES_MAX || isDestinationFull(core, task, next)) {
       waitOneStep(task);
       return left;
     }
+    if (!takeRoom(core, task, destinationOf(task, next))) return left;
     const failure = moveOne(core, task, next);
     if (failure !== undefined) {
       endOnceArrived(core, { tasks, task, source }, failure);
@@ -196,24 +200,7 @@ export function countArrivedMove(core: Core, item: ShippedItem): void {
   const found = taskOf(core, item);
   if (found === undefined) return;
   core.moves.touch(found.tasks);
-  countMoved(found.task);
-}
-
-/**
- * Reacts to a destination in another Raft group that became full after it had stored `stored` messages of a shipment.
- * The other messages wait in their queue, as they do for a destination in this group.
- */
-export function waitForRoom(core: Core, sourceId: number, stored: number): void {
-  const [source, tasks] = [core.queues.get(sourceId), core.moves.of(sourceId)];
-  if (source === undefined || tasks?.running === undefined) return;
-  core.moves.touch(tasks);
-  tasks.running.window = stored;
-  returnWaitingMoves(core, source);
-}
-
-function countMoved(task: MoveTask): void {
-  task.moved += 1;
-  task.window = Math.min(task.window + 1, OUTBOX_MOVES_MAX);
+  found.task.moved += 1;
 }
 
 /** Fails the task of a message whose destination in another Raft group has refused it. */
@@ -336,7 +323,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
     putOutbox(core, { page, slot }, destination, "move");
     return undefined;
   }
-  countMoved(task);
+  task.moved += 1;
   moveAsNew(core, { page, slot }, target);
   return undefined;
 }

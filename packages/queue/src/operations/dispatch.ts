@@ -7,6 +7,7 @@ import { applyComplete } from "../jobs/complete.ts";
 import { applyChangeSchedule, applyFireSchedule, applyPutSchedule } from "../jobs/schedules.ts";
 import { applySendJobs } from "../jobs/send-jobs.ts";
 import { applyExtendJobs, applyReleaseJobs } from "../jobs/settle-jobs.ts";
+import { applyReportRoom } from "../moves/destination-room.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
 import { applyHoldGroups } from "../partitions/group-holds.ts";
@@ -76,6 +77,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   deliver: applyDeliver,
   settleShipment: applySettleShipment,
   recall: applyRecall,
+  reportRoom: applyReportRoom,
   sendJobs: applySendJobs,
   sendFifoJobs: applySendJobs,
   extendJobs: applyExtendJobs,

@@ -8,7 +8,8 @@ import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfe
 import { type Core, STEP } from "../core.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
-import { countArrivedMove, failRefusedMove, waitForRoom } from "../moves/move.ts";
+import { forgetRooms } from "../moves/destination-room.ts";
+import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
 import { removeIfDrained } from "../operations/queues.ts";
 import {
@@ -19,6 +20,7 @@ import {
   purposeOf,
   type Returned,
   returnToQueue,
+  returnWaitingMoves,
   type Slot,
   setShipped,
 } from "./outbox.ts";
@@ -61,20 +63,19 @@ export function applySettleShipment(core: Core, call: Call): void {
     core.chain.mix(result);
     settle(core, item, result, returned);
   }
-  if (core.level >= UNIFORM_LEVEL) slowRefusedTasks(core, stream.items, results);
+  if (core.level >= UNIFORM_LEVEL) pauseRefusedTasks(core, stream.items, results);
   finish(call, true);
 }
 
-/** Tells each move task that has found its destination full how many of its messages the shipment has stored. */
-function slowRefusedTasks(core: Core, items: readonly ShippedItem[], results: Uint8Array): void {
+/** A move task that has found a destination full takes its waiting messages back, and asks for room again. */
+function pauseRefusedTasks(core: Core, items: readonly ShippedItem[], results: Uint8Array): void {
   if (!results.includes(DELIVERY.queueFull)) return;
-  const sourcesWith = (result: number): number[] =>
-    items.flatMap(({ queue, purpose }, i) =>
-      purpose === "move" && results[i] === result ? queue : [],
-    );
-  const stored = sourcesWith(DELIVERY.stored);
-  for (const source of new Set(sourcesWith(DELIVERY.queueFull)))
-    waitForRoom(core, source, stored.filter((each) => each === source).length);
+  const refused = items.filter((_, i) => results[i] === DELIVERY.queueFull);
+  for (const id of new Set(refused.map(({ queue }) => queue))) {
+    const source = core.queues.get(id);
+    forgetRooms(core, id);
+    if (source !== undefined) returnWaitingMoves(core, source);
+  }
 }
 
 /** Applies `recall`. A shipped message is skipped, because its target may already have stored it. */

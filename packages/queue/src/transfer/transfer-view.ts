@@ -6,6 +6,7 @@ import { type Envelope, type OutboxItem, readShipmentId } from "../commands/tran
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { type QueueId, queueId } from "../ids.ts";
+import { type RoomRequest, roomRequests } from "../moves/destination-room.ts";
 import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { Partition } from "../partitions/partition.ts";
@@ -75,6 +76,17 @@ export class TransferView {
     const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
     if (lane === undefined) return;
     for (const message of messagesOf(this.#core, lane)) yield this.#view(message);
+  }
+
+  /** Lists the destinations whose room move tasks need to know. */
+  roomRequests(): readonly RoomRequest[] {
+    return roomRequests(this.#core);
+  }
+
+  /** Whether a move task of the queue has ended while a destination may still store some of its messages. */
+  hasUnsettledMoves(source: number): boolean {
+    const { moves, transfers } = this.#core;
+    return moves.of(source)?.running === undefined && transfers.hasShippedMoves(source);
   }
 
   /** Lists the deleted queues that still have messages in transit, in no particular order. */

@@ -31,6 +31,7 @@ import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import { FullLanes } from "./full-lanes.ts";
+import { RoomReporter } from "./room-reporter.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
@@ -73,6 +74,7 @@ export class Courier {
   readonly #groupPauses = new Map<number, number>();
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new Map<number, number>();
+  readonly #rooms: RoomReporter;
   readonly #fullLanes = new FullLanes();
   readonly #destinations = new Destinations();
   /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
@@ -87,11 +89,17 @@ export class Courier {
 
   constructor(deps: CourierDeps) {
     this.#deps = deps;
+    this.#rooms = new RoomReporter({
+      catalogue: () => deps.node.metadata()?.transfers,
+      call: (group, request, done) => this.#call(group, request, done),
+      propose: (command, ended) => this.#propose(command, 1, ended),
+    });
   }
 
   /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */
   run(nowMs: MonotonicMs): void {
     const { transfers } = this.#deps.machine();
+    this.#rooms.run(transfers.roomRequests());
     if (transfers.isIdle) {
       this.#destinations.forget();
       return;
@@ -216,10 +224,8 @@ export class Courier {
     const send = (records: readonly Uint8Array[]): void => {
       // Encode at once, because the records share memory with the log.
       const command = encodeDelivery({ group: this.#deps.group, number }, shipment, records);
-      this.#later(() =>
-        node.call(group, { kind: "command", command }, (reply) =>
-          this.#later(() => this.#onReply(group, number, reply)),
-        ),
+      this.#call(group, { kind: "command", command }, (reply) =>
+        this.#onReply(group, number, reply),
       );
     };
     if (present.length === 0) {
@@ -284,7 +290,7 @@ export class Courier {
     // The results of an inherited shipment may belong to a copy that named other partitions.
     const offers = own?.number === number ? own.partitions : undefined;
     const shipment = this.#deps.machine().transfers.shipment(group);
-    // From feature level 6, a move task takes its refused messages back, and backs off by itself.
+    // From feature level 6, a move task takes its refused messages back, and waits for room.
     if (this.#deps.machine().level < UNIFORM_LEVEL)
       this.#fullLanes.record(shipment, results, this.#nowMs);
     for (const [position, message] of shipment.entries()) {
@@ -326,6 +332,11 @@ export class Courier {
       },
       lost: ended,
     });
+  }
+
+  #call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void {
+    const { node } = this.#deps;
+    this.#later(() => node.call(group, request, (reply) => this.#later(() => done(reply))));
   }
 
   #later(task: () => void): void {

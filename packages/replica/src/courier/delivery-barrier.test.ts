@@ -1,6 +1,7 @@
 /** Tests when the delivery barrier ends a wait. */
 import { expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
+import type { EngineReply } from "../api/engine-request.ts";
 import {
   type AwaitedMessages,
   DeliveryBarrier,
@@ -80,6 +81,26 @@ test("a wait for a deleted target ends even if the clock stands still", () => {
   expect(bench.wait()).toBe(true);
   bench.barrier.run();
   expect(bench.ship()).toHaveLength(1);
+});
+
+test("a cancellation is not confirmed while a shipped message of its task may still arrive", () => {
+  const bench = new BarrierBench();
+  const replies: EngineReply[] = [];
+  const confirmation = { kind: "tasks", tasks: [] } as const;
+  const ticket = { reply: (reply: EngineReply) => replies.push(reply) };
+  bench.refreshCatalogue();
+  bench.send(bench.source);
+  bench.execute({ op: "startMove", queue: bench.source, task: 1, destination: bench.target });
+  bench.advance(1_000);
+  bench.group(1).run();
+  bench.group(1).commit();
+  bench.execute({ op: "cancelMove", queue: bench.source, task: 1 });
+  bench.barrier.replyToCancellation(ticket, confirmation, bench.source);
+  bench.advance(STALLED_AFTER_MS);
+  bench.barrier.run();
+  bench.ship();
+  bench.barrier.replyToCancellation(ticket, confirmation, bench.source);
+  expect(replies).toMatchObject([{ code: "UNAVAILABLE" }, confirmation]);
 });
 
 test("only the cancellation of a move task waits for the task's messages", () => {

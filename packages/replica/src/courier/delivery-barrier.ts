@@ -8,7 +8,7 @@
  * target delays its source once, and not in every call.
  */
 import type { LaneScope, LaneTail, QueueMachine } from "@kqueuey/queue";
-import type { EngineReply } from "../api/engine-request.ts";
+import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { DroppedDuplicates } from "./dropped-duplicates.ts";
 
@@ -41,10 +41,15 @@ export type WaitEnd = "delivered" | "undelivered" | "stepped-down";
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
-  machine(): Pick<QueueMachine, "appliedIndex" | "transit">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers">;
   /** Returns the monotonic time. */
   nowMs(): number;
 }
+
+const UNSETTLED_MOVES = failure(
+  "UNAVAILABLE",
+  "the move task has stopped, but its destination has not confirmed the last messages, which may still arrive: retry when the destination is available",
+);
 
 interface Wait {
   readonly tails: readonly LaneTail[];
@@ -84,6 +89,15 @@ export class DeliveryBarrier {
       this.wait({ queue, scope }, (end) =>
         ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : this.duplicates.correct(reply)),
       );
+  }
+
+  /** Replies to `cancelMove`. The caller learns that the task has ended only once no more of its messages can arrive. */
+  replyToCancellation(ticket: Pick<Ticket, "reply">, reply: EngineReply, queue: number): void {
+    this.wait({ queue, scope: "outbox" }, (end) => {
+      const isFinal = !this.#deps.machine().transfers.hasUnsettledMoves(queue);
+      if (end === "stepped-down") ticket.reply(REPEAT_REQUEST);
+      else ticket.reply(isFinal ? reply : UNSETTLED_MOVES);
+    });
   }
 
   /** Calls `done` once. Returns true if the reply has to wait, and false if `done` has already been called. */

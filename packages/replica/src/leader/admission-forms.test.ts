@@ -78,6 +78,7 @@ deliver, retry                  5        3           STORAGE_FULL     direct
 settleShipment                  3        3           admitted         direct
 settleShipment, queue full      5        3           admitted         direct
 recall                          3        3           admitted         direct
+reportRoom                      6        6           admitted         direct
 hold                            3        3           admitted         direct
 endHold                         3        3           admitted         direct
 recoverGroup                    3        3           admitted         direct

@@ -354,6 +354,7 @@ export class RequestAdmission {
     const reply: EngineReply = { kind: "outcome", outcome };
     if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
+    else if (scope === "outbox") this.#deps.barrier.replyToCancellation(ticket, reply, queueId);
     else if (scope !== undefined) this.#deps.barrier.reply(ticket, reply, queueId, scope);
     else ticket.reply(reply);
   }

@@ -75,18 +75,13 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
-    name: "refused-redrive-stays-in-the-outbox",
+    name: "redrive-ignores-the-reported-room",
     promise: "the messages that wait for a full destination can be received from their source",
     patches: [
       {
-        file: "queue/src/transfer/source.ts",
-        find: "if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;",
-        replace: "",
-      },
-      {
-        file: "queue/src/transfer/source.ts",
-        find: "if (!results.includes(DELIVERY.queueFull)) return;",
-        replace: "return;",
+        file: "queue/src/moves/destination-room.ts",
+        find: "return room > 0;",
+        replace: "return true;",
       },
     ],
     caughtBy: ["job-state"],

@@ -71,6 +71,12 @@ export type TransferCommand =
   | (ShipmentId & { readonly step: "deliver"; readonly envelopes: readonly Envelope[] })
   | (ShipmentId & { readonly step: "settle"; readonly results: Uint8Array })
   | {
+      readonly step: "reportRoom";
+      readonly source: number;
+      readonly target: number;
+      readonly room: number;
+    }
+  | {
       readonly step: "recall";
       readonly isDiscarded: boolean;
       readonly items: readonly OutboxItem[];
@@ -144,6 +150,10 @@ export function readGroupCommand(
       };
     case 36:
       return { kind: reader.u8() === STEP_REMOVED ? "removePartition" : "noQueueChange" };
+    case 62: {
+      const [source, target, room] = [reader.u48(), reader.u48(), reader.u32()];
+      return { kind: "transfer", step: "reportRoom", source, target, room };
+    }
     default:
       return undefined;
   }

@@ -164,8 +164,10 @@ export interface Task {
   steppedAt: number;
   /** The token-bucket balance, in thousandths of a message. */
   credit: number;
-  /** The number of messages that the task may have in the outbox. A full destination reduces it. */
-  window: number;
+  /** How many more messages the task may put in the outbox for each destination. */
+  readonly rooms: Map<number, number>;
+  /** The destination whose room the task needs to know, or 0. */
+  awaited: number;
   readonly late: LateStep[];
 }
 

@@ -13,8 +13,7 @@ const REMEMBERED_MAX = 10;
 /** The default rate of a task, in messages per second. */
 const DEFAULT_RATE = 10_000;
 const STEP_MS = 100;
-const FULL_DESTINATION_STEP_MS = 500;
-const WINDOW_MAX = 2_048;
+const OFFERED_MAX = 2_048;
 /** A task that was paused may catch up by moving faster, but only by this many ms worth of messages. */
 const SAVED_MS_MAX = 200;
 const DURATION_MS_MAX = 36 * 3_600_000;
@@ -24,7 +23,7 @@ export const LATE_MS = 5_000;
 
 /** Cluster time of the task's next step. */
 export function nextStepOf(task: Task): number {
-  if (task.window === 0) return task.steppedAt + FULL_DESTINATION_STEP_MS;
+  if (task.awaited !== 0) return task.steppedAt + STEP_MS;
   if (task.credit >= 1_000) return task.steppedAt;
   const waitMs = Math.ceil(((1_000 - task.credit) * task.shares) / task.rate);
   return task.steppedAt + Math.max(STEP_MS, waitMs);
@@ -73,7 +72,8 @@ export class MoveTasks {
       status: "running",
       steppedAt: at.now,
       credit: 0,
-      window: WINDOW_MAX,
+      rooms: new Map(),
+      awaited: 0,
       late: [],
     };
     this.all.push(task);
@@ -89,11 +89,17 @@ export class MoveTasks {
     this.#returnWaiting(task.source, at);
   }
 
-  /** Slows the queue's running task down, after a shipment of which a full destination has stored only `stored`. */
-  waitForRoom(source: Queue, stored: number, at: Moment): void {
-    const task = this.tasks.get(source)?.find(isRunning);
-    if (task === undefined) return;
-    task.window = stored;
+  /** Lets the queue's running task continue, if it waits for this destination. */
+  reportRoom(source: number, target: number, room: number): void {
+    const task = this.#running().find((each) => each.source.id === source);
+    if (task?.awaited !== target) return;
+    task.awaited = 0;
+    task.rooms.set(target, room);
+  }
+
+  /** Makes the queue's running task ask for room again, after a full destination has refused a message. */
+  waitForRoom(source: Queue, at: Moment): void {
+    this.tasks.get(source)?.find(isRunning)?.rooms.clear();
     this.#returnWaiting(source, at);
   }
 
@@ -106,7 +112,7 @@ export class MoveTasks {
   /** Counts a message that another Raft group has stored, even if its task has ended since. */
   countArrival(task: Task): void {
     if (this.tasks.get(task.source)?.includes(task) !== true) return;
-    countMoved(task);
+    task.moved += 1;
     this.touched.add(task);
   }
 
@@ -132,6 +138,7 @@ export class MoveTasks {
       const earned = earnedIn(task, at.now - task.steppedAt);
       task.credit = Math.min(task.credit + earned, Math.max(1_000, earnedIn(task, SAVED_MS_MAX)));
       task.steppedAt = at.now;
+      task.awaited = 0;
       if (at.now - task.startedAt > DURATION_MS_MAX) this.end(task, "failed too-long", at);
       else left = this.#step(task, left, at);
     }
@@ -148,6 +155,7 @@ export class MoveTasks {
         return left;
       }
       const status = isComplete ? "completed" : this.#move(task, message, at);
+      if (task.awaited !== 0) return left;
       if (status === "running") continue;
       // The task waits for another step while some of its queue's moves are in transit.
       if (this.#inTransit(task.source).length > 0) task.credit = Math.min(task.credit, 999);
@@ -156,24 +164,25 @@ export class MoveTasks {
     }
   }
 
-  /** Whether the task has filled its window, or the message's destination is in this group and full. */
-  #mustWait({ source, window, destination }: Task, message: Message): boolean {
-    if (source.offered.size >= Math.max(1, window)) return true;
+  /** Whether the task has filled the outbox, or the message's destination is in this group and full. */
+  #mustWait({ source, destination }: Task, message: Message): boolean {
+    if (source.offered.size >= OFFERED_MAX) return true;
     const here = this.#rules.queues.get(destination === 0 ? message.source : destination);
     return here !== undefined && this.#rules.roomIn(here) <= 0;
   }
 
-  /** Moves the message or puts it in the outbox. Otherwise returns the status with which the task must end. */
+  /** Moves the message, puts it in the outbox or asks for room. Otherwise returns the status with which the task must end. */
   #move(task: Task, message: Message, at: Moment): TaskStatus {
     const to = task.destination === 0 ? message.source : task.destination;
     if (to === 0) return "failed no-source";
     const here = this.#rules.queues.get(to);
     const target = here?.isSealed === true ? undefined : here;
+    if (target === undefined && this.#rules.isUniform && !takeRoom(task, to)) return "running";
     if (target === undefined && this.#rules.hasDataGroups) {
       this.#rules.putInOutbox(message, { target: to, purpose: "move", task }, at);
     } else if (target !== undefined && isSameKind(target, task.source)) {
       this.#rules.moveTo(message, target, at);
-      countMoved(task);
+      task.moved += 1;
     } else {
       return "failed queue-gone";
     }
@@ -195,9 +204,11 @@ export class MoveTasks {
   }
 }
 
-function countMoved(task: Task): void {
-  task.moved += 1;
-  task.window = Math.min(task.window + 1, WINDOW_MAX);
+function takeRoom(task: Task, destination: number): boolean {
+  const left = (task.rooms.get(destination) ?? 0) - 1;
+  if (left >= 0) task.rooms.set(destination, left);
+  else task.awaited = destination;
+  return left >= 0;
 }
 
 function isRunning(task: Task): boolean {

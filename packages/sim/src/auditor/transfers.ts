@@ -6,7 +6,7 @@ import { messageIdOf } from "../workload/response.ts";
 import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
 import { carriedJob } from "./jobs/job-model.ts";
 import { JobStore } from "./jobs/job-store.ts";
-import type { Moment, Queue } from "./model.ts";
+import type { Moment } from "./model.ts";
 import { type Departure, leave, setState } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
 import type { Rules } from "./rules.ts";
@@ -51,6 +51,9 @@ export class Transfers {
         return;
       case "settle":
         this.#settleShipment(command, at);
+        return;
+      case "reportRoom":
+        this.#moves.reportRoom(command.source, command.target, command.room);
         return;
       case "recall":
         for (const departure of this.#waiting(command.items)) {
@@ -115,14 +118,10 @@ export class Transfers {
     shipment.departures.forEach((departure, i) => {
       this.#settle(departure, results[i] ?? OMITTED, at);
     });
-    const sourcesWith = (result: number): Queue[] =>
-      shipment.departures.flatMap(({ task }, i) =>
-        task && results[i] === result ? task.source : [],
-      );
-    for (const source of new Set(this.#rules.isUniform ? sourcesWith(QUEUE_FULL) : [])) {
-      const stored = sourcesWith(STORED).filter((each) => each === source);
-      this.#moves.waitForRoom(source, stored.length, at);
-    }
+    if (!this.#rules.isUniform) return;
+    const refused = shipment.departures.filter((_, i) => results[i] === QUEUE_FULL);
+    for (const source of new Set(refused.map(({ message }) => message.queue)))
+      this.#moves.waitForRoom(source, at);
   }
 
   #settle(departure: Departure, result: number, at: Moment): void {

@@ -156,16 +156,16 @@ export class MoveTasks {
       const call = { context, queue };
       const requestId = this.#calls.ids.make(context, "cancelMove", queue);
       const command = { requestId, queueId: location.queueId, taskId: bytes };
-      if (location.partitions === undefined)
-        return { moved: (await this.#cancel(call, location, command)).moved };
       // The task may have ended in some partitions already.
       const cancelled = holdersOf(location).map((holder) =>
         this.#cancel(call, holder, command).catch(ignoreEnded),
       );
-      if ((await Promise.all(cancelled)).every((outcome) => outcome === undefined))
-        throw rejectionError("task-not-found", queue);
+      const outcomes = (await Promise.all(cancelled)).filter((outcome) => outcome !== undefined);
+      if (outcomes.length === 0) throw rejectionError("task-not-found", queue);
+      // The outcomes do not count the messages that were on their way. The list does, unless it has dropped the task.
       const tasks = await this.#tasksOf(call, location);
-      return { moved: tasks.find((task) => equalBytes(task.taskId, bytes))?.moved ?? 0 };
+      const listed = tasks.find((task) => equalBytes(task.taskId, bytes));
+      return { moved: listed?.moved ?? outcomes.reduce((sum, { moved }) => sum + moved, 0) };
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * Generates the native calls for move tasks. A task runs in the background, so a step waits until the task has finished
- * or is blocked by a full queue, and leaves no task running that would race with later steps.
+ * Generates the native calls for move tasks. A task runs in the background, so a step waits until the task has finished,
+ * is blocked by a full queue or waits for its rate limit. The step leaves no task running.
  */
 import { type Caller, describeFailure } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
@@ -17,6 +17,7 @@ import { maybeRepartition } from "./queues.ts";
 export interface Move {
   readonly from: string;
   readonly destination?: string;
+  readonly messagesPerSecond?: number;
 }
 
 /** The generators of the operations on move tasks. */
@@ -65,13 +66,16 @@ export function redrive(choices: Choices, createStep: (move: Move) => Step): Ste
   ];
 }
 
-/** The steps that move more messages than fit into a queue with a maximum length. */
+/** The steps that move more messages than fit into a queue with a maximum length, or than a rate limit admits. */
 export function redriveToFullQueue(choices: Choices, createStep: (move: Move) => Step): Step[] {
   const queue = choices.sources.find(({ kind }) => kind === "bounded");
   if (queue?.deadLetters === undefined) return [];
   const from = queue.deadLetters.name;
   const messages = Array.from({ length: 6 }, () => plainMessage(choices, queue));
-  return [send(from, messages), createStep({ from, destination: queue.name }), readAllQueues()];
+  // At this rate, exactly one message is due before the step cancels the task.
+  const rate = choices.random.chance(1, 3) && { messagesPerSecond: 2 };
+  const move = { from, destination: queue.name, ...rate };
+  return [send(from, messages), createStep(move), readAllQueues()];
 }
 
 /** Starts a task at the beginning of a round, calls `finish` before the round's first timer, and ends the round. */
@@ -94,6 +98,7 @@ function runTask({ from, ...options }: Move, expected: "completed" | "cancelled"
       () => client.startMoveTask(from, options),
       async ({ taskId }) => ({
         source: await client.describeQueue(from),
+        receivable: (await client.peekMessages(from, { state: "next" })).messages.length,
         cancelled: await client.cancelMoveTask(from, taskId).catch(describeFailure),
         tasks: await client.listMoveTasks(from),
       }),

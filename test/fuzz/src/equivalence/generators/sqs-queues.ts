@@ -122,13 +122,20 @@ function attributes(choices: Choices): object {
   return { VisibilityTimeout, ...(choices.uses("retention", 2) && LONG_RETENTION) };
 }
 
-function runTask({ from, destination }: Move, expected: "COMPLETED" | "CANCELLED"): Step {
+function runTask(
+  { from, destination, messagesPerSecond }: Move,
+  expected: "COMPLETED" | "CANCELLED",
+): Step {
   const SourceArn = arnOf(from);
   const input = { SourceArn, DestinationArn: destination && arnOf(destination) };
   const run = (caller: Caller) =>
     inOwnRound(
       caller,
-      () => callSqs<StartMessageMoveTaskResult>(caller, "StartMessageMoveTask", input),
+      () =>
+        callSqs<StartMessageMoveTaskResult>(caller, "StartMessageMoveTask", {
+          MaxNumberOfMessagesPerSecond: messagesPerSecond,
+          ...input,
+        }),
       async ({ TaskHandle }) => ({
         cancelled: await callSqs(caller, "CancelMessageMoveTask", { TaskHandle }).catch(
           describeFailure,
@@ -139,7 +146,7 @@ function runTask({ from, destination }: Move, expected: "COMPLETED" | "CANCELLED
       }),
     );
   return step(
-    callText("sqs.startWaitAndCancelMoveTask", from, { destination }),
+    callText("sqs.startWaitAndCancelMoveTask", from, { destination, messagesPerSecond }),
     run,
     ({ Results }) =>
       Results?.[0]?.Status === expected && Results[0].ApproximateNumberOfMessagesToMove !== 0,
