@@ -3,7 +3,11 @@
  * first *claims* the key on the key's own route, where every send with that key looks for it, and then stores the
  * message under a request id that is derived from the key. A claim is the retry record of a send without messages.
  *
- *     claimKey  u32 fingerprint of the routing keys
+ * A sender may stop between the two steps. Another sender then *revokes* the claim: it records the request id of the
+ * missing message in every partition, so that the message can no longer be stored. All senders of that key continue
+ * with the next *round*, which has request ids of its own.
+ *
+ *     claimKey  u32 fingerprint of the routing keys, or 0 for a revocation
  */
 import { ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
@@ -13,13 +17,13 @@ import { encodeOptions } from "../commands/message-options.ts";
 import type { Outcome } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { withContent } from "../dedup/request-hash.ts";
-import { sequence } from "../ids.ts";
+import { type QueueId, sequence } from "../ids.ts";
 import { type Call, queueOf, reject } from "../operations/call.ts";
 import { fieldsOf, queueIdOf } from "./addressing.ts";
 import { routeOfSlot } from "./key-routes.ts";
 import { readSendMessages } from "./send-messages.ts";
 
-/** The two commands that take the place of a send with a deduplication key. */
+/** The commands that take the place of a send with a deduplication key, in one round. */
 export interface KeyClaim {
   /** Equal for sends whose messages go to the same partitions. */
   readonly fingerprint: number;
@@ -27,24 +31,28 @@ export interface KeyClaim {
   readonly send: Uint8Array;
   /** The request id of `send`, which is kept for as long as a deduplication key. */
   readonly sendHash: Uint8Array;
+  /** Prevents a partition from storing `send`. */
+  readonly revocation: Uint8Array;
+  /** The request id of the next round's claim. */
+  readonly nextClaimHash: Uint8Array;
 }
+
+/** Takes the place of the fingerprint in a revocation. */
+const REVOKED = 0;
 
 /** Distinguishes the request id of the message from that of the claim. It must never change. */
 const CLAIMED_CONTENT = 0x6d69_6c63;
 
 /** Converts a valid standard send whose request id is `keyHash`. */
-export function keyClaimOf(command: Uint8Array, keyHash: Uint8Array): KeyClaim {
+export function keyClaimOf(command: Uint8Array, keyHash: Uint8Array, round = 0): KeyClaim {
   const queueId = queueIdOf(command);
   const messages = readSendMessages(commandSpec(command).kind, command, fieldsOf(command));
   const keys = messages.map(
     ({ options }) => `${options.groupKey?.join() ?? ""} ${options.slot ?? ""}`,
   );
-  const fingerprint = routeOfSlot(keys.join(" "));
-  const claim = new ByteWriter();
-  const claimStart = begin(claim, COMMAND.claimKey, { kind: "hash", hash: keyHash }, queueId);
-  claim.u32(fingerprint);
-  end(claim, claimStart);
-  const sendHash = withContent(keyHash, CLAIMED_CONTENT);
+  const fingerprint = Math.max(REVOKED + 1, routeOfSlot(keys.join(" ")));
+  const claimHash = withContent(keyHash, round);
+  const sendHash = withContent(claimHash, CLAIMED_CONTENT);
   const send = new ByteWriter(command.length + 64);
   const sendStart = begin(send, COMMAND.sendJobs, { kind: "hash", hash: sendHash }, queueId);
   send.u16(messages.length);
@@ -54,7 +62,22 @@ export function keyClaimOf(command: Uint8Array, keyHash: Uint8Array): KeyClaim {
     send.raw(command.subarray(offset, offset + length));
   }
   end(send, sendStart);
-  return { fingerprint, claim: claim.take(), send: send.take(), sendHash };
+  return {
+    fingerprint,
+    claim: claimCommand(queueId, claimHash, fingerprint),
+    send: send.take(),
+    sendHash,
+    revocation: claimCommand(queueId, sendHash, REVOKED),
+    nextClaimHash: withContent(keyHash, round + 1),
+  };
+}
+
+function claimCommand(queueId: QueueId, hash: Uint8Array, fingerprint: number): Uint8Array {
+  const writer = new ByteWriter();
+  const start = begin(writer, COMMAND.claimKey, { kind: "hash", hash }, queueId);
+  writer.u32(fingerprint);
+  end(writer, start);
+  return writer.take();
 }
 
 /** Returns the fingerprint with which a key was claimed, or undefined if the outcome is not that of a claim. */
@@ -66,14 +89,16 @@ export function claimedFingerprint(outcome: Outcome): number | undefined {
 export function applyClaimKey(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
-  if (queue.sealedAtMs !== undefined) {
+  const fingerprint = call.u32();
+  // A sealed partition records a revocation, because it may still keep the routing key of the missing message.
+  if (queue.sealedAtMs !== undefined && fingerprint !== REVOKED) {
     reject(core, call, "moved");
     return;
   }
   core.touch(queue);
   queue.keyedAtMs = core.now;
   // The fingerprint takes the place of a sequence number, which cannot be 0.
-  const firstSequence = sequence(call.u32() + 1);
+  const firstSequence = sequence(fingerprint + 1);
   core.chain.number(firstSequence);
   const record = call.beginRecord();
   record?.u48(firstSequence);

@@ -1,10 +1,15 @@
 /** Tests job control for partitioned queues: sends, counts, results and follow-up messages. */
+import { crc32 } from "node:zlib";
 import { type GroupId, must } from "@kqueuey/base";
 import {
+  asKeyHash,
+  commandForPartition,
   DEFAULT_ATTRIBUTES,
   encodeCreateQueue,
   encodePartitionQueue,
   encodeReserveQueue,
+  encodeSendJobs,
+  keyClaimOf,
   NO_REQUEST_ID,
   PARTITIONED,
   type QueueId,
@@ -94,6 +99,62 @@ class Bench {
     return (...rest) => this.call(completeOf(grantOf(reply), ...rest), must(group, "a group"));
   }
 }
+
+describe("an abandoned claim of a deduplication key", () => {
+  /** Its route is 0, which leads to the first partition. */
+  const hash = asKeyHash(new Uint8Array(16));
+
+  function keyedSend(queueId: QueueId, text: string, slot?: string): Uint8Array {
+    const messages = [jobOf(text, { slot })];
+    const command = {
+      requestId: { kind: "hash", hash },
+      queueId,
+      isFifo: false,
+      messages,
+    } as const;
+    return encoded((writer) => encodeSendJobs(writer, command, crc32), undefined);
+  }
+
+  /** Makes the claims of the first `rounds` rounds for a message in slot `a`, and does not store the message. */
+  function abandon(bench: Bench, queueId: QueueId, rounds: number): void {
+    const first = must(bench.metadata.catalogueEntry(queueId)?.partitions?.[0], "a partition");
+    for (let round = 0; round < rounds; round++) {
+      const { claim } = keyClaimOf(keyedSend(queueId, "abandoned", "a"), hash, round);
+      bench.call(commandForPartition(claim, first.queueId), first.group);
+    }
+  }
+
+  test.each(["b", undefined])(
+    "gives way to a send with the slot %s, even if a draining partition keeps the claimed slot",
+    (slot) => {
+      const bench = new Bench();
+      const queueId = bench.create("orders", false);
+      bench.call(sendJobsOf(queueId, jobOf("old", { slot: "a" })));
+      abandon(bench, queueId, 1);
+      bench.repartition(queueId);
+      expect(bench.call(keyedSend(queueId, "stored", slot))).toMatchObject({
+        outcome: { count: 1, replayed: false },
+      });
+      for (const other of ["a", "b", "c", undefined]) {
+        expect(bench.call(keyedSend(queueId, "duplicate", other))).toMatchObject({
+          outcome: { count: 1, replayed: true },
+        });
+      }
+      const received = [1, 2, 3].flatMap(() => textsOf(bench.call(receiveOf(queueId))));
+      expect(received.toSorted()).toEqual(["old", "stored"]);
+    },
+  );
+
+  test("is revoked 16 times at most, and the last claim can still be completed", () => {
+    const bench = new Bench();
+    const queueId = bench.create("orders", false);
+    abandon(bench, queueId, 17);
+    expect(bench.call(keyedSend(queueId, "other", "b"))).toMatchObject({ code: "UNAVAILABLE" });
+    expect(bench.call(keyedSend(queueId, "repeated", "a"))).toMatchObject({
+      outcome: { count: 1, replayed: false },
+    });
+  });
+});
 
 describe("job control in partitioned queues", () => {
   test("sends with job options spread over the partitions, whose counts are added up", () => {

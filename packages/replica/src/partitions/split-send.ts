@@ -21,6 +21,7 @@ import {
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
+import { isRevocation } from "./claimed-send.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
 import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
 
@@ -34,6 +35,8 @@ export interface StandardRouting {
   readonly route: number;
   /** Returns false if a partition neither stores such messages nor can have stored those of this send. */
   mayKnow(partition: Partition): boolean;
+  /** Takes over the call if the send has a claim of its deduplication key, and another send is revoking it. */
+  readonly onRevocation: (() => void) | undefined;
 }
 
 const BY_GROUP = { isByGroup: true } as const;
@@ -95,6 +98,10 @@ export class SplitSend {
       partitions,
       (partition) => this.#requestFor(partition, partsOf(partition)),
       (replies) => {
+        if (this.#standard?.onRevocation !== undefined && replies.some(isRevocation)) {
+          this.#standard.onRevocation();
+          return;
+        }
         const problems = replies.flatMap(
           (reply, at) => this.#record(reply, partsOf(must(partitions[at], "a partition"))) ?? [],
         );

@@ -21,7 +21,7 @@ import {
   splitSend,
 } from "@kqueuey/queue";
 import type { CommandRequest, EngineReply } from "../api/engine-request.ts";
-import { replayClaimedSend } from "./claimed-send.ts";
+import { ClaimedSend } from "./claimed-send.ts";
 import { findNewerList, newestOf, type PartitionList } from "./partition-list.ts";
 import {
   isRejected,
@@ -30,6 +30,9 @@ import {
   type PartitionedCall,
 } from "./partitioned-call.ts";
 import { SplitSend } from "./split-send.ts";
+
+/** How often the claim of one deduplication key can be revoked before the key expires. */
+const REVOCATIONS_MAX = 16;
 
 /** One send to a partitioned standard queue. */
 export class StandardSend {
@@ -40,6 +43,8 @@ export class StandardSend {
   readonly #keyHash: Uint8Array | undefined;
   /** Set once the send is known to need a claim. */
   #claim: KeyClaim | undefined;
+  /** The number of claims of the deduplication key that are known to be revoked. */
+  #round = 0;
   #route: number | undefined;
   /** The newest generation that has turned the command away. */
   #passed = -1;
@@ -90,17 +95,26 @@ export class StandardSend {
   /** Continues after the key's partition has reported a claim, which this send or an earlier one has made. */
   #onClaimed(fingerprint: number, keyHash: Uint8Array): void {
     const own = this.#claim ?? keyClaimOf(this.#request.command, keyHash);
-    if (own.fingerprint === fingerprint) this.#split(routeOfKey(keyHash), own.send);
-    else replayClaimedSend(this.#call, own);
+    const next = this.#round < REVOCATIONS_MAX ? (): void => this.#claimAgain(keyHash) : undefined;
+    const resolve = (): void => new ClaimedSend(this.#call, own, next).resolve();
+    if (own.fingerprint === fingerprint) this.#split(routeOfKey(keyHash), own.send, resolve);
+    else resolve();
   }
 
-  #split(route: number, command = this.#request.command): void {
+  #claimAgain(keyHash: Uint8Array): void {
+    this.#round += 1;
+    this.#claim = keyClaimOf(this.#request.command, keyHash, this.#round);
+    this.#passed = -1;
+    this.#refresh(undefined);
+  }
+
+  #split(route: number, command = this.#request.command, onRevocation?: () => void): void {
     const mayKnow = (partition: Partition): boolean => this.#mayKnow(partition);
     new SplitSend(
       this.#deps,
       this.#call,
       { ...this.#request, command },
-      { route, mayKnow },
+      { route, mayKnow, onRevocation },
     ).start();
   }
 

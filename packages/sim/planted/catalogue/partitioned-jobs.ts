@@ -63,6 +63,20 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     seedsMax: 6,
   },
   {
+    name: "claim-is-replaced-without-revocation",
+    promise: "a deduplication key counts whatever the slot of its message",
+    patches: [
+      {
+        file: "replica/src/partitions/claimed-send.ts",
+        find: "holders.length > 0 && this.#revoked.size > 0",
+        replace: "true",
+      },
+    ],
+    caughtBy: ["partitioned-jobs"],
+    plan: (plan) => partitioned(plan, SLOTS, 5_000),
+    seedsMax: 6,
+  },
+  {
     name: "courier-ignores-the-slot",
     promise: "a slot is in one partition at a time",
     patches: [

@@ -86,7 +86,7 @@ export type JobCommand =
       readonly step: "holdGroups";
       readonly holds: readonly { readonly group: string; readonly ms: number }[];
     }
-  | { readonly step: "claimKey" }
+  | { readonly step: "claimKey"; readonly isRevocation: boolean }
   | Completion
   | MessageChange
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
@@ -142,9 +142,8 @@ export function readJobCommand(
       return { step: "changeMessage", action, delayMs, message };
     }
     case 53:
-      // The fingerprint only tells the sender where to look for the message.
-      reader.skip(4);
-      return { step: "claimKey" };
+      // Any other fingerprint only tells the sender where to look for the message.
+      return { step: "claimKey", isRevocation: reader.u32() === 0 };
     case 52: {
       const length = reader.remaining / (KEY_BYTES + 4);
       const holds = Array.from({ length }, () => ({

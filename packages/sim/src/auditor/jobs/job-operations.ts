@@ -52,7 +52,9 @@ export class JobOperations {
         return hasLeft ? rejected("moved") : jobOutcome(result);
       }
       case "claimKey":
-        return queue.isSealed ? rejected("moved") : { kind: "sent", messageIds: [] };
+        return queue.isSealed && !command.isRevocation
+          ? rejected("moved")
+          : { kind: "sent", messageIds: [] };
       case "holdGroups":
         for (const hold of command.holds) {
           if (!(queue.keepsGroups && queue.turnsAway(hold, at)))
