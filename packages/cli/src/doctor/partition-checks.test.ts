@@ -47,6 +47,18 @@ test("partitions are suggested only if the busiest queue's leader is saturated a
   expect(others).toEqual([[], [], []]);
 });
 
+test("a partitioned queue with slots is named only if it has a group limit", async () => {
+  const client = await setUp().client("q");
+  await client.setQueueAttributes("q", { partitions: 2 });
+  const metricsOf = async () =>
+    'kqueuey_queue_job_records{queue="q",partition="1-0",kind="slots"} 1\n';
+  expect(await check(client, { metricsOf })).toEqual([]);
+  await client.setQueueAttributes("q", { groupLimit: { inFlight: 1 } });
+  expect(await check(client, { metricsOf })).toEqual([
+    expect.stringMatching(/^messages of one slot .*: q; always send a slot/),
+  ]);
+});
+
 test("queues in group 0 are named, and so is a queue that has been draining for over an hour", async () => {
   const client = await setUp().client("q");
   await client.queue("q").send("left behind");

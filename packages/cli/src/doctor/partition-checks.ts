@@ -1,6 +1,7 @@
 /**
  * The checks of `kqueuey doctor` that concern partitions: a queue that saturates its leader, queues that are still in
- * group 0, and partitions that have been draining for long. All their findings are notes, because none is a fault.
+ * group 0, partitions that have been draining for long, and slots that depend on their message group. All their findings
+ * are notes, because none is a fault.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus, KQueueyClient, QueueDescription } from "@kqueuey/client";
@@ -30,6 +31,8 @@ const HAS_ROOM = 0.5;
 const DRAINING_LONG_MS = 3_600_000;
 /** The number of queues that each check names. */
 const NAMED_MAX = 5;
+/** The number of partitioned queues with slots whose attributes are read. */
+const EXAMINED_MAX = 50;
 const WHERE = "queues";
 
 /** Runs the checks. One that cannot be completed reports nothing, because other checks report the cause. */
@@ -40,6 +43,7 @@ export async function checkPartitions(deps: PartitionCheckDeps): Promise<readonl
   const draining = queuesIn(metrics, "kqueuey_queue_draining_partitions");
   const results = await Promise.allSettled([
     checkSaturation(deps),
+    checkSlots(deps),
     ...draining.slice(0, NAMED_MAX).map((queue) => checkDraining(deps, queue)),
   ]);
   return [
@@ -109,11 +113,34 @@ async function checkDraining(
   return { severity: "ok", where: WHERE, what, next };
 }
 
+/** Names the queues that route their slots by message group. Only the leader of a partition reports its slots. */
+async function checkSlots(deps: PartitionCheckDeps): Promise<Finding | undefined> {
+  const { client, status, signal } = deps;
+  const nodes = status.nodes.filter(({ healthy }) => healthy);
+  const metrics = await Promise.all(nodes.map(({ id }) => deps.metricsOf(id)));
+  const series = metrics
+    .join("\n")
+    .matchAll(/^kqueuey_queue_job_records\{queue="([^"]+)",partition="[^"]+",kind="slots"\} /gm);
+  const names = [...new Set([...series].map(([, name = ""]) => name))].slice(0, EXAMINED_MAX);
+  const queues = await Promise.all(names.map((name) => client.describeQueue(name, { signal })));
+  const affected = queues
+    .filter(({ partitions = [] }) => partitions.length > 1)
+    .filter(({ attributes }) => (attributes.groupLimit ?? attributes.groupOverrides) !== undefined)
+    .map(({ name }) => name);
+  if (affected.length === 0) return undefined;
+  const what = `messages of one slot may not replace each other if their message groups differ, in queues with partitions and group limits: ${formatNames(affected)}`;
+  const next = "always send a slot with the same message group, or use one partition";
+  return { severity: "ok", where: WHERE, what, next };
+}
+
+function formatNames(queues: readonly string[]): string {
+  return `${queues.slice(0, NAMED_MAX).join(", ")}${queues.length > NAMED_MAX ? " and others" : ""}`;
+}
+
 function checkGroup0(queues: readonly string[]): readonly Finding[] {
   const [first] = queues;
   if (first === undefined) return [];
-  const names = `${queues.slice(0, NAMED_MAX).join(", ")}${queues.length > NAMED_MAX ? " and others" : ""}`;
-  const what = `queues in group 0 are stored on every node and share one leader: ${names}`;
+  const what = `queues in group 0 are stored on every node and share one leader: ${formatNames(queues)}`;
   const next = `to move one to a data group while it is in use: kqueuey queue set ${first} --partitions 1`;
   return [{ severity: "ok", where: WHERE, what, next }];
 }
