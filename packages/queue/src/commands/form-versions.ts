@@ -61,9 +61,12 @@ export function syncVersion(command: Uint8Array, fields: number): number {
   return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
 }
 
-/** A `partitionQueue` needs version 7 if it divides the queue by message group. */
+/** A `partitionQueue` needs version 7 if it has a flag that concerns job control. */
 export function partitionVersion(command: Uint8Array, fields: number): number {
-  return readPartitionQueue(new ByteReader(command, fields)).isByGroup === true ? 7 : 5;
+  const { isByGroup, keepsCount, removesLimit, removesMaxMessages } = readPartitionQueue(
+    new ByteReader(command, fields),
+  );
+  return [isByGroup, keepsCount, removesLimit, removesMaxMessages].includes(true) ? 7 : 5;
 }
 
 /** A `changeMessage` needs version 7 if it has the id of its message. */

@@ -10,7 +10,8 @@ import { PAUSE_FLAG } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { GROUPS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
-import { confirmPartition, divideByGroupIfNeeded } from "../partitions/generations.ts";
+import { confirmPartition } from "../partitions/generations.ts";
+import { addsConflictingLimit } from "../partitions/job-conflicts.ts";
 import { type Call, finish, reject } from "./call.ts";
 import { hashQueueCommand, readCreation, readUpdate } from "./queues.ts";
 
@@ -98,9 +99,10 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
       : { pausedAtMs: isPaused ? core.wall : undefined };
   const definition = { ...before, attributes, extra, tags, ...time };
   const next = { ...remote, definition, version: remote.version + 1 };
-  const reason = changes.attributes.jobs && divideByGroupIfNeeded(core, record, next);
-  if (reason === undefined) store(core, call, record, next);
-  else reject(core, call, reason);
+  const change = { before: before.attributes, after: attributes };
+  if (addsConflictingLimit(core, record.partitions ?? [], change))
+    reject(core, call, "not-as-expected");
+  else store(core, call, record, next);
 }
 
 /** Removes a dead-letter policy whose queue has been deleted. */

@@ -16,6 +16,7 @@ import { type Call, finish, reject } from "../operations/call.ts";
 import { COUNTER_MAX } from "../operations/counter-clock.ts";
 import { hashQueueCommand } from "../operations/queues.ts";
 import type { QueueState } from "../queue.ts";
+import { needsOnePartition, withoutRemovedLimits } from "./job-conflicts.ts";
 import { needsDivisionByGroup, newGeneration } from "./new-generation.ts";
 import { generationsOf, PARTITION_STAGES, type Partition } from "./partition.ts";
 import { readDrainStep, readPartitionQueue } from "./partition-commands.ts";
@@ -33,11 +34,18 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   }
   const before = record.partitions ?? [ownPartition(record.queueId, record.group, remote)];
   const newest = before.at(-1);
-  if (newest?.count === count && newest.group !== 0) {
+  const needsDivision = command.isByGroup === true && count > 1 && newest?.isByGroup !== true;
+  if (newest?.count === count && newest.group !== 0 && !needsDivision) {
     finish(call, false);
     return;
   }
-  const { fifo } = remote.definition.attributes;
+  const kept = withoutRemovedLimits(remote.definition.attributes, command);
+  const { fifo, jobs } = kept;
+  const hasOtherCount = command.keepsCount === true && newest?.count !== count;
+  if (hasOtherCount || (count > 1 && needsOnePartition(core, jobs))) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
   const isWide = fifo?.deduplicationScope === "queue" && !narrowsDeduplication;
   const version = remote.version + 1;
   const isByGroup =
@@ -53,36 +61,13 @@ export function applyPartitionQueue(core: Core, call: Call): void {
     local.synced = { version: remote.version, purges: 0, isPaused: false };
   }
   const attributes = {
-    ...remote.definition.attributes,
+    ...kept,
     fifo: fifo && ({ ...fifo, deduplicationScope: "messageGroup" } as const),
   };
   const definition = { ...remote.definition, attributes, modifiedAtMs: core.wall };
   core.catalogue.nextQueueId += count;
   core.catalogue.setRemote(record, { ...remote, definition, version }, [...before, ...added]);
   changed(core, call);
-}
-
-/**
- * Prepares a queue for its next version. If that version limits message groups that the newest generation spreads over
- * several partitions, this function adds a generation that is divided by group, or returns why it cannot.
- */
-export function divideByGroupIfNeeded(
-  core: Core,
-  record: CatalogueRecord,
-  next: RemoteQueue,
-): RejectionReason | undefined {
-  const before = record.partitions ?? [];
-  const { count = 1, isByGroup = false } = before.at(-1) ?? {};
-  const { version, definition } = next;
-  if (count === 1 || isByGroup || !needsDivisionByGroup(core, definition.attributes))
-    return undefined;
-  const candidates = before.slice(-count).map(({ group }) => group);
-  const added = newGeneration(core, { before, count, candidates, version, isByGroup: true });
-  const reason = whyNotAdded(record, before, added);
-  if (reason !== undefined) return reason;
-  core.catalogue.nextQueueId += count;
-  core.catalogue.setRemote(record, next, [...before, ...added]);
-  return undefined;
 }
 
 /** Applies `confirmSync` for a partition. Returns true if the queue's deletion is complete with it. */

@@ -11,9 +11,15 @@ import type { QueueId } from "../ids.ts";
 import { COMMAND_OPERATIONS_MAX, PARTITIONS_MAX } from "../limits.ts";
 import { PARTITIONED } from "./partition.ts";
 
-const FLAG = { narrowsDeduplication: 1, isByGroup: 2 } as const;
+const FLAG = {
+  narrowsDeduplication: 1,
+  isByGroup: 2,
+  keepsCount: 4,
+  removesLimit: 8,
+  removesMaxMessages: 16,
+} as const;
 
-/** Begins a new generation of partitions, unless the newest one already has this size and is not in group 0. */
+/** Begins a new generation, unless the newest one already has this size and division, and is not in group 0. */
 export interface PartitionQueueCommand extends QueueCommand {
   /** 1 to 64. */
   readonly count: number;
@@ -21,6 +27,12 @@ export interface PartitionQueueCommand extends QueueCommand {
   readonly narrowsDeduplication: boolean;
   /** Divides the generation by message group, because the caller is about to set a group limit. Needs level 6. */
   readonly isByGroup?: boolean;
+  /** Rejects the command unless the queue already has `count` partitions. Needs level 6. */
+  readonly keepsCount?: boolean;
+  /** Turns off the queue-wide limit, which several partitions cannot enforce. Needs level 6. */
+  readonly removesLimit?: boolean;
+  /** Turns off the maximum length, for the same reason. Needs level 6. */
+  readonly removesMaxMessages?: boolean;
   /** The data groups that may hold the partitions. There must be at least one. */
   readonly candidates: readonly GroupId[];
 }
@@ -36,7 +48,10 @@ export function encodePartitionQueue(writer: ByteWriter, command: PartitionQueue
   writer.u8(command.count);
   writer.u8(
     (command.narrowsDeduplication ? FLAG.narrowsDeduplication : 0) |
-      (command.isByGroup === true ? FLAG.isByGroup : 0),
+      (command.isByGroup === true ? FLAG.isByGroup : 0) |
+      (command.keepsCount === true ? FLAG.keepsCount : 0) |
+      (command.removesLimit === true ? FLAG.removesLimit : 0) |
+      (command.removesMaxMessages === true ? FLAG.removesMaxMessages : 0),
   );
   writer.u16(command.candidates.length);
   for (const group of command.candidates) writer.u16(group);
@@ -49,11 +64,14 @@ export function readPartitionQueue(
 ): Omit<PartitionQueueCommand, keyof QueueCommand> {
   const count = readPartitionCount(reader);
   const flags = reader.u8();
-  if (flags > FLAG.narrowsDeduplication + FLAG.isByGroup) reader.fail();
+  if (flags >= 2 * FLAG.removesMaxMessages) reader.fail();
   return {
     count,
     narrowsDeduplication: (flags & FLAG.narrowsDeduplication) !== 0,
     isByGroup: (flags & FLAG.isByGroup) !== 0,
+    keepsCount: (flags & FLAG.keepsCount) !== 0,
+    removesLimit: (flags & FLAG.removesLimit) !== 0,
+    removesMaxMessages: (flags & FLAG.removesMaxMessages) !== 0,
     candidates: readCandidates(reader),
   };
 }

@@ -33,6 +33,7 @@ export interface PartitionQueue {
   readonly kind: "partitionQueue";
   readonly count: number;
   readonly narrowsDeduplication: boolean;
+  readonly isByGroup: boolean;
 }
 
 /** A message in an outbox, and the queue to which it is addressed. */
@@ -142,12 +143,15 @@ export function readGroupCommand(
       const isDiscarded = reader.u8() === 1;
       return { kind: "transfer", step: "recall", isDiscarded, items: readItems(reader) };
     }
-    case 35:
+    case 35: {
+      const [count, flags] = [reader.u8(), reader.u8()];
       return {
         kind: "partitionQueue",
-        count: reader.u8(),
-        narrowsDeduplication: reader.u8() === 1,
+        count,
+        narrowsDeduplication: (flags & 1) !== 0,
+        isByGroup: (flags & 2) !== 0,
       };
+    }
     case 36:
       return { kind: reader.u8() === STEP_REMOVED ? "removePartition" : "noQueueChange" };
     case 62: {

@@ -23,7 +23,7 @@ interface RemoteQueue {
   isWide: boolean;
   isFifo: boolean;
   jobs: JobAttributes;
-  /** True if the queue had group limits when its newest generation began. */
+  /** True if the queue had group limits, or was about to get them, when its newest generation began. */
   isByGroup: boolean;
   /** Undefined if the queue has never been partitioned. */
   generations: Generations | undefined;
@@ -69,39 +69,18 @@ export class RemoteQueues {
     const queue = known ?? (local && remoteOf(local));
     if (queue === undefined || !this.#catalogue.isActive(id)) return rejected("queue-not-found");
     const generations = queue.generations ?? new Generations({ id, confirmed: queue.confirmed });
+    const divides = command.isByGroup && count > 1 && !queue.isByGroup;
     // A queue leaves group 0 even if it keeps one partition.
-    if (known !== undefined && generations.count === count) return done(false);
+    if (known !== undefined && generations.count === count && !divides) return done(false);
+    if (count > 1 && limitsQueue(queue.jobs)) return rejected("not-as-expected");
     if (queue.isWide && !command.narrowsDeduplication) return rejected("wrong-kind");
     const { obstacle } = generations;
     if (obstacle !== undefined) return rejected(obstacle);
     if (known === undefined && local !== undefined) local.synced = { version: 1, purges: 0 };
     generations.add(this.#takeIds(id, count));
-    queue.isByGroup = limitsGroups(queue.jobs);
+    queue.isByGroup = command.isByGroup || limitsGroups(queue.jobs);
     this.#queues.set(id, { ...queue, generations, isWide: false, version: queue.version + 1 });
     return done(true);
-  }
-
-  /** The first group limit of a standard queue with several partitions begins a generation. Returns any obstacle. */
-  #setJobs(
-    id: number,
-    queue: RemoteQueue,
-    changes: Partial<JobAttributes> | undefined,
-  ): string | undefined {
-    const jobs = { ...queue.jobs, ...changes };
-    const { generations, isFifo, isByGroup } = queue;
-    if (
-      generations !== undefined &&
-      generations.count > 1 &&
-      !isFifo &&
-      !isByGroup &&
-      limitsGroups(jobs)
-    ) {
-      if (generations.obstacle !== undefined) return generations.obstacle;
-      generations.add(this.#takeIds(id, generations.count));
-      queue.isByGroup = true;
-    }
-    queue.jobs = jobs;
-    return undefined;
   }
 
   #takeIds(parent: number, count: number): number[] {
@@ -130,7 +109,7 @@ export class RemoteQueues {
     if (isPaused === queue.isPaused) return rejected("not-as-expected");
     const rejection =
       rejectionOfChange(queue, command, at) ??
-      (kind === "setQueue" ? this.#setJobs(id, queue, command.attributes.jobs) : undefined);
+      (kind === "setQueue" ? setJobs(queue, command.attributes.jobs) : undefined);
     if (rejection !== undefined) return rejected(rejection);
     queue.isPaused = isPaused ?? queue.isPaused;
     queue.version += 1;
@@ -183,6 +162,26 @@ export class RemoteQueues {
     this.#catalogue.forget(id);
     this.#queues.delete(id);
   }
+}
+
+/** Changes the job attributes, or returns a rejection if the partitions could not enforce a new limit. */
+function setJobs(
+  queue: RemoteQueue,
+  changes: Partial<JobAttributes> | undefined,
+): string | undefined {
+  const jobs = { ...queue.jobs, ...changes };
+  const isChanging = queue.generations?.obstacle === "wrong-state";
+  const hasSeveral = (queue.generations?.count ?? 1) > 1;
+  const adds = (limits: typeof limitsQueue): boolean => limits(jobs) && !limits(queue.jobs);
+  if (adds(limitsQueue) && (isChanging || hasSeveral)) return "not-as-expected";
+  if (adds(limitsGroups) && !queue.isFifo && (isChanging || (hasSeveral && !queue.isByGroup)))
+    return "not-as-expected";
+  queue.jobs = jobs;
+  return undefined;
+}
+
+function limitsQueue({ limit, maxMessages }: JobAttributes): boolean {
+  return limit.rate !== undefined || Number.isFinite(Math.min(limit.inFlight, maxMessages));
 }
 
 function newRemoteQueue(settings: Pick<RemoteQueue, "isWide" | "isFifo" | "jobs">): RemoteQueue {

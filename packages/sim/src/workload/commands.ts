@@ -358,6 +358,7 @@ export function partitionRequest(
   change: {
     readonly count: number;
     readonly narrowsDeduplication: boolean;
+    readonly isByGroup: boolean;
     readonly candidates: readonly GroupId[];
   },
   id: NamedRequestId,

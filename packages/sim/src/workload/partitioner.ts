@@ -17,6 +17,7 @@ export class Partitioner {
   readonly #context: WorkloadContext;
   readonly #client: Client;
   readonly #plan: PartitionsPlan;
+  #changes = 0;
 
   constructor(context: WorkloadContext, client: Client, plan: PartitionsPlan) {
     this.#context = context;
@@ -42,7 +43,11 @@ export class Partitioner {
     const queues = [...context.queues, ...context.temporary];
     const queue = random.pick(queues.filter(({ jobs }) => jobs?.isPartitionable !== false));
     const count = random.between(1, this.#plan.countMax);
-    const change = { count, candidates, narrowsDeduplication: !random.chance(1, 10) };
+    this.#changes += 1;
+    // Every third change prepares a group limit, as the broker does before it sets the first one.
+    const isByGroup =
+      queue.jobs !== undefined && queue.fifo === undefined && this.#changes % 3 === 0;
+    const change = { count, isByGroup, candidates, narrowsDeduplication: !random.chance(1, 10) };
     context.busy += 1;
     context.submit(this.#client, partitionRequest(queue, change, ids.next()), () => {
       context.busy -= 1;

@@ -1,6 +1,6 @@
 /** Tests slots, group limits, holds and results in partitioned queues, and across a change of their partitions. */
 import { must } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import {
   bodiesOf,
@@ -10,7 +10,8 @@ import {
   numbered,
   WINDOWS,
 } from "../../../test/partition-bench.ts";
-import type { NewMessage, QueueAttributeChanges } from "../broker.ts";
+import type { Broker, NewMessage, QueueAttributeChanges } from "../broker.ts";
+import { QueueDirectory } from "../queue-directory.ts";
 
 const KEYS = numbered("k", 6);
 const ONE_PER_GROUP = { jobs: { groupLimit: { inFlight: 1 } } };
@@ -200,6 +201,51 @@ test("a queue that has returned to one partition takes a limit and a maximum len
   await bench.set("q", { jobs });
   await expect(bench.sendOne("q", "c")).rejects.toMatchObject({ code: "QUEUE_FULL" });
   expect(await bench.drain("q", { keeps: true })).toHaveLength(1);
+});
+
+describe("changes that conflict with partitions", () => {
+  const change = (broker: Broker, attributes: QueueAttributeChanges): Promise<void> =>
+    broker.setQueueAttributes(context(), "q", { attributes, extra: {} });
+
+  test.each([{ limit: { inFlight: 1 } }, { maxMessages: 5 }])(
+    "only one of two concurrent calls sets %j or several partitions",
+    async (jobs) => {
+      const bench = await started();
+      const results = await bench.run((broker) =>
+        Promise.allSettled([change(broker, { jobs }), change(broker, { partitions: 2 })]),
+      );
+      expect(results.filter(({ status }) => status === "rejected")).toMatchObject([
+        { reason: { code: "INVALID_ATTRIBUTE" } },
+      ]);
+      const { attributes } = await bench.describe("q");
+      expect(attributes.jobs === undefined).toBe(attributes.partitions === 2);
+    },
+  );
+
+  test("one call turns the limits off and adds partitions", async () => {
+    const bench = await started({ jobs: { limit: { inFlight: 1 }, maxMessages: 1 } });
+    await bench.set("q", { partitions: 2, jobs: { limit: {}, maxMessages: 0 } });
+    await bench.sendEach("q", KEYS);
+    expect(await bench.drain("q", { keeps: true })).toHaveLength(KEYS.length);
+  });
+
+  test.each([ONE_PER_GROUP, { partitions: 1, jobs: { limit: { inFlight: 1 } } }])(
+    "%j is refused if a message reaches the earlier partitions during the call",
+    async (attributes) => {
+      const bench = await started({ partitions: 2 });
+      const spy = vi.spyOn(QueueDirectory.prototype, "describe");
+      spy.mockImplementation(async function (this: QueueDirectory, ...args) {
+        spy.mockRestore();
+        const empty = await this.describe(...args);
+        await bench.send("q", inGroups("concurrent"));
+        return empty;
+      });
+      await expect(bench.set("q", attributes)).rejects.toMatchObject({ code: "INVALID_ATTRIBUTE" });
+      expect(bench.stagesOf("q")).toContain("sealed");
+      await bench.drain("q");
+      await bench.set("q", attributes);
+    },
+  );
 });
 
 test.each(["draining", "removed"])(

@@ -23,6 +23,7 @@ import { queueNotFound } from "../engine-call.ts";
 import type { QueueCall } from "../message-finder.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
+import type { Partitioning } from "../queues/queue-partitions.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
 import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
 import { readSchedules } from "./schedule-views.ts";
@@ -51,15 +52,20 @@ export async function jobAttributesOfNew(
   return { requested, jobs };
 }
 
-/** Returns the job attributes of an update. Throws if the queue would end up with features that exclude each other. */
+/**
+ * Returns the job attributes of an update, and the change of partitions that must precede them. Throws if the queue
+ * would end up with features that exclude each other.
+ */
 export async function jobChangesOf(
   calls: QueueCalls,
   { context, queue }: Omit<QueueCall, "location">,
   { jobs: given, partitions: count }: QueueAttributeChanges,
-): Promise<Jobs> {
+): Promise<Jobs & { readonly partitioning: Partitioning | undefined }> {
   const { engine, directory } = calls;
   const jobs = given && checkJobAttributes(given);
-  if (jobs === undefined && (count === undefined || !hasJobsLevel(engine))) return {};
+  const requested = count === undefined ? undefined : { count };
+  if (jobs === undefined && (count === undefined || !hasJobsLevel(engine)))
+    return { partitioning: requested };
   const location = await directory.findAtLeader(queue, context.signal);
   const view = await directory.definitionAtLeader(location, context.signal);
   if (view === undefined) throw queueNotFound(queue);
@@ -79,13 +85,38 @@ export async function jobChangesOf(
     name in (after ?? {}) && (isReplaced || !(name in (before ?? {})));
   if (hasOnePartition && excludedAttributes(kind, level).some(isAdded))
     await checkHasDrained(calls, call, isReplaced);
-  if (!kind.isFifo && hasGroupLimits(after) && !hasGroupLimits(before))
-    await checkGroupsAreNotSpread(calls, call);
+  const addsGroupLimit = !kind.isFifo && hasGroupLimits(after) && !hasGroupLimits(before);
+  if (addsGroupLimit) await checkGroupsAreNotSpread(calls, call);
   const losesSchedules =
     location.partitions === undefined && excludedBy("schedules", kind, level) === "partitioned";
   if (losesSchedules && hasJobsLevel(engine))
     await checkHasNoSchedules(calls, { context, queue, location });
-  return jobs === undefined || (before ?? after) === undefined ? {} : { jobs };
+  if (jobs === undefined || (before ?? after) === undefined) return { partitioning: requested };
+  if (level < UNIFORM_LEVEL) return { jobs, partitioning: requested };
+  return { jobs, partitioning: partitioningFor(jobs, { count, addsGroupLimit }, call) };
+}
+
+/** Returns the change of partitions that job attributes need. The attributes must be valid for `count` partitions. */
+function partitioningFor(
+  jobs: NonNullable<Jobs["jobs"]>,
+  {
+    count,
+    addsGroupLimit,
+  }: { readonly count: number | undefined; readonly addsGroupLimit: boolean },
+  { location }: QueueCall,
+): Partitioning | undefined {
+  if (count === undefined) {
+    const current = partitionCountOf(location);
+    return addsGroupLimit && current > 1
+      ? { count: current, isByGroup: true, keepsCount: true }
+      : undefined;
+  }
+  return {
+    count,
+    isByGroup: addsGroupLimit,
+    removesLimit: count > 1 && jobs.limit !== undefined,
+    removesMaxMessages: count > 1 && jobs.maxMessages !== undefined,
+  };
 }
 
 /**
@@ -122,7 +153,7 @@ async function checkHasDrained(
   if (view === undefined) throw queueNotFound(queue);
   const draining = isReplaced
     ? [view]
-    : depths.filter(({ partition }) => partition.stage !== "open");
+    : depths.filter(({ partition }) => partition.stage !== "open" || partition.count > 1);
   const left = countMessages(draining);
   if (left === 0) return;
   const text = `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty`;

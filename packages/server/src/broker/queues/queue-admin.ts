@@ -14,7 +14,6 @@ import type {
   TextChanges,
 } from "@kqueuey/queue";
 import {
-  changeJobAttributes,
   DEFAULT_ATTRIBUTES,
   encodeConfirmQueue,
   encodeCreateQueue,
@@ -24,7 +23,6 @@ import {
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSetQueue,
-  hasGroupLimits,
   PARTITIONS_LEVEL,
   queueId as queueIdOf,
   usablePartitions,
@@ -55,8 +53,9 @@ import { differingAttribute } from "./existing-queue.ts";
 import {
   changePartitions,
   checkPartitionCount,
+  concurrentChangeError,
   describePartitions,
-  generationLimitError,
+  type PartitionChange,
   requirePartitionSupport,
   wideDeduplicationError,
 } from "./queue-partitions.ts";
@@ -240,20 +239,27 @@ export class QueueAdmin {
   }
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
-    const attributes = {
-      ...(await this.#engineChanges(options.attributes, context.signal)),
-      ...(await jobChangesOf(this.#calls, { context, queue: name }, options.attributes)),
-    };
+    const call = { context, queue: name };
+    const changes = await this.#engineChanges(options.attributes, context.signal);
+    const { partitioning, ...jobChanges } = await jobChangesOf(
+      this.#calls,
+      call,
+      options.attributes,
+    );
+    const attributes = { ...changes, ...jobChanges };
     await this.#checkRedriveAllowed(name, attributes, context.signal);
     const extra = new Map<string, string | undefined>();
     for (const [key, text] of Object.entries(options.extra)) {
       extra.set(key, text === "" ? undefined : text);
     }
     const tags = new Map(Object.entries(options.tags ?? {}));
-    const setsGroupLimit =
-      !name.endsWith(".fifo") && hasGroupLimits(changeJobAttributes(undefined, attributes.jobs));
-    // This change comes first, because it has more reasons to be rejected than the others.
-    await this.#setPartitions(context, name, options.attributes, setsGroupLimit);
+    if (partitioning !== undefined) {
+      const { fifo, jobs } = options.attributes;
+      // This change comes first, because it has more reasons to be rejected than the others.
+      await this.#setPartitions(context, { name, fifo, ...partitioning });
+      // The earlier partitions took messages until they were sealed just now, so the first check may have missed some.
+      if (jobs !== undefined) await jobChangesOf(this.#calls, call, { jobs });
+    }
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
       const writer = new ByteWriter();
       const header = {
@@ -263,32 +269,25 @@ export class QueueAdmin {
         queueId,
       };
       encodeSetQueue(writer, { ...header, attributes, extra, tags });
-      await this.#calls.command(context, { group: METADATA_GROUP, queue: name }, writer.take());
+      const update = { group: METADATA_GROUP, queue: name, command: writer.take() };
+      if ((await this.#calls.commandUnless("not-as-expected", context, update)) === undefined)
+        throw concurrentChangeError(name);
     });
-    await set.catch(ifAppliedToDeletedQueue(undefined)).catch((error: unknown) => {
-      const isAtLimit = KQueueyError.is(error) && error.code === "LIMIT_REACHED";
-      if (!isAtLimit || !setsGroupLimit || extra.size + tags.size > 0) throw error;
-      throw generationLimitError(
-        `the first group limit of queue ${name} needs new partitions, which cannot be added now`,
-      );
-    });
+    await set.catch(ifAppliedToDeletedQueue(undefined));
   }
 
   async #setPartitions(
     context: CallContext,
-    name: string,
-    { partitions: count, fifo }: QueueAttributeChanges,
-    setsGroupLimit: boolean,
+    change: Omit<PartitionChange, "candidates">,
   ): Promise<void> {
-    if (count === undefined) return;
+    const { count } = change;
     checkPartitionCount(count);
     // Below the level of partitions, every queue has one.
     const level = this.#calls.engine.replica(METADATA_GROUP)?.machine.level ?? 1;
     if (count === 1 && level < PARTITIONS_LEVEL) return;
     const candidates = (await this.#deps?.groupsForNewQueue()) ?? [];
     await requirePartitionSupport(this.#calls, candidates);
-    const isByGroup = setsGroupLimit && count > 1;
-    await changePartitions(this.#calls, context, { name, count, fifo, candidates, isByGroup });
+    await changePartitions(this.#calls, context, { candidates, ...change });
   }
 
   /** Returns the number of partitions for a reservation, or undefined if the new queue has only one. */

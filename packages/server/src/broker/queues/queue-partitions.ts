@@ -48,21 +48,30 @@ export function wideDeduplicationError(queue: string): KQueueyError {
   return errorWithReason("deduplication-scope", text, { attribute: "partitions" });
 }
 
+/** Creates the error for a change that passed the broker's checks, and that group 0 then found to conflict. */
+export function concurrentChangeError(queue: string): KQueueyError {
+  const text = `the change conflicts with a concurrent change of the partitions or limits of queue ${queue}: check the queue with kqueuey queue show, and try again`;
+  return new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
 /** Creates the error for a queue that cannot begin another generation. `what` says what was refused. */
-export function generationLimitError(what: string): KQueueyError {
+function generationLimitError(what: string): KQueueyError {
   const text = `${what}: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
   return new KQueueyError("LIMIT_REACHED", text);
 }
 
+/** The number of partitions that an update needs, and what its job attributes require of them. */
+export type Partitioning = Pick<
+  Parameters<typeof encodePartitionQueue>[1],
+  "count" | "isByGroup" | "keepsCount" | "removesLimit" | "removesMaxMessages"
+>;
+
 /** A request to change the number of partitions. */
-export interface PartitionChange {
+export interface PartitionChange extends Partitioning {
   readonly name: string;
-  readonly count: number;
   /** The FIFO attributes of the same call. */
   readonly fifo: QueueAttributeChanges["fifo"];
   readonly candidates: readonly GroupId[];
-  /** True if the same call sets a group limit, so that the new partitions must be divided by message group. */
-  readonly isByGroup: boolean;
 }
 
 /**
@@ -72,28 +81,26 @@ export interface PartitionChange {
 export async function changePartitions(
   calls: QueueCalls,
   context: CallContext,
-  { name, count, fifo, candidates, isByGroup }: PartitionChange,
+  { name, fifo, ...change }: PartitionChange,
 ): Promise<void> {
   const changed = calls.onQueue(context, name, async ({ queueId }) => {
     const writer = new ByteWriter();
-    const requestId = calls.ids.make(context, "partition", name, () => count);
+    const requestId = calls.ids.make(context, "partition", name, () => change.count);
     const narrowsDeduplication = fifo?.deduplicationScope === "messageGroup";
-    encodePartitionQueue(writer, {
-      requestId,
-      queueId,
-      count,
-      narrowsDeduplication,
-      candidates,
-      isByGroup,
-    });
+    encodePartitionQueue(writer, { requestId, queueId, narrowsDeduplication, ...change });
     const request = { kind: "command", command: writer.take(), caller: context.signal } as const;
     const reply = await callEngine(calls.engine, METADATA_GROUP, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     if (reply.outcome.kind !== "rejected") return;
     const { reason } = reply.outcome;
     if (reason === "wrong-kind") throw wideDeduplicationError(name);
+    if (reason === "not-as-expected") throw concurrentChangeError(name);
     if (reason !== "limit-reached") throw rejectionError(reason, name);
-    throw generationLimitError(`the partitions of queue ${name} cannot be changed now`);
+    throw generationLimitError(
+      change.keepsCount === true
+        ? `the first group limit of queue ${name} needs new partitions, which cannot be added now`
+        : `the partitions of queue ${name} cannot be changed now`,
+    );
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));
 }
