@@ -147,8 +147,8 @@ export class StandardSend {
   /** Returns false if a partition neither stores new sends nor can have stored this one. */
   #mayKnow({ stage }: Partition): boolean {
     if (this.#keyHash !== undefined || stage === "open" || stage === "sealing") return true;
-    const { route, isFirstTry } = this.#request;
-    return stage === "sealed" && route !== undefined && isFirstTry !== true;
+    // A first attempt is no exception, because its retry may have overtaken it before the seal.
+    return stage === "sealed" && this.#request.route !== undefined;
   }
 
   /** A send without a request id of the caller's has no retries, so it may avoid a partition without a leader. */

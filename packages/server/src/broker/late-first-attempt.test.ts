@@ -25,6 +25,34 @@ test.each([
   expect(await bench.texts("q")).toEqual(["m"]);
 });
 
+test.each([
+  [1, 3],
+  [3, 2],
+  [3, 1],
+])(
+  "a late first attempt is recognised after a change from %i to %i partitions",
+  async (from, to) => {
+    const bench = new JobBench();
+    await bench.create("q", { partitions: from });
+    const sent = await send(bench, retry());
+    await bench.set("q", { partitions: to });
+    bench.settle();
+    expect(bench.stagesOf("q")).toContain("sealed");
+    expect(await send(bench, first())).toEqual(sent);
+    expect(await bench.texts("q")).toEqual(["m"]);
+  },
+);
+
+test("two callers with the same request id both store their message across a change of partitions", async () => {
+  const bench = new JobBench();
+  await bench.create("q");
+  await send(bench, first());
+  await bench.set("q", { partitions: 2 });
+  bench.settle();
+  await send(bench, first());
+  expect(await bench.texts("q")).toEqual(["m", "m"]);
+});
+
 test("two callers with the same request id both store their message, even if one of them retries", async () => {
   const bench = new JobBench();
   await bench.create("q");

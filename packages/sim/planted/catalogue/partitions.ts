@@ -67,7 +67,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/partitions/standard-send.ts",
-        find: 'return stage === "sealed" && route !== undefined && isFirstTry !== true;',
+        find: 'return stage === "sealed" && this.#request.route !== undefined;',
         replace: "return false;",
       },
     ],
