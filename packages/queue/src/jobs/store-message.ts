@@ -46,7 +46,7 @@ export interface NewMessage {
   readonly length: number;
   /** The queue and the sequence number from which the id of a follow-up message from another queue is derived. */
   readonly origin?: Pick<Origin, "queue" | "sequence">;
-  /** How long a follow-up message has been in transit. Its delay, time to live and deduplication count from its send. */
+  /** How long a follow-up message has been in transit. Its timers and its deduplication count from its send. */
   readonly ageMs?: number;
 }
 

@@ -28,7 +28,8 @@ function taskOf(changes: Partial<MoveTask> = {}): MoveTask {
     failure: "none",
     steppedAt: 1_200,
     credit: 300,
-    window: 2_048,
+    rooms: new Map(),
+    awaited: 0,
     ...changes,
   };
 }

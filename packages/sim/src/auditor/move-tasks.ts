@@ -171,7 +171,7 @@ export class MoveTasks {
     return here !== undefined && this.#rules.roomIn(here) <= 0;
   }
 
-  /** Moves the message, puts it in the outbox or asks for room. Otherwise returns the status with which the task must end. */
+  /** Moves the message, puts it in the outbox or asks for room. Otherwise returns the task's final status. */
   #move(task: Task, message: Message, at: Moment): TaskStatus {
     const to = task.destination === 0 ? message.source : task.destination;
     if (to === 0) return "failed no-source";

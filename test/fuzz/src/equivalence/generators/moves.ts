@@ -1,5 +1,5 @@
 /**
- * Generates the native calls for move tasks. A task runs in the background, so a step waits until the task has finished,
+ * Generates the native calls for move tasks. A task runs in the background, so a step waits until it has finished,
  * is blocked by a full queue or waits for its rate limit. The step leaves no task running.
  */
 import { type Caller, describeFailure } from "../caller.ts";
