@@ -33,7 +33,8 @@ export const CLUSTERS: readonly Layout[] = [
 /** The scheme and host of SQS requests. */
 export const SQS_ORIGIN = "http://sqs.test";
 
-const TICK_MS = 10;
+/** The interval of the engine's timers. */
+export const TICK_MS = 10;
 /** The longest step of the clock while a program sleeps. It is below the election timeout. */
 const SLEEP_STEP_MS = 500;
 /** Far more hops than any step needs without the clock advancing. */

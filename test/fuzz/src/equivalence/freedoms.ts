@@ -55,6 +55,9 @@ export function withoutPosition<T extends { reason: string; text: string }>(expl
     ? { ...explanation, reason: "available", text: "" }
     : {
         ...explanation,
-        text: text.replaceAll(/[0-9a-f-]{36}|(\d[\d.,]* ?(ms|s|min|m|h|d)?\b ?)+/g, "#"),
+        text: text.replaceAll(
+          /[0-9a-f-]{36}|less than a second |(\d[\d.,]* ?(ms|s|min|m|h|d)?\b ?)+/g,
+          "#",
+        ),
       };
 }

@@ -108,7 +108,8 @@ function maybeSlot(choices: Choices): { readonly slot: string } | undefined {
   return choices.uses("slots") ? { slot: choices.random.pick(SLOTS) } : undefined;
 }
 
-function complete({ queue, label }: Target, followUps: readonly FollowUp[]): Step {
+/** A step that completes a message, with its label as the result. */
+export function complete({ queue, label }: Target, followUps: readonly FollowUp[]): Step {
   const simplify = (each: FollowUp): FollowUp[] =>
     simplerMessages(each.message).map((message) => ({ ...each, message }));
   return shrinkable(

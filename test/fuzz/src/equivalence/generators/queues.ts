@@ -4,6 +4,7 @@ import type {
   QueueAttributeChanges,
 } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
+import { TICK_MS } from "../deployment.ts";
 import { callText, type Step, shrinkable, step, withoutOneOption } from "../step.ts";
 import { changeableAttributes, newAttributes } from "./arguments.ts";
 import type { Choices, Generator } from "./choices.ts";
@@ -104,7 +105,12 @@ export function createQueue(choices: Choices, queue: QueueRole): Step {
     (given) =>
       step(
         callText("createQueue", name, given),
-        async ({ client, deployment, fencingTokens }) => {
+        async ({ client, deployment, fencingTokens, waiting }) => {
+          // A wait for a result in a deleted queue ends at the leader's next tick. The creation must follow it.
+          if (waiting.length > 0) {
+            await deployment.sleep(TICK_MS);
+            await deployment.sleep(1);
+          }
           // An existing queue may have another number of partitions, which would be a conflict on this layout alone.
           const { queues } = await client.listQueues();
           // The tokens of a new queue are unrelated to those of a deleted queue with the same name.

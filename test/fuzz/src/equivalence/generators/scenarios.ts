@@ -1,5 +1,5 @@
 /** Generates the steps that belong to no single operation: time, partitions, workers and concurrent calls. */
-import { DeadLetter } from "../../../../../packages/client/src/index.ts";
+import { DeadLetter, type Message } from "../../../../../packages/client/src/index.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, step } from "../step.ts";
@@ -7,11 +7,11 @@ import { DURATIONS, ROUND_MS } from "../timing.ts";
 import { anyMessage, type LabelledMessage, plainMessage } from "./arguments.ts";
 import type { Generator } from "./choices.ts";
 import { endRound, readAllQueues } from "./inspection.ts";
-import { failOnce } from "./jobs.ts";
-import { drain, observeDelivery, receiveAll, send } from "./messages.ts";
+import { complete, failOnce } from "./jobs.ts";
+import { drain, observeDelivery, receiveAll, release, send } from "./messages.ts";
 import { inOwnRound } from "./moves.ts";
 import { JOBS } from "./queue-roles.ts";
-import { createQueue, repartition, setAttributes } from "./queues.ts";
+import { createQueue, maybeRepartition, repartition, setAttributes } from "./queues.ts";
 
 /** The generators of scenarios. */
 export const SCENARIO_GENERATORS = {
@@ -31,6 +31,41 @@ export const SCENARIO_GENERATORS = {
     generate(choices) {
       const queue = choices.source();
       return [longPoll(queue.name, plainMessage(choices, queue))];
+    },
+  },
+  receiveAttempt: {
+    weight: 2,
+    generate: (choices) =>
+      choices.sources
+        .filter(({ kind }) => kind === "fifo")
+        .flatMap((queue) => {
+          const messages = choices.several(3, () => plainMessage(choices, queue));
+          const attempts = receiveWithAttemptIds(queue.name, choices.newLabel());
+          return [
+            send(queue.name, messages),
+            attempts,
+            ...maybeRepartition(choices, queue),
+            attempts,
+          ];
+        }),
+  },
+  call: {
+    weight: 2,
+    needs: ["results"],
+    generate(choices) {
+      const queue = choices.source();
+      const { name } = queue;
+      const message = anyMessage(choices, queue);
+      const label = message.body;
+      const ends = [
+        complete({ queue: name, label }, []),
+        release(name, [label], { error: "failed" }),
+      ];
+      return [
+        startCall(name, message),
+        ...maybeRepartition(choices, queue),
+        ...(choices.random.chance(3, 4) ? [receiveAll(name), choices.random.pick(ends)] : []),
+      ];
     },
   },
   worker: {
@@ -81,6 +116,33 @@ function longPoll(queue: string, message: LabelledMessage): Step {
     ]);
     if (messages.length === 0) await caller.sleepUntil(ROUND_MS);
     return { before, sent, messages: messages.map((each) => observeDelivery(caller, each)) };
+  });
+}
+
+/** A step that receives all messages singly, with numbered attempt ids. Running it again repeats each attempt. */
+function receiveWithAttemptIds(queue: string, prefix: string): Step {
+  return step(callText("receiveAllWithAttemptIds", queue, prefix), async (caller) => {
+    const all: Message[] = [];
+    for (;;) {
+      const attemptId = `${prefix}-${all.length}`;
+      const [message] = await caller.queue(queue).receive({ maxMessages: 1, attemptId });
+      if (message === undefined) break;
+      all.push(message);
+    }
+    return inPromisedOrder(
+      queue,
+      all.map((each) => observeDelivery(caller, each)),
+    );
+  });
+}
+
+/** A step that starts a `call`, whose job the later steps of the round may end. */
+function startCall(queue: string, message: LabelledMessage): Step {
+  return step(callText("startCall", queue, message), async (caller) => {
+    const call = caller.queue(queue).call(message, { timeoutMs: ROUND_MS - 1_000 });
+    caller.waiting.push(call.catch(describeFailure));
+    // The message must be stored, and the wait must have reached its leader, before the next step starts.
+    await caller.deployment.sleep(1);
   });
 }
 
