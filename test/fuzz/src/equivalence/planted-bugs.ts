@@ -43,7 +43,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "complete",
-    seed: 9,
+    seed: 16,
   },
   {
     name: "full-local-target-refuses-follow-ups",
