@@ -1,11 +1,12 @@
 /** Tests the bounded record of expired messages. */
 import { expect, test } from "vitest";
 import { EXPIRED_RUNS_MAX, ExpiryRecord } from "./expiry-record.ts";
+import { includesId } from "./id-runs.ts";
 
 test("consecutive messages share a run, and only the oldest run is dropped at the limit", () => {
   const record = new ExpiryRecord();
   const has = (queue: number, sequence: number): boolean =>
-    record.has((origin) => (origin === queue ? sequence : undefined));
+    includesId(record.runs, (origin) => (origin === queue ? sequence : undefined));
   for (let sequence = 1; sequence <= 1_000; sequence++) record.add(1, sequence, 5);
   for (let run = 1; run < EXPIRED_RUNS_MAX; run++) record.add(2, 2 * run, 6);
   expect([has(1, 1), has(1, 1_001), has(2, 3)]).toEqual([true, false, false]);

@@ -208,6 +208,7 @@ export { KEY_BYTES } from "./dedup/key-index.ts";
 export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
+export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
 export { RESTRICTIONS, type Restriction } from "./jobs/delivery-limits.ts";

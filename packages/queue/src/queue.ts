@@ -12,6 +12,7 @@ import {
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
 import type { ExpiryRecord } from "./expiry-record.ts";
+import type { IdRun } from "./id-runs.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
 import type { JobEventCounts } from "./jobs/job-events.ts";
@@ -124,6 +125,8 @@ export class QueueState implements Unit {
   expiries: ExpiryRecord | undefined = undefined;
   /** The same for the time to live, which is a routine end and is only recorded for explanations. */
   ttlExpiries: ExpiryRecord | undefined = undefined;
+  /** The ids of recent follow-up messages, for explanations. Not replicated. See fates.ts. */
+  followUpIds: Record<"arrived" | "forwarded", IdRun[]> | undefined = undefined;
   /** The first sequence number that was assigned after this replica loaded the queue. Not replicated. */
   observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */

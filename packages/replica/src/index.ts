@@ -34,6 +34,7 @@ export {
   HISTORY_INTERVAL_MS,
   QUEUE_STATS_SORTS,
   type QueueStatsSortKey,
+  RESULT_IDS_MAX,
 } from "./api/inspect-query.ts";
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 export type { Calendar, Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";

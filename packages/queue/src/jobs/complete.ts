@@ -10,6 +10,7 @@ import { type Completion, readComplete } from "../commands/job-commands.ts";
 import { copyOptions } from "../commands/message-options.ts";
 import { SETTLED, type StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
+import { recordFollowUp } from "../fates.ts";
 import { queueId, sequence } from "../ids.ts";
 import { OUTBOX_FOLLOW_UPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../operations/call.ts";
@@ -129,6 +130,7 @@ function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): Stor
   const followUp = { isFifo: message.isFifo, options: copyOptions(message.options) };
   attachJob(core, page, slot, { ...PLAIN_JOB, followUp });
   jobsOf(core, queue).followUps += 1;
+  recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + slot);
   return { queueId: queue.id, sequence: sequence(page.firstSequence + slot) };
 }
 

@@ -4,6 +4,7 @@
  */
 import { toHex } from "@kqueuey/base";
 import { messageIdRun } from "../commands/message-id.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { sequence as asSequence, queueId } from "../ids.ts";
 import {
@@ -144,13 +145,14 @@ export function firstSequenceOf(core: Core, page: QueuePage, slot: number): numb
 }
 
 /** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */
-function resultKeyOf(core: Core, { page, slot }: Located): ResultKey | undefined {
-  const first = firstSequenceOf(core, page, slot);
-  if (first === 0) return undefined;
-  const origin = page.originQueue(slot);
-  if (origin === 0 || origin === page.queue.id) return first;
-  const run = { first: asSequence(first), count: 1 };
-  return core.secret && toHex(messageIdRun(core.secret, queueId(origin), run));
+export function resultKeyOf(
+  core: Core,
+  queue: QueueState,
+  id: StoredMessage,
+): ResultKey | undefined {
+  if (id.queueId === queue.id) return id.sequence;
+  const run = { first: id.sequence, count: 1 };
+  return core.secret && toHex(messageIdRun(core.secret, id.queueId, run));
 }
 
 /** Adds a failed attempt to the record of a message whose page the caller has touched. */
@@ -175,7 +177,13 @@ export function storeResult(
 ): void {
   const job = page.job(slot);
   if (job === undefined || job.keepResultMs === 0) return;
-  const key = resultKeyOf(core, { page, slot });
+  const first = firstSequenceOf(core, page, slot);
+  if (first === 0) return;
+  const id = {
+    queueId: queueId(page.originQueue(slot) || page.queue.id),
+    sequence: asSequence(first),
+  };
+  const key = resultKeyOf(core, page.queue, id);
   if (key === undefined) return;
   const jobs = jobsOf(core, page.queue);
   // A dead letter that was retried has a result already.
@@ -183,9 +191,10 @@ export function storeResult(
   if (earlier !== undefined) dropResult(jobs, earlier);
   const failure = status === "done" ? "" : page.failure(slot);
   const result = { status, value: new Uint8Array(value), progress: job.progress, failure };
-  const record = new ResultRecord(key, result);
+  const record = new ResultRecord(key, result, typeof key === "string" ? id : undefined);
   evictResults(core, jobs, record.bytes);
   jobs.results.add(record);
+  if (record.origin !== undefined) jobs.foreignResults.add(record.origin);
   jobs.resultTimers.set(record, core.now + job.keepResultMs);
 }
 
@@ -208,6 +217,7 @@ function evictResults(core: Core, own: QueueJobs, bytes: number): void {
 export function dropResult(jobs: QueueJobs, record: ResultRecord): void {
   jobs.resultTimers.remove(record);
   jobs.results.remove(record);
+  if (record.origin !== undefined) jobs.foreignResults.delete(record.origin);
 }
 
 /** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */

@@ -2,6 +2,7 @@
 
 import { toHex } from "@kqueuey/base";
 import { hasLimits } from "../commands/job-attributes.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
 import { definitionOf, type ScheduleDefinition } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
@@ -14,7 +15,7 @@ import { RegistryView } from "../schedules/registry-view.ts";
 import type { ScheduleSet } from "../schedules/schedule-registry.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
-import { firstSequenceOf, reportsForeignIds } from "./job-index.ts";
+import { firstSequenceOf, reportsForeignIds, resultKeyOf } from "./job-index.ts";
 import type { EndedMessage } from "./queue-jobs.ts";
 import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
 
@@ -146,8 +147,10 @@ export class JobsView {
     const found = findById(core, queue, { id, own });
     const state = found?.page.state(found.slot);
     const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
+    // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
+    const mayBeElsewhere = reportsForeignIds(core) && (queue.jobs?.followUps ?? 0) > 0;
     if (found === undefined || sequence === 0 || state === STATE.outbox)
-      return kept ?? { ...UNKNOWN, sequence: own ?? 0 };
+      return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
     const job = found.page.job(found.slot);
     return {
       status: state === STATE.leased ? "running" : "waiting",
@@ -157,6 +160,22 @@ export class JobsView {
       progress: job?.progress ?? "",
       failure: found.page.failure(found.slot),
     };
+  }
+
+  /** Returns up to `limit` messages that have a result here, but were sent to another queue or partition. */
+  foreignResults(queueId: QueueId, limit: number): readonly StoredMessage[] {
+    const messages: StoredMessage[] = [];
+    for (const message of this.#core.queues.get(queueId)?.jobs?.foreignResults ?? []) {
+      if (messages.push(message) === limit) break;
+    }
+    return messages;
+  }
+
+  /** Whether a queue or partition keeps a result of the message. */
+  hasResult(queueId: QueueId, message: StoredMessage): boolean {
+    const queue = this.#core.queues.get(queueId);
+    const key = queue && resultKeyOf(this.#core, queue, message);
+    return key !== undefined && queue?.jobs?.results.get(key) !== undefined;
   }
 
   /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */

@@ -2,6 +2,7 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { decodeFlag, type GroupOverride, type Limit } from "../commands/job-attributes.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
 import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
@@ -61,6 +62,8 @@ export class QueueJobs {
   readonly bucketTimers: TimerHeap<GroupBucket>;
   readonly results: RecordTable<ResultKey, ResultRecord>;
   readonly resultTimers: TimerHeap<ResultRecord>;
+  /** The `origin` of each result that has one. */
+  readonly foreignResults: Set<StoredMessage> = new Set();
   /** The results of the latest runs that group 0 has offered. See schedules/store-runs.ts. */
   readonly runDecisions: RecordTable<number, RunDecision>;
   /** The schedules of feature level 5. At level 6, they move to the registry in group 0. */
@@ -168,7 +171,10 @@ export class QueueJobs {
   /** Sets the timers of the loaded records. */
   startTimers(): void {
     for (const bucket of this.buckets.values()) this.bucketTimers.set(bucket, bucket.idleAt);
-    for (const result of this.results.values()) this.resultTimers.set(result, result.dueAt);
+    for (const result of this.results.values()) {
+      this.resultTimers.set(result, result.dueAt);
+      if (result.origin !== undefined) this.foreignResults.add(result.origin);
+    }
     for (const schedule of this.schedules.values()) {
       if (!schedule.progress.isPaused) this.ticks.set(schedule, schedule.progress.nextTickMs);
     }

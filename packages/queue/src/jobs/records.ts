@@ -1,8 +1,10 @@
 /** The records that job control keeps in a queue's tables: the buckets of message groups, results and schedules. */
 import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
 import { decodeChoice } from "../commands/message-options.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
 import { decodeScheduleDefinition, decodeScheduleName } from "../commands/schedule-commands.ts";
 import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
+import { sequence as asSequence, queueId } from "../ids.ts";
 import { RESULT_BYTES_MAX } from "../limits.ts";
 import { decodeShortText } from "./job.ts";
 import type { Bucket } from "./rate-bucket.ts";
@@ -80,7 +82,7 @@ export interface Result {
 /** A message's sequence number, or its id in hex if it was sent to another partition of the queue. */
 export type ResultKey = number | string;
 
-/** Takes the place of the sequence number in a record whose key is an id, which then follows. */
+/** Takes the place of the sequence number in a record whose key is an id, which then follows with its origin. */
 const KEY_IS_ID = 0;
 
 /** The result of a message. It is kept until `dueAt`. */
@@ -88,9 +90,12 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
   readonly key: ResultKey;
   readonly bytes: number;
   readonly result: Result;
+  /** If the key is an id, the two numbers from which that id is derived. */
+  readonly origin: StoredMessage | undefined;
 
-  constructor(key: ResultKey, result: Result) {
+  constructor(key: ResultKey, result: Result, origin: StoredMessage | undefined) {
     super();
+    this.origin = origin;
     this.key = key;
     this.result = result;
     const texts = encodeUtf8(result.progress + result.failure).length;
@@ -100,6 +105,10 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
   encode(writer: ByteWriter): void {
     writer.u48(typeof this.key === "number" ? this.key : KEY_IS_ID);
     if (typeof this.key === "string") writer.text(this.key);
+    if (this.origin !== undefined) {
+      writer.u48(this.origin.queueId);
+      writer.u48(this.origin.sequence);
+    }
     writer.u8(ENDINGS.indexOf(this.result.status));
     writer.blob(this.result.value);
     writer.text(this.result.progress);
@@ -111,15 +120,25 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
 /** Reads a `ResultRecord`. */
 export function decodeResultRecord(reader: ByteReader): ResultRecord {
   const sequence = reader.u48();
-  const record = new ResultRecord(sequence === KEY_IS_ID ? reader.text() : sequence, {
+  const key = sequence === KEY_IS_ID ? reader.text() : sequence;
+  const origin = sequence === KEY_IS_ID ? decodeOrigin(reader) : undefined;
+  const result = {
     status: decodeChoice(reader, ENDINGS),
     value: new Uint8Array(reader.blob()),
     progress: decodeShortText(reader),
     failure: decodeShortText(reader),
-  });
+  };
+  const record = new ResultRecord(key, result, origin);
   record.dueAt = reader.u48();
   if (record.result.value.length > RESULT_BYTES_MAX) reader.fail();
   return record;
+}
+
+function decodeOrigin(reader: ByteReader): StoredMessage | undefined {
+  const [id, number] = [reader.u48(), reader.u48()];
+  if (id > 0 && number > 0) return { queueId: queueId(id), sequence: asSequence(number) };
+  reader.fail();
+  return undefined;
 }
 
 /** How far a schedule has run. Times are in wall-clock ms. */

@@ -3,6 +3,8 @@
 import { sequenceOfId } from "../commands/message-id-inverse.ts";
 import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
+import { decodeFates, FATE_ARCHIVE_ATTRIBUTE, type Fates, observedFates } from "../fates.ts";
+import { includesId, type SequenceNear } from "../id-runs.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { type Restriction, restrictionOf } from "../jobs/delivery-limits.ts";
 import { locateSent } from "../jobs/job-index.ts";
@@ -68,9 +70,6 @@ interface Sought {
   readonly own: Sequence | undefined;
 }
 
-/** Returns the sequence number that an id has in the queue `origin`, within the block that contains `near`. */
-type SequenceNear = (origin: number, near: number) => Sequence | undefined;
-
 const NOT_FOUND: ExplainView = {
   message: undefined,
   deadLetterQueue: undefined,
@@ -108,7 +107,7 @@ export function ownSequence(
   return secret && sequenceOfId(secret, id, range);
 }
 
-/** Expiry can be ruled out only for a message whose whole life this replica has observed and still has on record. */
+/** Expiry can be ruled out only for a message whose whole life was observed and is still on record. */
 function explainGone(
   core: Core,
   { id, own }: Sought,
@@ -116,16 +115,23 @@ function explainGone(
   deadLetterQueue: QueueState | undefined,
 ): ExplainView {
   const sequenceNear = inverterOf(core, id);
-  if (queue.ttlExpiries?.has(sequenceNear)) return { ...NOT_FOUND, fate: "ttl-expired" };
-  const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];
-  if (records.some((record) => record?.has(sequenceNear))) return { ...NOT_FOUND, fate: "expired" };
+  const has = (of: QueueState | undefined, list: keyof Fates): boolean =>
+    of !== undefined &&
+    [observedFates(of), decodeFates(of.extra.get(FATE_ARCHIVE_ATTRIBUTE))].some((fates) =>
+      includesId(fates[list], sequenceNear),
+    );
+  if (has(queue, "ttlExpired")) return { ...NOT_FOUND, fate: "ttl-expired" };
+  if (has(queue, "expired") || has(deadLetterQueue, "expired"))
+    return { ...NOT_FOUND, fate: "expired" };
   const hasRemoteDeadLetters =
     (queue.attributes.deadLetter?.group ?? core.group) !== core.group ||
     deadLetterQueue?.partition !== undefined;
   // The brokers of earlier releases do not search a dead-letter queue in another Raft group once they have a fate.
-  if (own === undefined || (hasRemoteDeadLetters && core.level < UNIFORM_LEVEL)) return NOT_FOUND;
-  const isKnown =
-    own >= queue.observedFrom && records.every((record) => record?.isComplete ?? true);
+  if (hasRemoteDeadLetters && core.level < UNIFORM_LEVEL) return NOT_FOUND;
+  const wasSent = own === undefined ? has(queue, "sent") : own >= queue.observedFrom;
+  const wasHere = has(queue, "arrived") || (wasSent && !has(queue, "forwarded"));
+  const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];
+  const isKnown = wasHere && records.every((record) => record?.isComplete ?? true);
   return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;
 }
 

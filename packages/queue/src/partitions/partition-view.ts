@@ -3,6 +3,7 @@
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
+import { encodeFates, observedFates } from "../fates.ts";
 import type { QueueId } from "../ids.ts";
 import { lookUpDuplicate } from "../operations/send-fifo.ts";
 import { splitSend } from "./addressing.ts";
@@ -70,6 +71,12 @@ export class PartitionView {
     return queue === undefined || queue.fifo !== undefined
       ? []
       : holdsOf(this.#core, queue, groups);
+  }
+
+  /** Returns what this replica knows about the messages that have left a partition, for `archiveFates`. */
+  fates(queueId: QueueId): string {
+    const queue = this.#core.queues.get(queueId);
+    return queue === undefined ? "" : encodeFates(observedFates(queue));
   }
 
   /** Returns how far a partition has drained at the cluster time `nowMs`, or undefined if it does not exist. */

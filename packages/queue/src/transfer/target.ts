@@ -13,6 +13,7 @@ import {
   usesJobFields,
 } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
+import { recordFollowUp } from "../fates.ts";
 import { carriedJob } from "../jobs/job.ts";
 import { exceedsHardLimits, findOriginalId, storeMessage } from "../jobs/store-message.ts";
 import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
@@ -81,6 +82,7 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     const ageMs = core.level >= UNIFORM_LEVEL ? envelope.ageMs : 0;
     if (core.level >= UNIFORM_LEVEL && envelope.isFifo && followUp.options.deduplicationKey)
       queue.isFollowUpTarget = true;
+    recordFollowUp(queue, "arrived", origin.queue, origin.sequence);
     storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });
     return DELIVERY.stored;
   }

@@ -17,6 +17,7 @@ import type {
   ResultView,
   ScheduleView,
   Sequence,
+  StoredMessage,
 } from "@kqueuey/queue";
 import type { InspectQuery, InspectResult } from "./inspect-query.ts";
 
@@ -134,6 +135,8 @@ export interface SentMessage {
   readonly sequence: Sequence;
   /** True if another call is known to have stored the message. */
   readonly isDuplicate: boolean;
+  /** Set if the message duplicates a follow-up message, whose id does not follow from the two numbers above. */
+  readonly original?: StoredMessage;
 }
 
 /** The message counts of one partition. */

@@ -7,6 +7,7 @@ import type {
   QueueId,
   QueueStats,
   Sequence,
+  StoredMessage,
 } from "@kqueuey/queue";
 
 /** A read-only query about queues or messages. Unlike a receive, it leases no message. */
@@ -42,7 +43,22 @@ export type InspectQuery =
       readonly kind: "history";
       /** A queue or partition, or 0 for the totals of the group. */
       readonly queueId: QueueId | 0;
+    }
+  | {
+      /** Reads what a partition knows about the messages that have left it. Needs feature level 6. */
+      readonly kind: "fates";
+      readonly queueId: QueueId;
+    }
+  | {
+      /** Lists messages for which a partition keeps results. Needs feature level 6. */
+      readonly kind: "results";
+      readonly queueId: QueueId;
+      /** The messages to look for. An empty list selects those that were sent to other partitions or queues. */
+      readonly among: readonly StoredMessage[];
     };
+
+/** The maximum number of messages in a `results` query or in its result. */
+export const RESULT_IDS_MAX = 10_000;
 
 /** The sort keys of the queue statistics. A key is encoded on the wire as its position in this list. */
 export const QUEUE_STATS_SORTS = [
@@ -195,4 +211,6 @@ export type InspectResult =
       /** Present from feature level 5. */
       readonly activity?: GroupActivity;
     }
+  | { readonly kind: "fates"; readonly fates: string }
+  | { readonly kind: "results"; readonly messages: readonly StoredMessage[] }
   | ({ readonly kind: "history" } & GroupHistory);

@@ -13,6 +13,7 @@ import {
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
+import { RESULT_IDS_MAX } from "../api/inspect-query.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
 import type { QueueHistory } from "./queue-history.ts";
@@ -65,6 +66,18 @@ export class Inspector {
       case "stats":
         respond(this.#queueStats(query));
         return;
+      case "fates":
+        respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });
+        return;
+      case "results": {
+        const { jobs } = this.#deps.machine();
+        const messages =
+          query.among.length === 0
+            ? jobs.foreignResults(query.queueId, RESULT_IDS_MAX)
+            : query.among.filter((message) => jobs.hasResult(query.queueId, message));
+        respond({ kind: "results", messages });
+        return;
+      }
       case "history":
         respond({
           kind: "history",

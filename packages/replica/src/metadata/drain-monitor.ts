@@ -6,9 +6,11 @@
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import type { DrainStep, Partition, QueueId } from "@kqueuey/queue";
 import {
+  archiveFates,
   encodeAdvancePartition,
   encodeSetQueue,
   encodeSyncQueue,
+  FATE_ARCHIVE_ATTRIBUTE,
   NO_REQUEST_ID,
   UNIFORM_LEVEL,
 } from "@kqueuey/queue";
@@ -27,6 +29,10 @@ export class DrainMonitor {
   readonly #deps: ReconcilerDeps;
   /** When each partition's next step may begin. It is infinite while a step is in progress. */
   readonly #dueMs = new Map<QueueId, number>();
+  /** The finished partitions that this leader has archived. */
+  readonly #archived = new Set<QueueId>();
+  /** The queues whose archives are being changed. A concurrent change would only be rejected. */
+  readonly #archiving = new Set<QueueId>();
   #nextRunMs = 0;
   #nowMs = 0;
   #isStopped = false;
@@ -42,6 +48,7 @@ export class DrainMonitor {
     this.#nextRunMs = nowMs + RUN_EVERY_MS;
     const { draining } = this.#deps.machine().remoteQueues;
     for (const id of this.#dueMs.keys()) if (!draining.has(id)) this.#dueMs.delete(id);
+    for (const id of this.#archived) if (!draining.has(id)) this.#archived.delete(id);
     const dueMsOf = ({ queueId }: Partition): number => this.#dueMs.get(queueId) ?? 0;
     const due = [...draining.values()].filter((partition) => dueMsOf(partition) <= nowMs);
     due.sort((one, other) => dueMsOf(one) - dueMsOf(other));
@@ -63,8 +70,9 @@ export class DrainMonitor {
     this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
     this.#ask(partition, this.#requestFor(partition), (reply) => {
       const step = stepOf(partition, reply);
-      if (step === "finished" && this.#deps.machine().level >= UNIFORM_LEVEL)
-        this.#finish(partition);
+      const needsArchive =
+        this.#deps.machine().level >= UNIFORM_LEVEL && !this.#archived.has(queueId);
+      if (step === "finished" && needsArchive) this.#finish(partition);
       else this.#record(queueId, step);
     });
   }
@@ -77,45 +85,67 @@ export class DrainMonitor {
     );
   }
 
-  /** Records that a partition is finished, once its move tasks are in the queue's archive. */
+  /** Records that a partition is finished, once its move tasks and its messages' fates are in the queue's archives. */
   #finish(partition: Partition): void {
     const { queueId } = partition;
     this.#ask(partition, { kind: "moveTasks", queueId }, (reply) => {
       const tasks = reply.kind === "tasks" ? (reply.tasks ?? []) : undefined;
       if (tasks === undefined || tasks.some(({ status }) => status === "running"))
         this.#pause(queueId);
-      else this.#archive({ queueId, tasks });
+      else this.#readFates(partition, { queueId, tasks });
     });
   }
 
-  #archive(part: PartitionTasks): void {
+  #readFates(partition: Partition, part: PartitionTasks): void {
+    const { queueId } = partition;
+    this.#ask(partition, { kind: "inspect", query: { kind: "fates", queueId } }, (reply) => {
+      if (reply.kind === "inspected" && reply.result.kind === "fates")
+        this.#archive(part, reply.result.fates);
+      else this.#pause(queueId);
+    });
+  }
+
+  #archive(part: PartitionTasks, fates: string): void {
     const machine = this.#deps.machine();
     const parent = machine.remoteQueues.parentOf(part.queueId) ?? part.queueId;
-    const before = machine.extraAttribute(parent, TASK_ARCHIVE_ATTRIBUTE);
-    const after = archiveTasks(before, part);
-    if (after === undefined) {
+    const names = [TASK_ARCHIVE_ATTRIBUTE, FATE_ARCHIVE_ATTRIBUTE];
+    const expected = new Map(names.map((name) => [name, machine.extraAttribute(parent, name)]));
+    const extra = new Map<string, string>();
+    const tasks = archiveTasks(expected.get(TASK_ARCHIVE_ATTRIBUTE), part);
+    if (tasks !== undefined) extra.set(TASK_ARCHIVE_ATTRIBUTE, tasks);
+    if (fates !== "")
+      extra.set(FATE_ARCHIVE_ATTRIBUTE, archiveFates(expected.get(FATE_ARCHIVE_ATTRIBUTE), fates));
+    if (extra.size === 0) {
       this.#record(part.queueId, "finished");
       return;
     }
+    if (this.#archiving.has(parent)) {
+      this.#dueMs.delete(part.queueId);
+      return;
+    }
+    this.#archiving.add(parent);
     const writer = new ByteWriter();
     encodeSetQueue(writer, {
       requestId: NO_REQUEST_ID,
       queueId: parent,
       attributes: {},
       tags: new Map(),
-      extra: new Map([[TASK_ARCHIVE_ATTRIBUTE, after]]),
-      expected: new Map([[TASK_ARCHIVE_ATTRIBUTE, before]]),
+      extra,
+      expected,
     });
+    // The pause lets the other partitions receive the archives before this one leaves the list.
+    const end = (): void => {
+      this.#archiving.delete(parent);
+      this.#pause(part.queueId);
+    };
     this.#deps.propose(writer.take(), 1, {
-      settled: (outcome) =>
-        this.#deps.later(() => {
-          if (this.#isStopped) return;
-          // Another partition may have been archived first. No other rejection may keep the partition for ever.
-          if (outcome.kind === "rejected" && outcome.reason === "not-as-expected")
-            this.#dueMs.delete(part.queueId);
-          else this.#record(part.queueId, "finished");
-        }),
-      lost: () => this.#pause(part.queueId),
+      settled: (outcome) => {
+        // An earlier leader may have changed the archives. No other rejection may keep the partition for ever.
+        if (outcome.kind !== "rejected" || outcome.reason !== "not-as-expected")
+          this.#archived.add(part.queueId);
+        end();
+      },
+      lost: end,
     });
   }
 

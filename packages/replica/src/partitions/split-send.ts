@@ -209,5 +209,7 @@ function resultOf(outcome: SentOutcome, at: number): SentMessage | undefined {
   const { queueId, sequences, firstSequence, replayed, newFrom = 0 } = outcome;
   const number = sequences?.[at] ?? firstSequence + at;
   if (number === MOVED_SEQUENCE) return undefined;
-  return { queueId, sequence: sequence(number), isDuplicate: !replayed && number < newFrom };
+  const sent = { queueId, sequence: sequence(number), isDuplicate: !replayed && number < newFrom };
+  const original = outcome.originals?.find(({ position }) => position === at);
+  return original === undefined ? sent : { original, ...sent };
 }

@@ -16,12 +16,20 @@ import {
   union,
   zeroAs,
 } from "@kqueuey/base";
-import { MESSAGE_STATES, PEEK_ORDERS, type QueueId, queueId, sequence } from "@kqueuey/queue";
+import {
+  MESSAGE_STATES,
+  PEEK_ORDERS,
+  type QueueId,
+  queueId,
+  type StoredMessage,
+  sequence,
+} from "@kqueuey/queue";
 import {
   type InspectedMessage,
   type InspectQuery,
   type InspectResult,
   QUEUE_STATS_SORTS,
+  RESULT_IDS_MAX,
 } from "../api/inspect-query.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { HISTORY_FIELDS } from "./inspect-activity.ts";
@@ -31,6 +39,7 @@ import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 /** Added to the state of a message if its job record follows. It occurs only from feature level 5 on. */
 const HAS_JOB = 0x80;
 const EXPLAINED = 2;
+const RESULT_IDS = list(u16, custom(writeStored, readStored), RESULT_IDS_MAX);
 
 /** An inspection query. */
 export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
@@ -52,6 +61,9 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   ],
   // This query needs feature level 5.
   history: [16, { queueId: zeroAs(0, u48, queueId) }],
+  // These queries need feature level 6.
+  fates: [19, { queueId: QUEUE_ID }],
+  results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */
@@ -65,6 +77,8 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
     },
   ],
   history: [16, HISTORY_FIELDS],
+  fates: [19, { fates: text }],
+  results: [18, { messages: RESULT_IDS }],
 });
 
 /** The result of an inspection query. It must be the last part of its frame. */
@@ -144,6 +158,16 @@ function flagsOf(flags: readonly boolean[]): number {
 function readId(reader: ByteReader): QueueId | undefined {
   const id = reader.u48();
   return id === 0 ? undefined : queueId(id);
+}
+
+function writeStored(writer: ByteWriter, message: StoredMessage): void {
+  writer.u48(message.queueId);
+  writer.u48(message.sequence);
+}
+
+function readStored(reader: ByteReader): StoredMessage | undefined {
+  const [id, number] = [readId(reader), reader.u48()];
+  return id === undefined || number === 0 ? undefined : { queueId: id, sequence: sequence(number) };
 }
 
 function writeMessage(writer: ByteWriter, message: InspectedMessage): void {

@@ -32,6 +32,10 @@ import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
 import { IN_TRANSIT, QUEUE_VIEW } from "./queue-view.ts";
 
+/** The flags of a message in a `sentEach` reply. The second occurs only from feature level 6 on. */
+const IS_DUPLICATE = 1;
+const HAS_ORIGINAL = 2;
+
 const OUTCOME = 1;
 const GRANTED = 2;
 const EARLIER_DESCRIBED = 3;
@@ -142,16 +146,31 @@ function encodeSentEach(writer: ByteWriter, messages: readonly SentMessage[]): v
   for (const message of messages) {
     writer.u48(message.queueId);
     writer.u48(message.sequence);
-    writer.u8(message.isDuplicate ? 1 : 0);
+    const { isDuplicate, original } = message;
+    writer.u8((isDuplicate ? IS_DUPLICATE : 0) | (original === undefined ? 0 : HAS_ORIGINAL));
+    if (original === undefined) continue;
+    writer.u48(original.queueId);
+    writer.u48(original.sequence);
   }
 }
 
 function decodeSentEach(reader: ByteReader): EngineReply | undefined {
   const messages: SentMessage[] = [];
   for (let left = reader.u16(); left > 0; left--) {
-    const [id, number, isDuplicate] = [reader.u48(), reader.u48(), reader.u8() === 1];
+    const [id, number, flags] = [reader.u48(), reader.u48(), reader.u8()];
     if (id === 0 || number === 0) return undefined;
-    messages.push({ queueId: queueId(id), sequence: sequence(number), isDuplicate });
+    const isDuplicate = (flags & IS_DUPLICATE) !== 0;
+    const message = { queueId: queueId(id), sequence: sequence(number), isDuplicate };
+    if ((flags & HAS_ORIGINAL) === 0) {
+      messages.push(message);
+      continue;
+    }
+    const [origin, first] = [reader.u48(), reader.u48()];
+    if (origin === 0 || first === 0) return undefined;
+    messages.push({
+      original: { queueId: queueId(origin), sequence: sequence(first) },
+      ...message,
+    });
   }
   return { kind: "sentEach", messages };
 }

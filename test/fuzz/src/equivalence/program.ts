@@ -4,7 +4,7 @@
  */
 import { Caller, describeFailure } from "./caller.ts";
 import { CLUSTERS, Deployment, type Layout, NODES, REFERENCE } from "./deployment.ts";
-import { type Difference, findDifference, type Tolerance } from "./difference.ts";
+import { type Difference, findDifference } from "./difference.ts";
 import { mayDiffer, mayDifferWithPartitions } from "./freedoms.ts";
 import { Choices, type Feature, KNOWN_DIFFERENCES } from "./generators/choices.ts";
 import { closingSteps, GENERATORS, openingSteps } from "./generators/table.ts";
@@ -104,7 +104,11 @@ export async function checkProgram(program: Program, layout: Layout): Promise<Fi
   try {
     for (const [at, line] of lines.entries()) {
       const { result } = await runLine(caller, line);
-      const difference = findDifference(results[at], result, toleranceOf(program, layout));
+      const difference = findDifference(
+        results[at],
+        result,
+        layout.hasPartitions ? mayDifferWithPartitions : mayDiffer,
+      );
       if (difference === undefined) continue;
       const prefix = {
         ...program,
@@ -126,16 +130,6 @@ export async function checkOnClusters(program: Program): Promise<Finding | undef
     if (finding !== undefined) return finding;
   }
   return undefined;
-}
-
-/** Combines the freedoms with the known differences that a program cannot avoid. */
-function toleranceOf({ without }: Program, { hasPartitions }: Layout): Tolerance {
-  const isFreedom = hasPartitions ? mayDifferWithPartitions : mayDiffer;
-  return (field, expected, actual) => {
-    if (field === "results" && hasPartitions && Number(actual) > Number(expected))
-      return without.includes("result-counts");
-    return isFreedom(field, expected, actual);
-  };
 }
 
 async function runLine(caller: Caller, { step, node, slowNode }: Line): Promise<Outcome> {

@@ -175,7 +175,7 @@ export class Sender {
     });
     const [head] = merged;
     if (head?.ok === false && merged.every(isQueueFull)) throw head.error;
-    // Messages that replace each other in a slot can have one id without being duplicates.
+    // Below feature level 6, messages that replace each other in a slot can have one id without being duplicates.
     return markRepeats(merged, (at) => messages[at]?.deduplicationId ?? at);
   }
 
@@ -187,7 +187,7 @@ export class Sender {
     let validation = initial;
     const mayRepeat = initial.attributes.fifo !== undefined || sent.isFirstAttempt !== undefined;
     const hasSlots = initial.support !== undefined && messages.some(hasSlot);
-    // A new message that replaces another in its slot can have an old sequence number.
+    // Below feature level 6, a new message that replaces another in its slot can have an old sequence number.
     const storedBelow = mayRepeat && !hasSlots ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
@@ -300,9 +300,9 @@ export class Sender {
             new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
         };
       }
-      const { queueId, sequence: number, isDuplicate } = stored.at(ordinal);
+      const { queueId, sequence: number, isDuplicate, original } = stored.at(ordinal);
       ordinal += 1;
-      const id = messageId(secret, queueId, number);
+      const id = messageId(secret, original?.queueId ?? queueId, original?.sequence ?? number);
       let sent: SendResult & { ok: true } = { ok: true, messageId: id, sequence: number };
       const warning = delayWarning(message, attributes);
       if (isDuplicate) sent = { duplicate: true, ...sent };
@@ -353,7 +353,9 @@ function storedBy(
   else if (replayed) newFrom = wasResent === true ? storedBelow : Number.POSITIVE_INFINITY;
   const at = (ordinal: number): SentMessage => {
     const number = sequence(sequences?.[ordinal] ?? firstSequence + ordinal);
-    return { queueId, sequence: number, isDuplicate: number < newFrom };
+    const sent = { queueId, sequence: number, isDuplicate: number < newFrom };
+    const original = outcome.originals?.find(({ position }) => position === ordinal);
+    return original === undefined ? sent : { original, ...sent };
   };
   return { count, mayRepeat: sequences !== undefined, at };
 }

@@ -42,6 +42,7 @@ import {
   queueNotFound,
 } from "../engine-call.ts";
 import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
+import { withDistinctResults } from "../jobs/result-counts.ts";
 import { withScheduleCount } from "../jobs/schedule-views.ts";
 import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
@@ -206,7 +207,14 @@ export class QueueAdmin {
       );
       if (view === undefined) throw queueNotFound(name);
       const base = await this.#description(view, context.signal);
-      const jobs = await withScheduleCount(this.#calls, context, location.queueId, jobCounts);
+      const holders = depths?.map(({ partition }) => partition) ?? [];
+      const counts = await withDistinctResults(
+        this.#calls,
+        { context, queue: name },
+        holders,
+        jobCounts,
+      );
+      const jobs = await withScheduleCount(this.#calls, context, location.queueId, counts);
       const description = {
         ...base,
         ...(jobs && { jobs }),

@@ -14,7 +14,7 @@ export interface LabelledMessage extends MessageOptions {
 
 const GROUPS = ["a", "b", "c"];
 const KEYS = ["k1", "k2", "k3"];
-/** Every message of this slot has a delay, so none takes over the id of the message that it replaces. */
+/** Every message of this slot has a delay. */
 const DEBOUNCED = "debounced";
 /** The names of the slots that programs use. */
 export const SLOTS: readonly string[] = ["s1", "s2", DEBOUNCED];
@@ -29,16 +29,15 @@ export function plainMessage(choices: Choices, { kind }: QueueRole): LabelledMes
 
 /** Draws a message with the options that a follow-up message may have. */
 export function followUpMessage(choices: Choices, queue: QueueRole): LabelledMessage {
-  const sharesIds = choices.has("follow-up-ids");
-  const key = choices.random.pick(sharesIds ? KEYS : ["f1", "f2"]);
+  const key = choices.random.pick(KEYS);
   return {
-    ...jobMessage(choices, queue, sharesIds ? SLOTS : [DEBOUNCED]),
+    ...jobMessage(choices, queue),
     ...(queue.kind === "fifo" && choices.uses("keys") && { key }),
   };
 }
 
-function jobMessage(choices: Choices, queue: QueueRole, slots: readonly string[]): LabelledMessage {
-  const slot = choices.random.pick(slots);
+function jobMessage(choices: Choices, queue: QueueRole): LabelledMessage {
+  const slot = choices.random.pick(SLOTS);
   const { random } = choices;
   const isStandard = queue.kind !== "fifo";
   return {
@@ -64,7 +63,7 @@ function jobMessage(choices: Choices, queue: QueueRole, slots: readonly string[]
 /** Draws a message with any options. */
 export function anyMessage(choices: Choices, queue: QueueRole): LabelledMessage {
   return {
-    ...jobMessage(choices, queue, SLOTS),
+    ...jobMessage(choices, queue),
     ...(choices.uses("keys", 5) && { key: choices.random.pick(KEYS) }),
     ...(choices.uses("results", 2) && { keepResultMs: choices.duration("keepResult") }),
   };

@@ -4,7 +4,7 @@ import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
-import type { Choices, Generator, Target } from "./choices.ts";
+import type { Generator, Target } from "./choices.ts";
 import { isNotEmpty } from "./messages.ts";
 
 const STATES: readonly PeekState[] = [
@@ -39,7 +39,7 @@ export const INSPECTION_GENERATORS = {
   },
   explainMessage: {
     weight: 4,
-    generate: (choices) => choices.sent().map((target) => explain(choices, target)),
+    generate: (choices) => choices.sent().map(explain),
   },
   listQueueStats: {
     weight: 2,
@@ -70,14 +70,9 @@ export function describe(queue: string): Step {
 }
 
 /** A step that explains a message. */
-export function explain(choices: Choices, { queue, label }: Target): Step {
-  const run = async (caller: Caller) => {
-    const explanation = withoutPosition(
-      await caller.client.explainMessage(queue, caller.id(label)),
-    );
-    const hidesCause = explanation.reason === "gone" && !choices.has("gone-causes");
-    return hidesCause ? { ...explanation, text: "" } : explanation;
-  };
+export function explain({ queue, label }: Target): Step {
+  const run = async (caller: Caller) =>
+    withoutPosition(await caller.client.explainMessage(queue, caller.id(label)));
   return step(callText("explainMessage", queue, label), run, ({ reason }) => reason !== "gone");
 }
 

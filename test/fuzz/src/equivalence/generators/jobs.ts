@@ -62,7 +62,7 @@ export const JOB_GENERATORS = {
         ...failOnce(queue, [message]),
         ...maybeRepartition(choices, queue),
         retry({ ...target, queue: choices.random.pick([name, deadLetters.name]) }),
-        choices.random.pick([result(target), explain(choices, target)]),
+        choices.random.pick([result(target), explain(target)]),
         receiveAll(name),
         tombstone(name, [target.label]),
         result(target),

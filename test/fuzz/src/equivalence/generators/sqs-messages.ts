@@ -14,7 +14,6 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     const queue = choices.source();
     const [completes] = choices.uses("follow-ups", 2) ? choices.received() : [];
     const message = (completes === undefined ? anyMessage : followUpMessage)(choices, queue);
-    if (completes && message.key !== undefined && !choices.has("follow-up-ids")) return [];
     const run = async (caller: Caller) => {
       const input = { QueueUrl: urlOf(queue.name), ...toEntry(caller, message, completes) };
       const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
