@@ -1,7 +1,7 @@
 /**
  * The checks of `kqueuey doctor` that concern partitions: a queue that saturates its leader, queues that are still in
- * group 0, partitions that have been draining for long, and slots that depend on their message group. All their findings
- * are notes, because none is a fault.
+ * group 0, partitions that have been draining for long, and slots that depend on their message group. All their
+ * findings are notes, because none is a fault.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus, KQueueyClient, QueueDescription } from "@kqueuey/client";

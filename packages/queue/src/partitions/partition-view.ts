@@ -5,6 +5,7 @@ import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { encodeFates, observedFates } from "../fates.ts";
 import type { QueueId } from "../ids.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { lookUpDuplicate } from "../operations/send-fifo.ts";
 import { splitSend } from "./addressing.ts";
 import { type GroupHold, type GroupSelection, groupsToHold, holdsOf } from "./group-holds.ts";
@@ -77,6 +78,13 @@ export class PartitionView {
   fates(queueId: QueueId): string {
     const queue = this.#core.queues.get(queueId);
     return queue === undefined ? "" : encodeFates(observedFates(queue));
+  }
+
+  /** Whether a partition may store new messages even while it is empty. It is always false below feature level 6. */
+  isAccepting(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if (queue === undefined || this.#core.level < UNIFORM_LEVEL) return false;
+    return queue.sealedAtMs === undefined || keepsAnyKey(this.#core, queue);
   }
 
   /** Returns how far a partition has drained at the cluster time `nowMs`, or undefined if it does not exist. */

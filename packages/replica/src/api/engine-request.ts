@@ -201,7 +201,8 @@ export type EngineReply =
   | { readonly kind: "watched"; readonly receivable: number }
   /** The applied index of the replica that answers a `catchUp`. */
   | { readonly kind: "applied"; readonly index: number }
-  | { readonly kind: "drained"; readonly stage: "sealed" | "quiet" | "finished" }
+  /** From feature level 6, a partition reports `accepting` instead of `sealed` while it keeps a slot or a group. */
+  | { readonly kind: "drained"; readonly stage: "accepting" | "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }
   | {

@@ -217,7 +217,8 @@ export class RequestAdmission {
   }
 
   /** A stage never goes back, so even a deposed leader may report it. */
-  #drainStage(queueId: QueueId): "sealed" | "quiet" | "finished" {
+  #drainStage(queueId: QueueId): Extract<EngineReply, { kind: "drained" }>["stage"] {
+    if (this.#deps.machine().partitions.isAccepting(queueId)) return "accepting";
     const at = { nowMs: this.#deps.clusterNow(), ...this.#drainWindows };
     return this.#deps.machine().partitions.drainStage(queueId, at) ?? "sealed";
   }

@@ -183,6 +183,7 @@ export class DrainMonitor {
 /** Returns the progress that a reply shows, if any. */
 function stepOf({ stage }: Partition, reply: EngineReply): DrainStep | undefined {
   if (reply.kind === "outcome") return reply.outcome.kind === "done" ? "removed" : undefined;
-  if (reply.kind !== "drained" || reply.stage === "sealed") return undefined;
+  if (reply.kind !== "drained" || reply.stage === "accepting" || reply.stage === "sealed")
+    return undefined;
   return reply.stage === stage ? undefined : reply.stage;
 }

@@ -64,7 +64,7 @@ const REGULAR_REPLY = union<RegularReply>({
   known: [16, { isKnown: bool }],
   // The replies from here on answer requests that need the feature `level-4`.
   watched: [17, { receivable: u48 }],
-  drained: [18, { stage: oneOf(["sealed", "quiet", "finished"]) }],
+  drained: [18, { stage: oneOf(["sealed", "quiet", "finished", "accepting"]) }],
   // The replies from here on answer requests that need the feature `level-5`.
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],

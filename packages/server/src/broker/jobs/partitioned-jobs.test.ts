@@ -222,6 +222,23 @@ describe("changes that conflict with partitions", () => {
     },
   );
 
+  test("a maximum length is refused while an empty draining partition keeps a token bucket", async () => {
+    const jobs = { groupLimit: { rate: { count: 1, perMs: 3_000 } } };
+    const bench = await started({ partitions: 2, jobs }, 3);
+    await bench.send("q", inGroups("old"));
+    await bench.drain("q");
+    await bench.set("q", { partitions: 1 });
+    await expect(bench.set("q", { jobs: { maxMessages: 1 } })).rejects.toThrow(
+      "rate limit or hold",
+    );
+    bench.cluster.advance(4_000);
+    await bench.set("q", { jobs: { maxMessages: 1 } });
+    await bench.sendOne("q", "first");
+    await expect(bench.sendOne("q", "second", { groupId: "k0" })).rejects.toMatchObject({
+      code: "QUEUE_FULL",
+    });
+  });
+
   test("one call turns the limits off and adds partitions", async () => {
     const bench = await started({ jobs: { limit: { inFlight: 1 }, maxMessages: 1 } });
     await bench.set("q", { partitions: 2, jobs: { limit: {}, maxMessages: 0 } });

@@ -19,7 +19,7 @@ import {
 } from "@kqueuey/queue";
 import { METADATA_GROUP, type PartitionDepth } from "@kqueuey/replica";
 import type { QueueAttributeChanges } from "../broker.ts";
-import { queueNotFound } from "../engine-call.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { QueueCall } from "../message-finder.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
@@ -145,19 +145,46 @@ async function checkHasNoSchedules(calls: QueueCalls, call: QueueCall): Promise<
  * queue-wide limit or a maximum length. `isReplaced` says that this call also replaces the partitions that are open now.
  */
 async function checkHasDrained(
-  { directory }: QueueCalls,
-  { context, queue, location }: QueueCall,
+  calls: QueueCalls,
+  call: QueueCall,
   isReplaced: boolean,
 ): Promise<void> {
-  const { view, depths = [] } = await directory.describe(location, context.signal);
+  const { context, queue, location } = call;
+  // This read comes first, because a partition that keeps no group stays empty once it is empty.
+  const keepsGroups = await hasKeptGroups(calls, call);
+  const { view, depths = [] } = await calls.directory.describe(location, context.signal);
   if (view === undefined) throw queueNotFound(queue);
   const draining = isReplaced
     ? [view]
     : depths.filter(({ partition }) => partition.stage !== "open" || partition.count > 1);
   const left = countMessages(draining);
-  if (left === 0) return;
-  const text = `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty`;
+  if (left === 0 && !keepsGroups) return;
+  const text =
+    left === 0
+      ? `a queue-wide limit or a maximum length would not count the message groups that stay in the earlier partitions of queue ${queue} for their rate limit or hold: set it when those groups have been idle for long enough to refill their bursts, and their holds have ended`
+      : `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
+}
+
+/** Whether a draining partition would still store the messages of a group, whose token bucket or hold it has. */
+async function hasKeptGroups(
+  { engine }: QueueCalls,
+  { context, location }: QueueCall,
+): Promise<boolean> {
+  const answers = (location.partitions ?? [])
+    .filter(
+      ({ isByGroup, stage }) => isByGroup === true && (stage === "sealing" || stage === "sealed"),
+    )
+    .map(async ({ group, queueId }) => {
+      const reply = await callEngine(engine, group, {
+        kind: "drainStage",
+        queueId,
+        caller: context.signal,
+      });
+      if (reply.kind !== "drained") throw unexpectedReply(reply);
+      return reply.stage === "accepting";
+    });
+  return (await Promise.all(answers)).includes(true);
 }
 
 /** Throws INVALID_ATTRIBUTE if a partition has messages whose groups can have others elsewhere, now or later. */
