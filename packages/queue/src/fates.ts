@@ -47,7 +47,7 @@ export function observedFates(queue: QueueState): Fates {
   };
 }
 
-/** Returns the archive with the encoded fates of a partition added. Beyond the limit, the longest lists are shortened. */
+/** Adds the encoded fates of a partition to an archive. Beyond the limit, the longest lists are shortened. */
 export function archiveFates(archive: string | undefined, partition: string): string {
   const [fates, added] = [decodeFates(archive), decodeFates(partition)];
   for (const list of LISTS)

@@ -102,7 +102,7 @@ export interface MessageChange {
   readonly action: (typeof MESSAGE_ACTIONS)[number];
   /** A sequence number, or the name of a slot. No message has the sequence number 0. */
   readonly message: number | string;
-  /** With a sequence number, the id that the message must have. A replacement in its slot may have taken its position. */
+  /** With a sequence number, the id that the message must have. A replacement may have taken its position. */
   readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
   /** For "reschedule", the new delay from now: 0 to 2^32 - 1. */
   readonly delayMs?: number | undefined;

@@ -76,7 +76,7 @@ export interface SentOutcome {
    * retry record does not hold it, and leaders of earlier versions do not report it.
    */
   readonly newFrom?: Sequence | undefined;
-  /** The duplicates of follow-up messages whose ids come from an outbox. It is never empty, and needs feature level 6. */
+  /** The duplicates of follow-up messages that came from an outbox. It is never empty, and needs feature level 6. */
   readonly originals?: readonly Original[] | undefined;
   /** True if this is the stored outcome for a retry, so that nothing was enqueued this time. */
   readonly replayed: boolean;
