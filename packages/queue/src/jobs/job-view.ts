@@ -104,6 +104,16 @@ export class JobsView {
     return hasLimits(queue.attributes.jobs) || queue.jobs.buckets.size > 0;
   }
 
+  /** Whether any message group has a concurrency limit, a hold, or a token bucket that is not full. */
+  mayLimitGroups(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if ((queue?.jobs?.buckets.size ?? 0) > 0) return true;
+    const { groupLimit, groupOverrides = [] } = queue?.attributes.jobs ?? {};
+    return (
+      (groupLimit?.inFlight ?? 0) > 0 || groupOverrides.some(({ limit }) => limit.inFlight > 0)
+    );
+  }
+
   /** Whether workers must not prefetch from the queue, because a limit could soon take effect. */
   isNearLimit(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);

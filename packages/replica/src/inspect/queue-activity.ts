@@ -58,7 +58,8 @@ function activeLimitOf(queue: QueueCounters, sources: ActivitySources): ActiveLi
   if ((machine.jobs.counts(id)?.limitedGroups ?? 0) > 0) return "group";
   if (sources.rateOf("limitHits", [queue]) > 0) {
     if (rate !== undefined) return "rate";
-    return inFlightMax > 0 ? "in_flight" : "group";
+    if (inFlightMax > 0) return "in_flight";
+    return machine.jobs.mayLimitGroups(id) ? "group" : undefined;
   }
   const isSlow = rate !== undefined && rate.perMs / rate.count > SLOW_RATE_INTERVAL_MS;
   return isSlow && machine.receivable(id) === 0 ? "rate" : undefined;
