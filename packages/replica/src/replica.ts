@@ -285,11 +285,15 @@ export class Replica {
   untilDeadlineMs(): number {
     if (this.#role.leader === 0) return 0;
     const untilRaftMs = this.#raft.nextTimerMs - this.#nowMs;
-    if (!this.isLeader) return untilRaftMs;
+    return this.isLeader ? Math.min(untilRaftMs, this.untilWorkMs()) : untilRaftMs;
+  }
+
+  /** Returns the time until the next deadline or schedule of the state machine. */
+  untilWorkMs(): number {
     const { machine } = this;
     const dueMs = machine.nextDue() ?? Number.POSITIVE_INFINITY;
     const untilScheduleMs = machine.jobs.nextTickMs - this.#wallMs;
-    return Math.min(untilRaftMs, dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
+    return Math.min(dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
 
   /** When this replica last had a request, a write, a commit, a change of role or a snapshot transfer. */

@@ -66,4 +66,9 @@ export interface Timers {
   nowMs(): number;
   /** Calls `callback` once after `delayMs`. Returns a function that cancels the timer. */
   schedule(delayMs: number, callback: () => void): () => void;
+  /**
+   * Called before routine work, such as a connection check or the next poll of an idle worker. A virtual clock that is
+   * about to skip idle time returns true, and calls `resume` when the work is needed again.
+   */
+  postpone?(resume: () => void): boolean;
 }

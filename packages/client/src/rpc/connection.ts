@@ -363,6 +363,7 @@ export class Connection {
   }
 
   #scheduleCheck(): void {
+    if (this.#state === "closed") return;
     this.#lastCheckMs = this.#transport.timers.nowMs();
     this.#cancelTimer = this.#transport.timers.schedule(CHECK_INTERVAL_MS, () =>
       this.#checkLiveness(),
@@ -370,6 +371,7 @@ export class Connection {
   }
 
   #checkLiveness(): void {
+    if (this.#transport.timers.postpone?.(() => this.#scheduleCheck()) === true) return;
     const nowMs = this.#transport.timers.nowMs();
     // If this process stalled, the node's frames may still be unread, so skip the ping check this time.
     const hasStalled = nowMs - this.#lastCheckMs > CHECK_INTERVAL_MS * 2;

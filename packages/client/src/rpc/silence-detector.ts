@@ -54,7 +54,7 @@ export class SilenceDetector {
 
   /** Starts the checks, unless they are running or are not needed. */
   start(): void {
-    if (this.#cancelTimer !== undefined || !this.#deps.isNeeded()) return;
+    if (this.#cancelTimer !== undefined || !this.#isNeededNow()) return;
     this.#progress = this.#deps.progress();
     this.#cancelTimer = this.#deps.timers.schedule(CHECK_INTERVAL_MS, this.#check);
   }
@@ -65,9 +65,15 @@ export class SilenceDetector {
     this.#silentChecks = 0;
   }
 
+  #isNeededNow(): boolean {
+    return this.#deps.isNeeded() && this.#deps.timers.postpone?.(this.#resume) !== true;
+  }
+
+  readonly #resume = (): void => this.start();
+
   readonly #check = (): void => {
     const deps = this.#deps;
-    if (!deps.isNeeded()) {
+    if (!this.#isNeededNow()) {
       this.stop();
       return;
     }

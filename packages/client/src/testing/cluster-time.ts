@@ -7,11 +7,14 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
 import type { Timers } from "../api/transport.ts";
 import { HangDetector } from "./hang-detector.ts";
+import { type CallState, IdleSkipper } from "./idle-skipper.ts";
 
 /** The real timer functions, captured at load time because a test may install fake timers. */
 const host = { setImmediate, setTimeout, clearTimeout };
 /** The step by which time advances for waiting calls. */
 const NEEDED_STEP_MS = 10;
+/** A condition may depend on the clock, so `until` skips nothing at first, and then only this share of its wait at once. */
+const UNTIL_JUMPS = { afterMs: 5_000, share: 0.05 };
 /** How long time keeps advancing after the cluster has stopped: twice the default call timeout. */
 const AFTER_STOP_MS = 60_000;
 /** The maximum number of event-loop iterations that `settle` waits for. Longer activity continues in the background. */
@@ -20,7 +23,8 @@ const ITERATIONS_MAX = 1_000;
 /** The `Timers` of `startTestCluster`, backed by the clock of the in-memory cluster. */
 export class ClusterTime implements Timers {
   readonly #cluster: MemoryCluster;
-  readonly #isNeeded: () => boolean;
+  readonly #calls: CallState;
+  readonly #skipper: IdleSkipper;
   readonly #hangDetector: HangDetector;
   /** Counts the events that may trigger further work. */
   #events = 0;
@@ -28,10 +32,10 @@ export class ClusterTime implements Timers {
   /** Time does not advance automatically beyond this point. */
   #endMs = Number.POSITIVE_INFINITY;
 
-  /** `isNeeded` returns whether a call is blocked until the clock advances. */
-  constructor(cluster: MemoryCluster, isNeeded: () => boolean) {
+  constructor(cluster: MemoryCluster, calls: CallState) {
     this.#cluster = cluster;
-    this.#isNeeded = isNeeded;
+    this.#calls = calls;
+    this.#skipper = new IdleSkipper(cluster, calls);
     this.#hangDetector = new HangDetector(
       { schedule: scheduleUnref },
       () => this.#events + this.nowMs(),
@@ -46,6 +50,10 @@ export class ClusterTime implements Timers {
   schedule(delayMs: number, callback: () => void): () => void {
     this.#events += 1;
     return this.#cluster.time.after(delayMs, callback);
+  }
+
+  postpone(resume: () => void): boolean {
+    return this.#skipper.postpone(resume);
   }
 
   /** Records traffic between the cluster and a client, and advances time if a call needs it. */
@@ -70,21 +78,27 @@ export class ClusterTime implements Timers {
     const stepMs = this.#cluster.stepFor(ms);
     await this.settle();
     while (this.nowMs() < untilMs) {
-      this.#cluster.step(untilMs, stepMs);
+      this.#skipper.step(untilMs, stepMs, Number.POSITIVE_INFINITY);
       await this.settle();
     }
   }
 
   /** Advances time until `isTrue` holds. Returns false if it does not hold within `withinMs`. */
   async until(isTrue: () => boolean | Promise<boolean>, withinMs: number): Promise<boolean> {
-    const untilMs = this.nowMs() + withinMs;
+    const startMs = this.nowMs();
     await this.settle();
-    while (!(await isTrue())) {
-      if (this.nowMs() >= untilMs) return false;
-      this.#cluster.step(untilMs, NEEDED_STEP_MS);
-      await this.settle();
+    try {
+      while (!(await isTrue())) {
+        const waitedMs = this.nowMs() - startMs;
+        if (waitedMs >= withinMs) return false;
+        const jumpMs = Math.floor((waitedMs - UNTIL_JUMPS.afterMs) * UNTIL_JUMPS.share);
+        this.#skipper.step(startMs + withinMs, NEEDED_STEP_MS, jumpMs);
+        await this.settle();
+      }
+      return true;
+    } finally {
+      if (this.#skipper.wake()) await this.settle();
     }
-    return true;
   }
 
   /** Runs all work that does not require time to pass. */
@@ -93,13 +107,14 @@ export class ClusterTime implements Timers {
       const before = this.#events;
       // One event-loop iteration runs all pending promise callbacks, including those that they trigger.
       await new Promise<void>((resolve) => host.setImmediate(resolve));
+      this.#skipper.wakeIfChanged();
       if (this.#events === before) return;
     }
   }
 
   async #moveWhileNeeded(): Promise<void> {
     await this.settle();
-    while (this.#isNeeded() && this.nowMs() < this.#endMs) {
+    while (this.#calls.needsTime() && this.nowMs() < this.#endMs) {
       this.#cluster.step(Number.MAX_SAFE_INTEGER, NEEDED_STEP_MS);
       await this.settle();
     }

@@ -138,7 +138,10 @@ class RunningCluster implements LocalCluster {
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       seed: seed + 1,
     });
-    this.#time = new ClusterTime(this.#cluster, () => this.#needsTime());
+    this.#time = new ClusterTime(this.#cluster, {
+      needsTime: () => this.#needsTime(),
+      hasCalls: () => this.#memoryEndpoints.callsInFlight > 0,
+    });
     this.#memoryEndpoints = new MemoryEndpoints(this.#cluster, {
       clientUrl,
       faults: rates,

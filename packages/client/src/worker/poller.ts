@@ -181,7 +181,7 @@ export class Poller {
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
         worker.prefetchTuner.update(worker.done(), nowMs);
-        if (received.length === 0) this.#pause(pauseAfterEmpty(startedMs, nowMs));
+        if (received.length === 0) this.#afterEmptyPoll(pauseAfterEmpty(startedMs, nowMs));
         worker.deliver(received, maxMessages);
         this.fill();
       },
@@ -202,9 +202,16 @@ export class Poller {
   #pause(pauseMs: number): void {
     if (pauseMs <= 0 || this.#isPausing || this.#isStopped) return;
     this.#isPausing = true;
-    this.#cancelPause = this.#deps.timers.schedule(pauseMs, () => {
-      this.#isPausing = false;
-      this.fill();
-    });
+    this.#cancelPause = this.#deps.timers.schedule(pauseMs, this.#resume);
   }
+
+  #afterEmptyPoll(pauseMs: number): void {
+    if (pauseMs > 0) this.#pause(pauseMs);
+    else this.#isPausing ||= this.#deps.timers.postpone?.(this.#resume) === true;
+  }
+
+  readonly #resume = (): void => {
+    this.#isPausing = false;
+    this.fill();
+  };
 }

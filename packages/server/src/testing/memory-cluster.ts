@@ -17,7 +17,7 @@ import {
   type WallTimeMs,
   wallTime,
 } from "@kqueuey/base";
-import type { NodeConfig, NodeEngine, ServedCall } from "@kqueuey/replica";
+import type { NodeConfig, NodeEngine, Replica, ServedCall } from "@kqueuey/replica";
 import { FEATURES_WITHOUT_GROUPS, METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
@@ -64,6 +64,8 @@ const ELECTION_MS_MAX = 60_000;
 const STEPS_MAX = 500;
 /** The longest step for a cluster of several nodes. It is just below the shortest election timeout, which is 600 ms. */
 const MULTI_NODE_STEP_MS_MAX = 500;
+/** The time in which nodes exchange heartbeats and reports after a pause. */
+const RESUME_MS = 1_500;
 /** Far more iterations than any call needs. Reaching it means that the engine is in a livelock. */
 const ITERATIONS_MAX = 100_000;
 
@@ -100,7 +102,7 @@ export class MemoryCluster {
       this.isServing && this.nodes.every(({ engine }) => activeGroups(engine).length >= groups);
     this.advanceUntil("all groups are active and have a leader", hasStarted);
     // The nodes are idle now, so the longest steps are the cheapest way to the promised time.
-    while (this.time.nowMs < STARTUP_MS) this.step(STARTUP_MS, this.#stepMsMax);
+    while (this.time.nowMs < STARTUP_MS) this.step(STARTUP_MS, this.stepMsMax);
   }
 
   /** All nodes, including crashed ones, in the order of their ids. */
@@ -166,6 +168,18 @@ export class MemoryCluster {
     return this.hasLeader && this.nodes.filter((node) => node.isUp).every(reachesGroups);
   }
 
+  /** The time until the next deadline or schedule of any queue. */
+  get untilWorkMs(): number {
+    const leaders = this.#replicas().filter(({ isLeader }) => isLeader);
+    if (!this.isServing || leaders.some(({ machine }) => machine.pending())) return 0;
+    return Math.floor(Math.min(...leaders.map((replica) => replica.untilWorkMs())));
+  }
+
+  /** A number that changes whenever a replica applies an entry. */
+  get appliedEntries(): number {
+    return this.#replicas().reduce((sum, { raft }) => sum + raft.status().applied, 0);
+  }
+
   /** The simulated wall clock. */
   nowMs(): number {
     return this.#wallMs();
@@ -190,7 +204,7 @@ export class MemoryCluster {
 
   /** The step size to use for advancing by `ms`. */
   stepFor(ms: number): number {
-    return Math.min(Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX)), this.#stepMsMax);
+    return Math.min(Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX)), this.stepMsMax);
   }
 
   /**
@@ -204,6 +218,13 @@ export class MemoryCluster {
     const count = this.time.moveTo(Math.max(nowMs, Math.min(nowMs + stepMs, nextMs, untilMs)));
     this.#runUntilIdle();
     return count;
+  }
+
+  /** Like `step`, for any length. Nodes that take it for a pause have heard each other again when it returns. */
+  jump(ms: number): void {
+    const untilMs = Math.min(this.time.nowMs + ms, this.time.nextMs ?? Number.POSITIVE_INFINITY);
+    this.step(untilMs, Math.max(this.stepMsMax, untilMs - this.time.nowMs - RESUME_MS));
+    while (this.time.nowMs < untilMs) this.step(untilMs, this.stepMsMax);
   }
 
   /**
@@ -276,8 +297,13 @@ export class MemoryCluster {
     return node;
   }
 
-  get #stepMsMax(): number {
+  /** The longest step that does not look like a pause to the nodes. */
+  get stepMsMax(): number {
     return this.nodes.length === 1 ? Number.POSITIVE_INFINITY : MULTI_NODE_STEP_MS_MAX;
+  }
+
+  #replicas(): Replica[] {
+    return this.nodes.flatMap((node) => (node.isUp ? [...node.engine.replicas()] : []));
   }
 
   #connect(node: MemoryNode, others: readonly MemoryNode[]): void {

@@ -72,10 +72,14 @@ export class MemoryEndpoints {
    */
   get needsTime(): boolean {
     if (this.#wire.delayedFrames > 0 || !this.#areAllNodesUp) return true;
-    let inFlight = 0;
-    for (const { calls } of this.#endpoints.values()) inFlight += calls.count;
+    let inFlight = this.callsInFlight;
     for (const { waiting } of this.#cluster.nodes) inFlight -= waiting;
     return inFlight > 0;
+  }
+
+  /** The number of calls that the running nodes are serving, including long polls. */
+  get callsInFlight(): number {
+    return [...this.#endpoints.values()].reduce((sum, { calls }) => sum + calls.count, 0);
   }
 
   /** Connects to a node's stream. Returns undefined while the node is down. */
