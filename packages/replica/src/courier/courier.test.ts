@@ -99,7 +99,7 @@ describe("the courier", () => {
     const second = deadLetters(harness, source, "a");
     harness.settle({ rounds: 20, down: 2 });
     expect([harness.contents(source), harness.contents(other)]).toEqual([first, second]);
-    expect(harness.network.filter(({ to }) => to === 2).length).toBeLessThanOrEqual(4);
+    expect(harness.network.filter(({ to }) => to === 2).length).toBe(6);
     harness.settle();
     expect(harness.contents(target)).toEqual(first);
   });

@@ -31,13 +31,12 @@ import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import { FullLanes } from "./full-lanes.ts";
+import { RetryPauses } from "./retry-pauses.ts";
 import { RoomReporter } from "./room-reporter.ts";
 import { encodeDelivery, planShipment } from "./shipment-plan.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
 const POLL_EVERY_MS = 100;
-/** The pause after a failed delivery, and after a target queue has left a message with the source. */
-const RETRY_AFTER_MS = 500;
 
 /** What the courier needs from its node. */
 export interface CourierNode {
@@ -71,9 +70,9 @@ export class Courier {
   /** The target groups for which a command, a read or a call is in progress. */
   readonly #busy = new Set<GroupId>();
   /** When the shipment to a group may be delivered again. */
-  readonly #groupPauses = new Map<number, number>();
+  readonly #groupPauses = new RetryPauses();
   /** When messages may be shipped to a queue again. */
-  readonly #queuePauses = new Map<number, number>();
+  readonly #queuePauses = new RetryPauses();
   readonly #rooms: RoomReporter;
   readonly #fullLanes = new FullLanes();
   readonly #destinations = new Destinations();
@@ -108,11 +107,10 @@ export class Courier {
     if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
     this.#seenChanges = transfers.changes;
     this.#nextPollMs = nowMs + POLL_EVERY_MS;
-    for (const pauses of [this.#groupPauses, this.#queuePauses]) {
-      for (const [key, untilMs] of pauses) if (untilMs <= nowMs) pauses.delete(key);
-    }
+    this.#groupPauses.prune(nowMs);
+    this.#queuePauses.prune(nowMs);
     for (const group of transfers.inFlight) {
-      if (!this.#busy.has(group) && !this.#groupPauses.has(group)) this.#deliver(group);
+      if (!this.#busy.has(group) && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
     }
     for (const [where, lanes] of this.#sortLanes()) {
       if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
@@ -130,7 +128,10 @@ export class Courier {
     const catalogue = this.#deps.node.metadata()?.transfers;
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of this.#deps.machine().transfers.lanes) {
-      if (this.#queuePauses.has(lane.target) || this.#fullLanes.isPaused(lane, this.#nowMs))
+      if (
+        this.#queuePauses.isPaused(lane.target, this.#nowMs) ||
+        this.#fullLanes.isPaused(lane, this.#nowMs)
+      )
         continue;
       const located = catalogue?.locate(lane.target) ?? "unknown";
       for (const where of located === PARTITIONED ? this.#groupsFor(lane) : [located]) {
@@ -281,7 +282,7 @@ export class Courier {
 
   #retryLater(group: GroupId): void {
     this.#busy.delete(group);
-    this.#groupPauses.set(group, this.#nowMs + RETRY_AFTER_MS);
+    this.#groupPauses.record(group, this.#nowMs);
   }
 
   #settle(group: GroupId, number: number, reported: Uint8Array): void {
@@ -307,7 +308,7 @@ export class Courier {
         )
           continue;
       }
-      this.#queuePauses.set(message.target, this.#nowMs + RETRY_AFTER_MS);
+      this.#queuePauses.record(message.target, this.#nowMs);
     }
     const writer = new ByteWriter();
     encodeSettleShipment(writer, { group, number, results });
