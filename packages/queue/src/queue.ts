@@ -108,6 +108,8 @@ export class QueueState implements Unit {
   readonly countsInTable: Map<number, number> = new Map();
   /** The last failure reason of each failed message, by sequence number. */
   readonly failures: Map<number, string> = new Map();
+  /** The estimated memory of the job records in the pages. Not replicated. */
+  jobRecordBytes = 0;
   /** Set for a FIFO queue. */
   fifo: FifoState | undefined = undefined;
   /** Set for a standard queue once it gets a message with a group or a priority. */

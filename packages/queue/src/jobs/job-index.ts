@@ -18,7 +18,6 @@ import { jobsOf, type QueuePage, type QueueState } from "../queue.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "./job.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
 import { type Ending, type ResultKey, ResultRecord } from "./records.ts";
-import { NOT_SET } from "./timer-heap.ts";
 
 const NO_VALUE = new Uint8Array(0);
 
@@ -55,11 +54,12 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
     queue.fair ??= new FairState(core, queue.id);
   }
   if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
-  if (job.expiresAt > 0) setExpiryTimer(jobs, { page, slot }, job.expiresAt);
+  if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.slot === "") return;
   if (page.originQueue(slot) === queue.id)
     jobs.positions.set(page.originSequence(slot), page.firstSequence + slot);
-  jobs.slots.set(job.slot, [...(jobs.slots.get(job.slot) ?? []), page.firstSequence + slot]);
+  // An array that is built with a spread has room for 17 elements, whereas `concat` allocates the exact size.
+  jobs.slots.set(job.slot, (jobs.slots.get(job.slot) ?? []).concat(page.firstSequence + slot));
 }
 
 /** Starts a message's time to live, if it has one, from the time at which the message becomes available. */
@@ -69,28 +69,27 @@ export function startTimeToLive(core: Core, { page, slot }: Located, availableAt
   // A follow-up message may have expired before the cluster time of this Raft group began.
   const expiresAt = Math.max(1, availableAt + job.ttlMs);
   page.setJob(slot, { ...job, expiresAt });
-  setExpiryTimer(jobsOf(core, page.queue), { page, slot }, expiresAt);
+  updateExpiryTimer(jobsOf(core, page.queue), page);
 }
 
-function setExpiryTimer(jobs: QueueJobs, { page, slot }: Located, dueAt: number): void {
-  page.expiryTimers ??= Array.from({ length: page.size }, () => undefined);
-  const key = page.firstSequence + slot;
-  const timer = page.expiryTimers[slot] ?? { key, dueAt, position: NOT_SET };
-  page.expiryTimers[slot] = timer;
-  jobs.expiries.set(timer, dueAt);
+/** Sets a page's timer to the earliest end of a time to live among its messages. */
+export function updateExpiryTimer({ expiries }: QueueJobs, { jobs }: QueuePage): void {
+  if (jobs === undefined) return;
+  if (jobs.firstToExpire < 0) expiries.remove(jobs);
+  else expiries.set(jobs, jobs.expiresAt(jobs.firstToExpire));
 }
 
 /** Whether the message's time to live has ended. */
 export function hasExpired(core: Core, page: QueuePage, slot: number): boolean {
-  const expiresAt = page.job(slot)?.expiresAt ?? 0;
+  const expiresAt = page.jobs?.expiresAt(slot) ?? 0;
   return expiresAt > 0 && expiresAt <= core.now;
 }
 
 /** Takes the job record from a message. Returns the message that was waiting for it in its slot, if there is one. */
 export function detachJob(core: Core, page: QueuePage, slot: number): Located | undefined {
-  const job = page.job(slot);
+  const job = page.jobs?.options(slot);
   if (job === undefined) return undefined;
-  const { queue, expiryTimers } = page;
+  const { queue } = page;
   const jobs = jobsOf(core, queue);
   const successor = successorOf(page, slot);
   page.setJob(slot, undefined);
@@ -98,21 +97,18 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
   if (job.keepResultMs > 0)
     core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, slot) });
-  if (expiryTimers?.[slot] !== undefined) {
-    jobs.expiries.remove(expiryTimers[slot]);
-    expiryTimers[slot] = undefined;
-  }
+  updateExpiryTimer(jobs, page);
   if (job.slot === "") return undefined;
   if (page.originQueue(slot) === queue.id) jobs.positions.delete(page.originSequence(slot));
   const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + slot);
   if (others === undefined || others.length === 0) jobs.slots.delete(job.slot);
-  else jobs.slots.set(job.slot, others);
+  else jobs.slots.set(job.slot, others.slice());
   return successor;
 }
 
 /** Returns the messages of the slot that a message belongs to. */
 function slotMates(page: QueuePage, slot: number): readonly number[] | undefined {
-  const name = page.job(slot)?.slot ?? "";
+  const name = page.jobs?.options(slot)?.slot ?? "";
   return name === "" ? undefined : page.queue.jobs?.slots.get(name);
 }
 
@@ -165,7 +161,7 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   // A message usually fails for the same reason again, and its attempts then share one string.
   const text = last?.failure === failure ? last.failure : failure;
   const attempt = { number: page.receiveCount(slot), failedAtMs: core.wall, failure: text };
-  page.setJob(slot, { ...job, attempts: [...job.attempts.slice(1 - ATTEMPTS_MAX), attempt] });
+  page.setJob(slot, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
 }
 
 /** Stores the result of a message that is about to leave the queue to which it was sent, if its sender wants one. */
@@ -175,7 +171,7 @@ export function storeResult(
   status: Ending,
   value: Uint8Array = NO_VALUE,
 ): void {
-  const job = page.job(slot);
+  const job = page.jobs?.options(slot);
   if (job === undefined || job.keepResultMs === 0) return;
   const first = firstSequenceOf(core, page, slot);
   if (first === 0) return;
@@ -223,6 +219,7 @@ export function dropResult(jobs: QueueJobs, record: ResultRecord): void {
 /** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */
 export function clearJobIndexes(core: Core, queue: QueueState): void {
   const { jobs } = queue;
+  queue.jobRecordBytes = 0;
   if (jobs === undefined) return;
   jobs.expiries.clear();
   jobs.slots = new Map();

@@ -10,9 +10,14 @@ import { NOT_SET } from "./timer-heap.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkJobs(core: Core, queue: QueueState): string | undefined {
+  const pages = queue.pages.all().filter((page) => page.jobs !== undefined);
+  const bytes = pages.reduce((sum, page) => sum + (page.jobs?.bytes ?? 0), 0);
+  if (bytes !== queue.jobRecordBytes) return "the size of the job records is wrong";
   const counted = { inSlots: 0, timers: 0, followUps: 0, histories: 0 };
-  for (const page of queue.pages.all()) {
-    for (const [slot, job] of page.jobs?.entries() ?? []) {
+  for (const page of pages) {
+    if ((page.jobs?.firstToExpire ?? -1) >= 0) counted.timers += 1;
+    for (let slot = 0; slot < page.used; slot++) {
+      const job = page.job(slot);
       if (job === undefined) continue;
       if (core.level < JOBS_LEVEL) return "a message has a job record below feature level 5";
       const found = checkJob(page, slot, job);
@@ -20,7 +25,6 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
       if (job.slot !== "") counted.inSlots += 1;
       if (job.followUp !== undefined) counted.followUps += 1;
       if (job.attempts.length > 0) counted.histories += 1;
-      if (hasTimer(page, slot)) counted.timers += 1;
     }
   }
   const { jobs } = queue;
@@ -36,8 +40,9 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
   return jobs.dueAt < core.jobs.timers.dueAt ? "a timer is due before its lower bound" : undefined;
 }
 
-function hasTimer(page: QueuePage, slot: number): boolean {
-  return (page.expiryTimers?.[slot]?.position ?? NOT_SET) !== NOT_SET;
+function hasTimer({ jobs }: QueuePage, slot: number): boolean {
+  if (jobs === undefined || jobs.position === NOT_SET) return false;
+  return jobs.hasTimer(slot) && jobs.dueAt <= jobs.expiresAt(slot);
 }
 
 function checkJob(page: QueuePage, slot: number, job: Job): string | undefined {

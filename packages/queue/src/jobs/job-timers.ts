@@ -6,7 +6,7 @@ import { STATE } from "../pages/page.ts";
 import { detach } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
 import { wakeGroups } from "./delivery-limits.ts";
-import { dropResult, locate } from "./job-index.ts";
+import { dropResult, locate, updateExpiryTimer } from "./job-index.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
 
 /** Performs up to `steps` of the transitions that are due, and returns the remaining steps. */
@@ -30,17 +30,17 @@ export function runJobTimers(core: Core, steps: number): number {
   return left;
 }
 
-function expireMessages(
-  core: Core,
-  queue: QueueState,
-  { expiries }: QueueJobs,
-  steps: number,
-): number {
+function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: number): number {
+  const { expiries } = jobs;
   let left = steps;
   while (left > 0 && expiries.dueAt <= core.now) {
     const timer = must(expiries.first, "a timer that is due");
-    const { page, slot } = must(locate(queue, timer.key), "the message of a timer");
-    expiries.remove(timer);
+    const { page, slot } = must(
+      locate(queue, timer.key + timer.firstToExpire),
+      "the message of a timer",
+    );
+    timer.stopTimer(slot);
+    updateExpiryTimer(jobs, page);
     // A running handler may finish, and the message expires if it does not. A replica that has loaded a checkpoint
     // since has this timer again, so it must not use up a step.
     if (page.state(slot) === STATE.leased) continue;

@@ -7,6 +7,7 @@ import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
 import type { Unit } from "../snapshot/units.ts";
+import type { PageJobs } from "./page-jobs.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import { type ByteTotal, RecordTable } from "./record-table.ts";
 import {
@@ -70,8 +71,8 @@ export class QueueJobs {
   readonly schedules: RecordTable<string, ScheduleRecord>;
   /** The schedules that are not paused, by next tick. */
   readonly ticks: TimerHeap<ScheduleRecord>;
-  /** The ends of the messages' times to live, by sequence number. */
-  readonly expiries: TimerHeap<NumberedTimer>;
+  /** The pages in which a message has a time to live, by the earliest end of one. */
+  readonly expiries: TimerHeap<PageJobs>;
   /** When a limit lets a message group, or as group 0 the whole queue, have leases again. */
   readonly wakeups: TimerHeap<NumberedTimer>;
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
@@ -94,7 +95,7 @@ export class QueueJobs {
     );
     this.bucketTimers = new TimerHeap<GroupBucket>(timers, hasLowerKey);
     this.resultTimers = new TimerHeap<ResultRecord>(timers, hasLowerKey);
-    this.expiries = new TimerHeap<NumberedTimer>(timers, hasLowerKey);
+    this.expiries = new TimerHeap<PageJobs>(timers, hasLowerKey);
     this.wakeups = new TimerHeap<NumberedTimer>(timers, hasLowerKey);
     this.ticks = new TimerHeap<ScheduleRecord>(ticks, hasLowerKey);
   }

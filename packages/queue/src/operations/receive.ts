@@ -195,7 +195,7 @@ function withJobFields(
   queue: QueueState,
 ): GrantedOutcome {
   const keeps = (page: QueuePage, i: number): boolean =>
-    (page.job(call.slots[i] ?? 0)?.keepResultMs ?? 0) > 0;
+    (page.jobs?.options(call.slots[i] ?? 0)?.keepResultMs ?? 0) > 0;
   return {
     ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
     ...(isNearLimit(core, queue) && { pacing: "limited" }),

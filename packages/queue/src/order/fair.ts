@@ -41,7 +41,7 @@ export function isInReadyHeap(page: QueuePage, slot: number): boolean {
 
 /** Returns the priority of a message. */
 export function priorityOf(page: QueuePage, slot: number): Priority {
-  return page.job(slot)?.priority ?? "normal";
+  return page.jobs?.options(slot)?.priority ?? "normal";
 }
 
 /** Adds the message to its tenant's ready heap. Its state must already be a ready state. */

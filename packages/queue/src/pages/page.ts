@@ -31,7 +31,7 @@
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Key } from "../dedup/key-index.ts";
 import { encodeOptionalJob, type Job } from "../jobs/job.ts";
-import type { NumberedTimer } from "../jobs/timer-heap.ts";
+import { PageJobs } from "../jobs/page-jobs.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
 import {
   baseFor,
@@ -103,6 +103,7 @@ export interface PageOwner {
   readonly countsInTable: Map<number, number>;
   /** The last failure reason of each failed message, by sequence number. */
   readonly failures: Map<number, string>;
+  jobRecordBytes: number;
 }
 
 /** The fixed properties of a new page. */
@@ -147,9 +148,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   chain: Uint32Array | undefined = undefined;
   /** Only in standard queues, from the first ready message with a group. */
   tree: Uint32Array | undefined = undefined;
-  /** The job records by slot, from the first message that has one. Packing does not shrink this or the next array. */
-  jobs: (Job | undefined)[] | undefined = undefined;
-  expiryTimers: (NumberedTimer | undefined)[] | undefined = undefined;
+  /** The job records by slot, from the first message that has one. Packing does not shrink them. */
+  jobs: PageJobs | undefined = undefined;
   /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
   isInLogOrder = true;
   /** The number of slots assigned so far. */
@@ -322,13 +322,13 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   job(slot: number): Job | undefined {
-    return this.jobs?.[slot];
+    return this.jobs?.get(slot);
   }
 
   setJob(slot: number, job: Job | undefined): void {
     if (this.jobs === undefined && job === undefined) return;
-    this.jobs ??= Array.from({ length: this.size }, () => undefined);
-    this.jobs[slot] = job;
+    this.jobs ??= new PageJobs(this.firstSequence, this.size);
+    this.queue.jobRecordBytes += this.jobs.set(slot, job);
   }
 
   /** Stops assigning slots. The unused slots are marked as dead. */
@@ -571,7 +571,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   /** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
   get unitVersion(): number {
-    if (this.jobs?.some((job) => job !== undefined)) return JOB_PAGE_UNIT_VERSION;
+    if ((this.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
     for (let slot = 0; slot < this.used && this.queue.failures.size > 0; slot++) {
       if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0)
         return FAILED_PAGE_UNIT_VERSION;

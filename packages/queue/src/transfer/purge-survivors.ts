@@ -8,6 +8,7 @@
  */
 import type { Core } from "../core.ts";
 import { attachJob } from "../jobs/job-index.ts";
+import { NOT_SET } from "../jobs/timer-heap.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import type { GroupTable } from "../order/group-table.ts";
@@ -50,7 +51,8 @@ export function keepSurvivors(
   page.freshCount = 0;
   page.redeliveredCount = 0;
   page.groupedReady = 0;
-  page.expiryTimers = undefined;
+  if (page.jobs !== undefined) page.jobs.position = NOT_SET;
+  page.queue.jobRecordBytes += page.jobs?.bytes ?? 0;
   for (let slot = 0; slot < page.used; slot++) {
     if (page.state(slot) === STATE.dead) continue;
     if (survives({ page, slot })) reindex(core, { page, slot }, formerGroups);
