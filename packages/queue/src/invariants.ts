@@ -6,11 +6,12 @@
 
 import type { Core } from "./core.ts";
 import { checkJobs } from "./jobs/job-invariants.ts";
+import { DUE_MS_MAX } from "./limits.ts";
 import { isInReadyHeap } from "./order/fair.ts";
 import { checkFair } from "./order/fair-invariants.ts";
 import { checkFifo } from "./order/fifo-invariants.ts";
 import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
-import { FLAG_LEASE, STATE } from "./pages/page.ts";
+import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "./pages/page.ts";
 import { acceptsMessages, stateName } from "./pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { checkTransfers } from "./transfer/transfer-invariants.ts";
@@ -135,7 +136,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     }
     if (state === STATE.dead) continue;
     // Storage would skip the page when it looks for live bodies, and lose them.
-    if (page.entry(slot) < lastEntry && page.isInLogOrder && page.origin === undefined)
+    if (page.entry(slot) < lastEntry && page.isInLogOrder && !page.hasMovedMessages)
       return `${nameOf(page, slot)} is out of log order`;
     lastEntry = page.entry(slot);
     live += 1;
@@ -170,7 +171,8 @@ function checkSlot(core: Core, page: QueuePage, slot: number): string | undefine
   const queue = page.queue;
   if (page.entry(slot) > core.appliedIndex)
     return "refers to a log entry that has not been applied";
-  if (page.enqueuedSecond(slot) * 1_000 > core.now) return "was enqueued in the future";
+  const latest = core.now + ((page.flags(slot) & FLAG_ORIGIN) === 0 ? 0 : DUE_MS_MAX);
+  if (page.enqueuedSecond(slot) * 1_000 > latest) return "was enqueued in the future";
   if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page's lower bound";
   if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
   if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;

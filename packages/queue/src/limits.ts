@@ -44,6 +44,8 @@ export const GENERATION_MAX = 1_000;
 export const LAYOUT_BYTES_MAX = 65_536;
 /** The longest delay of a newly sent message: 365 days. */
 export const DELAY_MS_MAX = 31_536_000_000;
+/** The longest delay of a message whose retention period counts from its due time: 366 days. */
+export const DUE_MS_MAX = 31_622_400_000;
 /** The longest time from a receive to the end of the lease, including extensions: 12 hours. */
 export const LEASE_TOTAL_MS_MAX = 43_200_000;
 /** The shortest retention period: one second. */

@@ -9,11 +9,13 @@
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
  *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
+ *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
  */
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
 import { decodeShortText } from "../jobs/job.ts";
 import {
   COMMAND_OPERATIONS_MAX,
+  DUE_MS_MAX,
   FOLLOW_UPS_MAX,
   GROUP_HOLD_MS_MAX,
   LEASE_MS_MAX,
@@ -104,9 +106,14 @@ export interface MessageChange {
   readonly message: number | string;
   /** With a sequence number, the id that the message must have. A replacement may have taken its position. */
   readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
-  /** For "reschedule", the new delay from now: 0 to 2^32 - 1. */
+  /** For "reschedule", the new delay from now: 0 to 2^32 - 1, or to 366 days with `retainsFromDue`. */
   readonly delayMs?: number | undefined;
+  /** For "reschedule", restarts the retention period at the new due time. */
+  readonly retainsFromDue?: true | undefined;
 }
+
+/** The flag for `retainsFromDue` in the action byte. */
+const RETAINS_FROM_DUE = 128;
 
 /** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
 const SELECTORS = ["sequence", "slot", "origin"] as const;
@@ -133,7 +140,7 @@ export function readSendJobs(reader: ByteReader, isFifo: boolean): LocatedJob[] 
 
 function readMessage(reader: ByteReader, isFifo: boolean): LocatedJob {
   const options = decodeOptions(reader);
-  if (isFifo && options.groupKey === undefined) reader.fail();
+  if (isFifo && (options.groupKey === undefined || options.retainsFromDue)) reader.fail();
   const offset = reader.position;
   walkBodyRecord(reader);
   return { options, offset, length: reader.position - offset };
@@ -231,9 +238,10 @@ export function encodeChangeMessage(
   command: MessageChange & QueueCommand,
 ): void {
   const start = begin(writer, COMMAND.changeMessage, command.requestId, command.queueId);
-  const { message, origin } = command;
-  writer.u8(MESSAGE_ACTIONS.indexOf(command.action));
-  writer.u32(command.delayMs ?? 0);
+  const { message, origin, delayMs = 0, retainsFromDue } = command;
+  writer.u8(MESSAGE_ACTIONS.indexOf(command.action) + (retainsFromDue ? RETAINS_FROM_DUE : 0));
+  if (retainsFromDue) writer.u48(delayMs);
+  else writer.u32(delayMs);
   if (typeof message === "string") {
     writer.u8(SELECTORS.indexOf("slot"));
     writer.text(message);
@@ -250,12 +258,16 @@ export function encodeChangeMessage(
 
 /** Reads the fields of a `changeMessage`. */
 export function readChangeMessage(reader: ByteReader): MessageChange {
-  const action = decodeChoice(reader, MESSAGE_ACTIONS);
-  const delayMs = reader.u32();
+  const byte = reader.u8();
+  const action = MESSAGE_ACTIONS[byte % RETAINS_FROM_DUE];
+  const retainsFromDue = byte >= RETAINS_FROM_DUE || undefined;
+  const delayMs = retainsFromDue ? reader.u48() : reader.u32();
+  if (action === undefined || delayMs > DUE_MS_MAX) reader.fail();
   const selector = decodeChoice(reader, SELECTORS);
   const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
-  if (selector !== "origin") return { action, delayMs, message };
-  return { action, delayMs, message, origin: { queue: reader.u48(), sequence: reader.u48() } };
+  const origin =
+    selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
+  return { action: action ?? "cancel", delayMs, retainsFromDue, message, origin };
 }
 
 function readEach<Item>(reader: ByteReader, read: () => Item): Item[] {

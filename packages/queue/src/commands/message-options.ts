@@ -3,11 +3,13 @@
  *
  *     u8 mask of the fields that follow · [u32 delay] · [16 bytes group key] · [16 bytes deduplication key]
  *     [u8 priority] · [u32 time to live] · [text slot] · [u32 maximum delay] · [u32 time to keep the result]
+ *
+ * From feature level 6, the delay can be the marker `FROM_DUE_TIME`, which is followed by a u48 delay.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
-import { DELAY_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
+import { DELAY_MS_MAX, DUE_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
 import { durationMs, durationWord } from "./duration.ts";
 
 /** The priorities, in the order of delivery. The index is persisted. */
@@ -33,6 +35,8 @@ export interface JobOptions {
 export interface MessageOptions extends JobOptions {
   /** Defaults to the queue's delay, which is the only delay in a FIFO queue. */
   readonly delayMs?: number | undefined;
+  /** With `delayMs`, makes the retention period count from the due time. It needs feature level 6. */
+  readonly retainsFromDue?: true | undefined;
   /** A 16-byte hash of the message group id. */
   readonly groupKey?: Uint8Array | undefined;
   /** For a FIFO queue, a 16-byte hash of the deduplication id. Without it, the message is never a duplicate. */
@@ -50,6 +54,9 @@ const HAS = {
   keepResult: 128,
 } as const;
 
+/** No delay is encoded as this word. */
+const FROM_DUE_TIME = 0xffff_ffff;
+
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
   const { delayMs, groupKey, deduplicationKey, priority, ttlMs, slot } = options;
@@ -64,7 +71,10 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
       bit(maxDelayMs, HAS.maxDelay) |
       bit(keepResultMs, HAS.keepResult),
   );
-  if (delayMs !== undefined) writer.u32(durationWord(delayMs));
+  if (delayMs !== undefined) {
+    writer.u32(options.retainsFromDue ? FROM_DUE_TIME : durationWord(delayMs));
+    if (options.retainsFromDue) writer.u48(delayMs);
+  }
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
   if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority));
@@ -87,8 +97,12 @@ export function writeKey(writer: ByteWriter, key: Uint8Array): void {
 /** Reads the options of a message. The keys share memory with the reader. Invalid fields fail the reader. */
 export function decodeOptions(reader: ByteReader): MessageOptions {
   const mask = reader.u8();
+  const word = (mask & HAS.delay) === 0 ? 0 : reader.u32();
+  const retainsFromDue = word === FROM_DUE_TIME || undefined;
+  const delayMs = retainsFromDue ? reader.u48() : durationMs(word);
   const options: MessageOptions = {
-    delayMs: (mask & HAS.delay) === 0 ? undefined : durationMs(reader.u32()),
+    delayMs: (mask & HAS.delay) === 0 ? undefined : delayMs,
+    retainsFromDue,
     groupKey: (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES),
     deduplicationKey: (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES),
     priority: (mask & HAS.priority) === 0 ? undefined : decodeChoice(reader, PRIORITIES),
@@ -97,8 +111,8 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
     maxDelayMs: (mask & HAS.maxDelay) === 0 ? undefined : reader.u32(),
     keepResultMs: (mask & HAS.keepResult) === 0 ? undefined : reader.u32(),
   };
-  const { delayMs = 0, ttlMs, keepResultMs = 1 } = options;
-  if (delayMs > DELAY_MS_MAX || ttlMs === 0) reader.fail();
+  const { ttlMs, keepResultMs = 1 } = options;
+  if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();
   if (keepResultMs === 0 || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   return options;
 }

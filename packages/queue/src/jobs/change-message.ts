@@ -1,4 +1,5 @@
 /** Applies `changeMessage`, which cancels, reschedules or retries one message that is not in flight. */
+
 import { type MessageChange, readChangeMessage } from "../commands/job-commands.ts";
 import type { JobResult } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
@@ -14,6 +15,7 @@ import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
 import { hasExpired, isSuccessor, type Located, locate, startTimeToLive } from "./job-index.ts";
+import { restartRetention } from "./retention.ts";
 import { outlivesRetention } from "./retry.ts";
 import { removeWaiting } from "./store-message.ts";
 
@@ -35,7 +37,7 @@ export function applyChangeMessage(core: Core, call: Call): void {
 function change(
   core: Core,
   queue: QueueState,
-  { action, message, delayMs, origin }: MessageChange,
+  { action, message, delayMs, origin, retainsFromDue }: MessageChange,
 ): JobResult {
   const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
   const found = sequence === undefined ? undefined : locate(queue, sequence);
@@ -54,19 +56,26 @@ function change(
       removeWaiting(core, found);
       return "cancelled";
     case "reschedule":
-      return reschedule(core, found, core.now + (delayMs ?? 0));
+      return reschedule(core, found, core.now + (delayMs ?? 0), retainsFromDue);
     case "retry":
       return retry(core, found);
   }
 }
 
-function reschedule(core: Core, message: Located, dueAt: number): JobResult {
+function reschedule(
+  core: Core,
+  message: Located,
+  dueAt: number,
+  retainsFromDue = false,
+): JobResult {
   const { page, slot } = message;
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
   if (hasExpired(core, page, slot)) return "gone";
-  if (dueAt > core.now && outlivesRetention(page, slot, dueAt)) return "too-late";
+  if (!retainsFromDue && dueAt > core.now && outlivesRetention(page, slot, dueAt))
+    return "too-late";
   core.touch(page);
   core.chain.number(dueAt);
+  if (retainsFromDue) restartRetention(core, message, dueAt);
   if (isSuccessor(page, slot)) {
     page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), dueAt });
     return "rescheduled";

@@ -1,4 +1,5 @@
 /** Stores one new message with job options, whether a client, a schedule or an acknowledgement sends it. */
+
 import { must } from "@kqueuey/base";
 import type { MessageOptions } from "../commands/message-options.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
@@ -38,6 +39,7 @@ import {
   startTimeToLive,
   storeResult,
 } from "./job-index.ts";
+import { restartRetention } from "./retention.ts";
 
 /** A message to store, and the location of its body record in the entry that is being applied. */
 export interface NewMessage {
@@ -128,6 +130,7 @@ export function storeMessage(
   }
   const stored = append(core, queue, message, expected);
   if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.slot, groupKey);
+  if (options.retainsFromDue && dueAt > core.now) restartRetention(core, stored, dueAt);
   enqueue(core, stored, job, dueAt);
   return stored.page.firstSequence + stored.slot;
 }

@@ -20,7 +20,7 @@ import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-ind
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { FLAG_ORIGIN, type Origin } from "../pages/page.ts";
+import type { Origin } from "../pages/page.ts";
 import {
   appendMessage,
   deleteMessage,
@@ -210,10 +210,12 @@ export function appendMovedMessage(
   const page = openPage(core, queue, 1, Math.floor(core.now / 1_000));
   const slot = appendMessage(core, page, body);
   const { origin } = arrival;
-  // The retention period restarts in a FIFO queue and continues in a standard queue.
+  // The retention period restarts in a FIFO queue and continues in a standard queue. A postponed message whose time to
+  // live ends can arrive before its period has begun.
   const second = Math.floor(core.now / 1_000);
-  page.setOrigin(slot, queue.fifo === undefined ? origin : { ...origin, enqueuedSecond: second });
-  trackEnqueueSecond(core, queue, queue.fifo === undefined ? origin.enqueuedSecond : second);
+  const keepsAge = queue.fifo === undefined && origin.enqueuedSecond <= second;
+  page.setOrigin(slot, keepsAge ? origin : { ...origin, enqueuedSecond: second });
+  trackEnqueueSecond(core, queue, page.enqueuedSecond(slot));
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, origin.groupKey ?? NO_GROUP_KEY);
   else if (origin.groupKey !== undefined) joinTenant(core, page, slot, origin.groupKey);
   const count = arrival.origin.countOnArrival;
@@ -235,7 +237,7 @@ function groupKeyOf(page: QueuePage, slot: number): Key | undefined {
 
 /** Builds the origin metadata that the message in `slot` takes to its next queue. */
 export function originFor(page: QueuePage, slot: number): Origin {
-  const moved = (page.flags(slot) & FLAG_ORIGIN) !== 0;
+  const moved = page.originQueue(slot) !== 0;
   return {
     queue: moved ? page.originQueue(slot) : page.queue.id,
     sequence: moved ? page.originSequence(slot) : page.firstSequence + slot,

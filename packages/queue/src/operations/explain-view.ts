@@ -166,7 +166,7 @@ function findMoved(queue: QueueState, sequenceNear: SequenceNear): Found | undef
     const page = queue.pages.at(at);
     if (page === undefined) return undefined;
     left -= 1;
-    if (page.origin === undefined) continue;
+    if (!page.hasMovedMessages) continue;
     left -= page.used;
     for (let slot = 0; slot < page.used; slot++) {
       const origin = page.originQueue(slot);

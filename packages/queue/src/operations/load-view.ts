@@ -3,7 +3,7 @@
 import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { type Page, STATE } from "../pages/page.ts";
+import { FLAG_ORIGIN, type Page, STATE } from "../pages/page.ts";
 import type { QueueState } from "../queue.ts";
 
 /** The current message counts of a queue. */
@@ -137,8 +137,8 @@ function waitingSinceIn(page: Page): number {
     const enqueued = page.enqueuedSecond(slot);
     const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
     since = Math.min(since, Math.max(due, enqueued));
-    // A replacement in a slot has an origin, and can be younger than the messages after it.
-    if (due <= enqueued && page.originQueue(slot) === 0) return since;
+    // A replacement in a slot or a message that was delayed can be younger than the messages after it.
+    if (due <= enqueued && (page.flags(slot) & FLAG_ORIGIN) === 0) return since;
   }
   return since;
 }

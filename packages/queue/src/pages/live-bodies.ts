@@ -38,7 +38,7 @@ export function visitLiveBodies(
     while (last >= first && page.state(last) === STATE.dead) last--;
     // Sent messages are in log order, so a page can be skipped by its first and last entry, unless a message was
     // moved there or replaced in its slot.
-    const sorted = page.origin === undefined && page.isInLogOrder;
+    const sorted = !page.hasMovedMessages && page.isInLogOrder;
     if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
     for (let slot = first; slot <= last; slot++) {
       const entry = page.entry(slot);

@@ -17,7 +17,7 @@
  *
  * lease plane, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
  *
- * origin plane, 28 bytes, in pages that hold a moved message:
+ * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
  *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
  *     3  origin queue, high 16 | origin sequence, high 16 << 16
  *     4  source queue, high 16 | enqueue second, high 16 << 16
@@ -65,7 +65,7 @@ export const STATE = {
 export const STATE_MASK = 7;
 /** The slot's lease words are valid: the message has a receive count and possibly a token. */
 export const FLAG_LEASE = 8;
-/** The slot's origin words are valid: the message was moved here. */
+/** The slot's origin words are valid: the message was moved here, unless its origin queue is 0. */
 export const FLAG_ORIGIN = 16;
 /** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
 export const FLAG_REISSUED = 32;
@@ -144,6 +144,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   firstReceivedBase: number = NO_BASE;
   firstReceivedHighs: Uint16Array | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
+  /** False if no message of the page has an origin queue. It may differ between replicas. */
+  hasMovedMessages = false;
   /** Only in FIFO queues. */
   chain: Uint32Array | undefined = undefined;
   /** Only in standard queues, from the first ready message with a group. */
@@ -278,9 +280,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.base[at + 5] = word | (Math.floor(time / HIGH) << 16);
   }
 
-  /**
-   * Returns the cluster second from which retention counts. It may be negative for a message from another Raft group.
-   */
+  /** Returns the cluster second from which retention counts. It may be negative, or in the future. */
   enqueuedSecond(slot: number): number {
     if ((this.flags(slot) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
       const at = this.row(slot) * ORIGIN_WORDS;
@@ -508,6 +508,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.origin[at + 5] = second;
     this.origin[at + 6] = origin.countOnArrival;
     this.setFlag(slot, FLAG_ORIGIN);
+    this.hasMovedMessages ||= origin.queue !== 0;
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 

@@ -461,6 +461,7 @@ function decodeSlot(
   if ((flags & FLAG_ORIGIN) !== 0) {
     page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);
     reader.u32s(page.origin, slot * ORIGIN_WORDS, ORIGIN_WORDS);
+    page.hasMovedMessages ||= page.originQueue(slot) !== 0;
   }
   if ((flags & FLAG_FAILED) !== 0) {
     const failure = reader.text();

@@ -75,7 +75,7 @@ export interface Message {
   readonly arrivedAtMs: number;
   leftAtMs: number;
   /** The second of cluster time from which retention is counted. */
-  readonly enqueuedSecond: number;
+  enqueuedSecond: number;
   /** The source queue of a dead letter. 0 if the message is not a dead letter or a move task brought it here. */
   readonly source: number;
   /** The receive count that the message had accumulated in earlier queues. */

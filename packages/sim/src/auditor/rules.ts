@@ -389,7 +389,8 @@ export class Rules {
     this.touched.add(message.queue);
     const deadLetter = { ...message, source: message.queue.publicId, job: carriedJob(message.job) };
     // In a FIFO queue, retention restarts on arrival.
-    const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
+    const keepsAge = target.fifo === undefined && message.enqueuedSecond * 1_000 <= at.now;
+    const now = keepsAge ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
   }
 

@@ -1,5 +1,5 @@
 /** Decodes the commands of job control (feature level 5), independently of the state machine's decoders. */
-import { type ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
+import { type ByteReader, decodeUtf8, must, toHex } from "@kqueuey/base";
 import { longMs } from "../attribute-reader.ts";
 import type { LocatedBody } from "../located-body.ts";
 
@@ -12,6 +12,7 @@ export type Priority = (typeof PRIORITIES)[number];
 export interface SendOptions {
   /** Undefined means that the queue's default delay applies. */
   readonly delayMs: number | undefined;
+  readonly retainsFromDue: boolean;
   /** The hash of the message group id in hex. `deduplicationId` is hashed in the same way. */
   readonly group: string;
   readonly deduplicationId: string;
@@ -75,6 +76,7 @@ export interface MessageChange {
   readonly step: "changeMessage";
   readonly action: (typeof MESSAGE_ACTIONS)[number];
   readonly delayMs: number;
+  readonly retainsFromDue: boolean;
   readonly message: number | string;
 }
 
@@ -94,6 +96,7 @@ export type JobCommand =
 /** The options of a message that was sent without job control. */
 export const NO_OPTIONS: SendOptions = {
   delayMs: undefined,
+  retainsFromDue: false,
   group: "",
   deduplicationId: "",
   priority: "normal",
@@ -137,9 +140,12 @@ export function readJobCommand(
       return { step: "complete", sequence, token, result, messages };
     }
     case 42: {
-      const [action, delayMs] = [choose(reader, MESSAGE_ACTIONS), reader.u32()];
+      const byte = reader.u8();
+      const action = must(MESSAGE_ACTIONS[byte % 128], "a known action");
+      const retainsFromDue = byte >= 128;
+      const delayMs = retainsFromDue ? reader.u48() : reader.u32();
       const message = reader.u8() === 1 ? reader.text() : reader.u48();
-      return { step: "changeMessage", action, delayMs, message };
+      return { step: "changeMessage", action, delayMs, retainsFromDue, message };
     }
     case 53:
       // Any other fingerprint only tells the sender where to look for the message.
@@ -194,8 +200,12 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
 export function readOptions(reader: ByteReader): SendOptions {
   const mask = reader.u8();
   const has = (bit: number): boolean => (mask & (1 << bit)) !== 0;
+  const word = has(0) ? reader.u32() : 0;
+  const retainsFromDue = word === 0xffff_ffff;
+  const delayMs = retainsFromDue ? reader.u48() : longMs(word);
   return {
-    delayMs: has(0) ? longMs(reader.u32()) : undefined,
+    delayMs: has(0) ? delayMs : undefined,
+    retainsFromDue,
     group: has(1) ? toHex(reader.raw(KEY_BYTES)) : "",
     deduplicationId: has(2) ? toHex(reader.raw(KEY_BYTES)) : "",
     priority: has(3) ? choose(reader, PRIORITIES) : "normal",

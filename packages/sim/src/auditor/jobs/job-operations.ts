@@ -14,6 +14,7 @@ import {
   outlivesRetention,
   policyDelayMs,
   recordFailedAttempt,
+  restartRetention,
 } from "./job-rules.ts";
 import { JobStore } from "./job-store.ts";
 import { holdGroup } from "./limits.ts";
@@ -147,7 +148,11 @@ export class JobOperations {
     return message.id;
   }
 
-  #change(queue: Queue, { action, message: which, delayMs }: MessageChange, at: Moment): string {
+  #change(
+    queue: Queue,
+    { action, message: which, delayMs, retainsFromDue }: MessageChange,
+    at: Moment,
+  ): string {
     const message =
       typeof which === "string" ? messagesInSlot(queue, which).at(-1) : queue.live.get(which);
     if (message === undefined) return "gone";
@@ -158,6 +163,7 @@ export class JobOperations {
         this.#rules.remove(message, "cancelled", at);
         return "cancelled";
       case "reschedule":
+        if (retainsFromDue) restartRetention(message, at.now + delayMs);
         return this.#reschedule(message, at.now + delayMs, at);
       case "retry":
         return this.#retry(message, at);

@@ -217,6 +217,11 @@ export function outlivesRetention({ queue, enqueuedSecond }: Message, time: numb
   return time >= (enqueuedSecond + Math.ceil(queue.number("retentionMs") / 1_000)) * 1_000;
 }
 
+/** Makes the message's retention period start at the cluster time `dueAt`. */
+export function restartRetention(message: Message, dueAt: number): void {
+  message.enqueuedSecond = Math.floor(dueAt / 1_000);
+}
+
 /** Adds a failed attempt to the message's record. */
 export function recordFailedAttempt(message: Message, failure: string): void {
   const job = message.job ?? PLAIN_JOB;

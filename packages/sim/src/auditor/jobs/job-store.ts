@@ -8,7 +8,7 @@ import { isRedelivered, leave, type Message, type Queue } from "../model.ts";
 import type { Rules } from "../rules.ts";
 import type { JobSend, SendOptions } from "./job-commands.ts";
 import { type Job, jobFor } from "./job-model.ts";
-import { isFresh, isSuccessor, messagesInSlot } from "./job-rules.ts";
+import { isFresh, isSuccessor, messagesInSlot, restartRetention } from "./job-rules.ts";
 
 /** A message to store. A follow-up message from an outbox already has an id, and has been in transit for `ageMs`. */
 type NewMessage = JobSend & { readonly id?: MessageId; readonly ageMs?: number };
@@ -54,6 +54,7 @@ export class JobStore {
       if (waiting !== undefined) this.#rules.remove(waiting, "replaced", at);
     }
     const message = this.append(queue, send, job, at);
+    if (send.retainsFromDue) restartRetention(message, Math.max(at.now, dueAt));
     if (isSuccessor(message)) this.#rules.jobs.putDue(message, Number.POSITIVE_INFINITY, at);
     else this.#rules.jobs.putFirstDue(message, dueAt, at);
     return message.id;

@@ -48,6 +48,7 @@ export class JobMaker {
       group,
       slot,
       delayMs: isStandard ? draw(rates.delayed, DELAYS_MS) : undefined,
+      retainsFromDue: (origin !== "tick" && this.#made % 2 === 0) || undefined,
       priority: isStandard ? draw(rates.priority, PRIORITIES) : undefined,
       ttlMs: draw(rates.ttl, TTLS_MS),
       maxDelayMs: slot === undefined ? undefined : draw(5_000, MAX_DELAYS_MS),

@@ -37,6 +37,7 @@ export interface NewJob extends JobOptions {
   readonly body: string;
   readonly group: string | undefined;
   readonly delayMs: number | undefined;
+  readonly retainsFromDue?: true | undefined;
 }
 
 /** The arguments of a release. Without `ms`, the message is dead-lettered. */
@@ -149,7 +150,10 @@ export function changeRequest(
   },
   id: NamedRequestId,
 ): Request {
+  // A change by slot keeps the form of feature level 5, so that the simulation covers both forms.
+  const retainsFromDue =
+    (change.action === "reschedule" && typeof change.message === "number") || undefined;
   return jobRequest(change.action, queue, id, (writer, target) =>
-    encodeChangeMessage(writer, { ...target, ...change }),
+    encodeChangeMessage(writer, { retainsFromDue, ...target, ...change }),
   );
 }
