@@ -17,6 +17,7 @@ import type {
   CreateQueueOptions,
   EnsuredQueue,
   EnsureQueueOptions,
+  JobClient,
   ListQueuesOptions,
   MoveTask,
   QueueAttributeChanges,
@@ -33,7 +34,8 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
-import type { JobClient, JobQueue } from "./api/job-queue-types.ts";
+import type { JobQueue } from "./api/job-queue-types.ts";
+import type { RawMessage } from "./api/new-message.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
 import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
@@ -196,11 +198,13 @@ class ClusterClient implements JobClient {
     };
   }
 
-  queue<S extends StandardSchema>(
+  queue<S extends StandardSchema, Result = unknown>(
     name: string,
     options: { readonly schema: S },
-  ): JobQueue<InputOf<S>, OutputOf<S>, never>;
-  queue<Data = unknown>(name: string): JobQueue<Data>;
+  ): JobQueue<InputOf<S>, OutputOf<S>, never, Result>;
+  queue<Data = unknown, Result = unknown>(
+    name: string,
+  ): JobQueue<Data, Data, RawMessage<Data>, Result>;
   queue(name: string, given: { readonly schema?: unknown } = {}): JobQueue {
     const options = checkOptions("queue", given, { schema: checkedLater });
     const queue = this.#queue(name);

@@ -4,8 +4,9 @@
  * the AWS SDKs.
  */
 import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { JobContext } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
-import type { HandlerContext, Message, SendBatchResult, Sent } from "./api/types.ts";
+import type { Message, SendBatchResult, Sent } from "./api/types.ts";
 import { isAbort } from "./async/is-abort.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
@@ -110,7 +111,7 @@ export class Tracing {
   }
 
   /** Wraps a handler in a span that continues the sender's trace. */
-  handler<Context extends HandlerContext>(
+  handler<Context extends JobContext>(
     handler: (message: Message, context: Context) => unknown,
   ): (message: Message, context: Context) => Promise<unknown> {
     const { context, propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;

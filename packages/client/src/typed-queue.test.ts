@@ -1,8 +1,8 @@
 /** Tests JSON data, schema validation and scheduled delivery. */
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
-import type { JobQueue } from "./api/job-queue-types.ts";
+import type { JobQueue, Queue } from "./api/job-queue-types.ts";
 import type { StandardSchema } from "./api/standard-schema.ts";
-import type { Message, Queue } from "./api/types.ts";
+import type { Message } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster } from "./testing/index.ts";
 import { InvalidDataError } from "./validation/data-schema.ts";

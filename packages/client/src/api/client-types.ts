@@ -7,12 +7,16 @@ import type {
   ListQueueStatsOptions,
   PeekedPage,
   PeekOptions,
+  QueueHistoryOptions,
+  QueueSample,
   QueueStatsPage,
 } from "./inspect-types.ts";
+import type { JobQueue, Queue } from "./job-queue-types.ts";
 import type { JobAttributeChanges, JobAttributes, JobCounts } from "./job-types.ts";
+import type { RawMessage } from "./new-message.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { Transport } from "./transport.ts";
-import type { CallOptions, Queue } from "./types.ts";
+import type { CallOptions } from "./types.ts";
 
 /** Controls how concurrent sends are combined into batches. */
 export interface BatchOptions {
@@ -160,7 +164,7 @@ export type QueueAttributeChanges = {
   >]?: QueueAttributes[K];
 } & JobAttributeChanges & { readonly deadLetter?: DeadLetterPolicy | null };
 
-/** Options of {@link Client.createQueue}. */
+/** Options of {@link JobClient.createQueue}. */
 export interface CreateQueueOptions extends CallOptions {
   /** The queue's configuration. Omitted attributes take their defaults. */
   readonly attributes?: NewQueueAttributes;
@@ -177,13 +181,13 @@ export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter" | keyo
     readonly deadLetter?: DeadLetterPolicy | null | undefined;
   };
 
-/** Options of {@link Client.ensureQueue}. */
+/** Options of {@link JobClient.ensureQueue}. */
 export interface EnsureQueueOptions extends CallOptions {
   /** The attributes that the queue should have. */
   readonly attributes?: WantedQueueAttributes;
 }
 
-/** The result of {@link Client.ensureQueue}. */
+/** The result of {@link JobClient.ensureQueue}. */
 export interface EnsuredQueue {
   /** Whether this call created the queue. */
   readonly created: boolean;
@@ -191,7 +195,7 @@ export interface EnsuredQueue {
   readonly changed: readonly (keyof QueueAttributes)[];
 }
 
-/** The configuration and message counts of a queue, from {@link Client.describeQueue}. */
+/** The configuration and message counts of a queue, from {@link JobClient.describeQueue}. */
 export interface QueueDescription {
   readonly name: string;
   readonly attributes: QueueAttributes;
@@ -243,7 +247,7 @@ export interface QueuePartition {
   readonly delayed: number;
 }
 
-/** Options of {@link Client.listQueues}. */
+/** Options of {@link JobClient.listQueues}. */
 export interface ListQueuesOptions extends CallOptions {
   /** Lists only the names that start with this prefix. */
   readonly prefix?: string;
@@ -281,7 +285,7 @@ export interface NodeStatus {
   readonly conditions: readonly string[];
 }
 
-/** Options of {@link Client.startMoveTask}. */
+/** Options of {@link JobClient.startMoveTask}. */
 export interface StartMoveTaskOptions extends CallOptions {
   /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
   readonly destination?: string;
@@ -340,7 +344,7 @@ export interface GroupStatus {
   readonly isFounding: boolean;
 }
 
-/** The members and the leader of a cluster, from {@link Client.clusterStatus}. */
+/** The members and the leader of a cluster, from {@link JobClient.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
   /** A random value that distinguishes this cluster from others with the same id. Older servers report none. */
@@ -359,24 +363,26 @@ export interface ClusterStatus {
 }
 
 /**
- * A client of one cluster. Create one per process. It connects on first use and reconnects automatically. This
- * interface gains no required members, so that test doubles keep compiling. {@link JobClient} has the newer ones.
+ * A client of one cluster. Create one per process. It connects on first use and reconnects automatically.
  */
-export interface Client extends AsyncDisposable {
+export interface JobClient extends AsyncDisposable {
   /**
    * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
    * })` rejects data that does not match, and `message.data` is the schema's output.
    */
-  queue<S extends StandardSchema>(
+  queue<S extends StandardSchema, Result = unknown>(
     name: string,
     options: { readonly schema: S },
-  ): Queue<InputOf<S>, OutputOf<S>, never>;
+  ): JobQueue<InputOf<S>, OutputOf<S>, never, Result>;
   // This overload is last, because `ReturnType` and `bind` use the last one.
   /**
    * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
-   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that.
+   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that. A second type argument,
+   * as in `queue<Order, Invoice>("orders")`, is the JSON value that handlers must return and that `call` resolves to.
    */
-  queue<Data = unknown>(name: string): Queue<Data>;
+  queue<Data = unknown, Result = unknown>(
+    name: string,
+  ): JobQueue<Data, Data, RawMessage<Data>, Result>;
   /**
    * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
    * `QUEUE_EXISTS` if it exists with different ones.
@@ -416,7 +422,14 @@ export interface Client extends AsyncDisposable {
   peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
-  /** @deprecated Use {@link KQueueyClient.listQueueStats}. */
+  /** Returns one sorted page of per-queue message counts and rates. */
+  listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
+  /**
+   * Returns the statistics that the responding node has sampled in the last hour, oldest first. The history is kept in
+   * memory, so it is shorter after a restart.
+   */
+  queueHistory(options?: QueueHistoryOptions): Promise<readonly QueueSample[]>;
+  /** @deprecated Use {@link JobClient.listQueueStats}. */
   listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
@@ -440,8 +453,14 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** A {@link Client} with the methods of release 0.3.0. {@link JobClient} adds job control. */
-export interface KQueueyClient extends Client {
-  /** Returns one sorted page of per-queue message counts and rates. */
-  listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
+/** @deprecated Use {@link JobClient}, or `Pick<JobClient, "queue">` for code that needs only some methods. */
+export interface Client extends Omit<JobClient, "queue" | "listQueueStats" | "queueHistory"> {
+  queue<S extends StandardSchema>(
+    name: string,
+    options: { readonly schema: S },
+  ): Queue<InputOf<S>, OutputOf<S>, never>;
+  queue<Data = unknown>(name: string): Queue<Data>;
 }
+
+/** @deprecated Use {@link JobClient}. */
+export interface KQueueyClient extends Client, Pick<JobClient, "listQueueStats"> {}

@@ -2,10 +2,10 @@
 import type { JobDetails } from "./job-types.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Selects the messages that {@link Client.peekMessages} returns. See {@link PeekOptions.state}. */
+/** Selects the messages that {@link JobClient.peekMessages} returns. See {@link PeekOptions.state}. */
 export type PeekState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
 
-/** Options of {@link Client.peekMessages}. */
+/** Options of {@link JobClient.peekMessages}. */
 export interface PeekOptions extends CallOptions {
   /**
    * Which messages to return.
@@ -23,7 +23,7 @@ export interface PeekOptions extends CallOptions {
   readonly bodyBytes?: number;
 }
 
-/** One page of messages from {@link Client.peekMessages}. */
+/** One page of messages from {@link JobClient.peekMessages}. */
 export interface PeekedPage {
   readonly messages: readonly PeekedMessage[];
   /** The value of `after` for the next page, or `undefined` on the last page. Any page may be short or empty. */
@@ -70,7 +70,7 @@ export interface PeekedMessage {
   readonly job?: JobDetails;
 }
 
-/** Why a message is not being delivered right now, from {@link Client.explainMessage}. */
+/** Why a message is not being delivered right now, from {@link JobClient.explainMessage}. */
 export interface Explanation {
   /** A human-readable sentence. */
   readonly text: string;
@@ -91,7 +91,7 @@ export interface Explanation {
   readonly job?: JobDetails;
 }
 
-/** The sort keys of {@link KQueueyClient.listQueueStats}. */
+/** The sort keys of {@link JobClient.listQueueStats}. */
 export type QueueStatsSort =
   | "name"
   | "available"
@@ -102,7 +102,7 @@ export type QueueStatsSort =
   | "received"
   | "deleted";
 
-/** Options of {@link KQueueyClient.listQueueStats}. */
+/** Options of {@link JobClient.listQueueStats}. */
 export interface ListQueueStatsOptions extends CallOptions {
   /** Lists only queues whose names contain this text, ignoring case. */
   readonly search?: string;
@@ -179,7 +179,7 @@ export interface QueueSample {
   readonly failedPerSecond: number;
 }
 
-/** One page of queue statistics from {@link KQueueyClient.listQueueStats}. */
+/** One page of queue statistics from {@link JobClient.listQueueStats}. */
 export interface QueueStatsPage {
   readonly queues: readonly (QueueStats & {
     readonly name: string;

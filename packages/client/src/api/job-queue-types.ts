@@ -1,11 +1,10 @@
 /**
- * The client, queue handle and handler context with job control. They extend the earlier interfaces, which gain no
- * required members, so that existing implementations and test doubles of those keep compiling.
+ * Public types for queue handles and handlers. Programs implement these interfaces in test doubles, so a member that is
+ * added after a release must be optional.
  */
 import type { CallOptions } from "./call-options.ts";
-import type { KQueueyClient } from "./client-types.ts";
-import type { QueueHistoryOptions, QueueSample } from "./inspect-types.ts";
-import type { NewMessage, RawMessage } from "./new-message.ts";
+import type { JobOptions } from "./job-types.ts";
+import type { BodyMessage, DataMessage, NewMessage, RawMessage } from "./new-message.ts";
 import type {
   ListSchedulesOptions,
   PutScheduleOptions,
@@ -14,38 +13,76 @@ import type {
   ScheduleDefinition,
   SchedulePage,
 } from "./schedule-types.ts";
-import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type {
-  Handler,
-  HandlerContext,
+  ExtendOptions,
   Message,
-  Queue,
+  MessagesOptions,
   Receipt,
+  ReceiptOutcome,
+  ReceiveOptions,
+  ReleaseOptions,
+  SendBatchOptions,
+  SendBatchResult,
+  Sent,
   Worker,
   WorkOptions,
 } from "./types.ts";
 
-/** What {@link createClient} returns: a {@link KQueueyClient} whose queue handles have job control. */
-export interface JobClient extends KQueueyClient {
-  /** Returns a handle that validates data with a Standard Schema. See {@link Client.queue}. */
-  queue<S extends StandardSchema>(
-    name: string,
-    options: { readonly schema: S },
-  ): JobQueue<InputOf<S>, OutputOf<S>, never>;
-  /** Returns a handle for the named queue without checking that the queue exists. See {@link Client.queue}. */
-  queue<Data = unknown>(name: string): JobQueue<Data>;
+/**
+ * A handle for one queue. Creating a handle sends no request.
+ *
+ * @typeParam Data - The type of `data` in sent messages.
+ * @typeParam Received - The type of `data` in received messages. With a schema, this is the schema's output.
+ * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
+ * @typeParam Result - The type that the handlers return, and that `call` and `result` resolve to.
+ */
+export interface JobQueue<
+  Data = unknown,
+  Received = Data,
+  Raw = RawMessage<Data>,
+  Result = unknown,
+> {
+  /** The name of the queue. */
+  readonly name: string;
+  /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */
+  send(message: Sendable<Data, Raw>, options?: CallOptions): Promise<Sent>;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  send(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
   /**
-   * Returns the statistics that the responding node has sampled in the last hour, oldest first. The history is kept in
-   * memory, so it is shorter after a restart.
+   * Sends many messages in as many batches as needed. An async iterable is read no faster than its messages are sent.
+   * This is the fastest way to send, because it creates no promise per message.
    */
-  queueHistory(options?: QueueHistoryOptions): Promise<readonly QueueSample[]>;
-}
-
-/** A queue handle with job control. The added methods reject with `UNSUPPORTED` below feature level 5. */
-export interface JobQueue<Data = unknown, Received = Data, Raw = RawMessage<Data>>
-  extends Queue<Data, Received, Raw> {
+  sendBatch(
+    messages: Iterable<Sendable<Data, Raw>> | AsyncIterable<Sendable<Data, Raw>>,
+    options?: SendBatchOptions,
+  ): Promise<SendBatchResult>;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  sendBatch(
+    messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
+    options?: SendBatchOptions,
+  ): Promise<SendBatchResult>;
+  /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
+  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
+  /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
+  tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
+  /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
+  extend(
+    receipts: readonly Receipt[],
+    visibilityTimeoutMs: number,
+    options?: ExtendOptions,
+  ): Promise<ReceiptOutcome[]>;
+  /**
+   * Returns received messages to the queue, where they become available after `delayMs` (default: 0). Resolves to one
+   * outcome per receipt.
+   */
+  release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
   /** Starts a worker that calls `handler` for each message. */
-  work(handler: JobHandler<Received>, options?: WorkOptions): Worker;
+  work(handler: JobHandler<Received, Result>, options?: WorkOptions): Worker;
+  /**
+   * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
+   * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
+   */
+  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It never interrupts a handler. */
   cancel(target: MessageTarget, options?: CallOptions): Promise<CancelOutcome>;
   /** Changes when a waiting message becomes available. The new time must be within its retention period. */
@@ -56,16 +93,16 @@ export interface JobQueue<Data = unknown, Received = Data, Raw = RawMessage<Data
    */
   retry(messageId: string, options?: CallOptions): Promise<RetryOutcome>;
   /** Returns the status and the result of a message that was sent with `keepResultMs`. */
-  result<Result = unknown>(messageId: string, options?: ResultOptions): Promise<JobResult<Result>>;
+  result<Value = Result>(messageId: string, options?: ResultOptions): Promise<JobResult<Value>>;
   /**
    * Sends a message and waits for its result. Rejects with `JOB_FAILED` if the message is dead-lettered, cancelled,
    * purged or expires, and with `DEADLINE_EXCEEDED` after `timeoutMs`. A timeout does not cancel the message, whose id
    * is in the error's `details.messageId`. `keepResultMs` defaults to five minutes.
    */
-  call<Result = unknown>(
+  call<Value = Result>(
     message: NewMessage<Data, Raw>,
     options?: CallOptions,
-  ): Promise<JobResult<Result>>;
+  ): Promise<IfDeclared<Result, JobResult<Value> & { readonly data: Value }, JobResult<Value>>>;
   /**
    * Acknowledges a received message, stores its result and sends further messages in one step. Resolves to `false`, and
    * does none of this, if the lease had already ended. A worker does the same with {@link JobContext.send}.
@@ -90,6 +127,25 @@ export interface JobQueue<Data = unknown, Received = Data, Raw = RawMessage<Data
   /** Sends a schedule's message now, even if the schedule is paused. The next run is unchanged. */
   runSchedule(name: string, options?: CallOptions): Promise<{ readonly messageId: string }>;
 }
+
+/**
+ * A {@link NewMessage}, or an existing object whose own properties are named like job options, such as a database row
+ * with a numeric `priority`. The options in an object literal are still checked.
+ */
+type Sendable<Data, Raw> =
+  | NewMessage<Data, Raw>
+  | Omit<DataMessage<Data>, keyof JobOptions>
+  | (Raw extends BodyMessage ? Omit<Raw, keyof JobOptions> : never);
+
+/**
+ * `Then` if the queue handle has a result type, and `Otherwise` if that type is `any`, `unknown` or `void`. The first
+ * condition detects `any`.
+ */
+type IfDeclared<Result, Then, Otherwise> = [Result] extends [symbol]
+  ? Otherwise
+  : [Result] extends [object | string | number | boolean | null | undefined]
+    ? Then
+    : Otherwise;
 
 /** A message id, or the slot whose waiting message is meant. */
 export type MessageTarget = string | { readonly slot: string };
@@ -166,14 +222,23 @@ export interface Completion {
 type Uninferred<T> = [T][T extends unknown ? 0 : never];
 
 /** The second argument of a {@link JobHandler}. */
-export interface JobContext extends HandlerContext {
+export interface JobContext {
+  /**
+   * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
+   * is a `KQueueyError`. The signal is aborted:
+   *
+   * - shortly before a lease expires that could not be renewed;
+   * - when `handlerTimeoutMs` elapses;
+   * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
+   */
+  readonly signal: AbortSignal;
   /**
    * Adds a follow-up message for a queue, given by its handle or its name. The message is sent in one step with the
    * acknowledgement after the handler has returned, and not at all if the handler throws or the lease has ended. A
    * handler may add up to 100 messages of 4 MiB in total.
    */
   readonly send: <Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
-    queue: Queue<Data, Received, Raw> | string,
+    queue: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | string,
     message: Uninferred<NewMessage<Data, Raw>>,
   ) => void;
   /**
@@ -184,13 +249,32 @@ export interface JobContext extends HandlerContext {
 }
 
 /**
- * A {@link Handler} that can send follow-up messages, report progress and return a result. The returned value is used
- * only if the message was sent with `keepResultMs`. See {@link Completion.result}.
+ * Processes one message. If the handler returns, the worker acknowledges the message. If it throws, the message is
+ * retried after a delay, or dead-lettered at once if the error is a {@link DeadLetter}. The returned value is used only
+ * if the message was sent with `keepResultMs`. See {@link Completion.result}.
  */
-export type JobHandler<Data = unknown> = (
+export type JobHandler<Data = unknown, Result = unknown> = (
   message: Message<Data>,
   context: JobContext,
-) => HandlerResult;
+) => IfDeclared<Result, Result | Promise<Result>, HandlerResult>;
 
 /** Any value. Unlike `unknown`, this type lets TypeScript infer `Promise<void>` for a returned `new Promise(…)`. */
 type HandlerResult = ReturnType<Handler> | NonNullable<unknown> | null | undefined;
+
+/** @deprecated Use {@link JobQueue}, or `Pick<JobQueue, "send">` for code that needs only some methods. */
+export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>>
+  extends Pick<
+    JobQueue<Data, Received, Raw>,
+    "name" | "send" | "sendBatch" | "receive" | "tombstone" | "extend" | "release" | "messages"
+  > {
+  work(handler: Handler<Received>, options?: WorkOptions): Worker;
+}
+
+/** @deprecated Use {@link JobContext}. */
+export interface HandlerContext extends Pick<JobContext, "signal"> {}
+
+/** @deprecated Use {@link JobHandler}. */
+export type Handler<Data = unknown> = (
+  message: Message<Data>,
+  context: HandlerContext,
+) => Promise<void> | void;

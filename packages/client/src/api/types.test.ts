@@ -52,6 +52,29 @@ describe("the public types", () => {
     expectTypeOf<{ signal: AbortSignal }>().toExtend<HandlerContext>();
   });
 
+  test("a queue's result type applies to its handlers, to call and to result", () => {
+    const use = async (client: JobClient, context: JobContext): Promise<JobQueue<string>> => {
+      const lengths = client.queue<string, number>("lengths");
+      lengths.work(async ({ data }) => data.length);
+      expectTypeOf<() => string>().not.toExtend<Parameters<typeof lengths.work>[0]>();
+      expectTypeOf((await lengths.call({ data: "a" })).data).toEqualTypeOf<number>();
+      expectTypeOf((await lengths.result("id")).data).toEqualTypeOf<number | undefined>();
+      expectTypeOf((await client.queue("any").call("a")).data).toBeUnknown();
+      context.send(lengths, { data: "b" });
+      return lengths;
+    };
+    expectTypeOf(use).toBeFunction();
+  });
+
+  test("an object with its own numeric priority can be sent, and a test double gets it as a NewMessage", () => {
+    const sent: NewMessage[] = [];
+    const queue: Pick<JobQueue, "send"> = {
+      send: async (message) => ({ messageId: "id", sequence: sent.push(message) }),
+    };
+    const row = { body: "ticket", priority: 5 };
+    expectTypeOf(queue.send(row)).resolves.toEqualTypeOf<Sent>();
+  });
+
   test("a follow-up message must have the data type of its queue handle", () => {
     const chain = (context: JobContext, numbers: JobQueue<number>): void => {
       context.send(numbers, { data: 7 });

@@ -1,11 +1,10 @@
 /**
- * Public types for queues, messages and workers. Times are in milliseconds and sizes in bytes. Calls fail with a
+ * Public types for messages and workers. Times are in milliseconds and sizes in bytes. Calls fail with a
  * `KQueueyError`.
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
 import type { CallOptions } from "./call-options.ts";
-import type { NewMessage, RawMessage } from "./new-message.ts";
 
 export type { CallOptions };
 
@@ -30,7 +29,7 @@ export interface SendFailure {
   readonly error: KQueueyError;
 }
 
-/** Options of {@link Queue.sendBatch}. */
+/** Options of {@link JobQueue.sendBatch}. */
 export interface SendBatchOptions extends CallOptions {
   /** Whether the result includes the id of every message. Default: `false`, which is faster. */
   readonly ids?: boolean;
@@ -41,7 +40,7 @@ export interface SendBatchOptions extends CallOptions {
   readonly failures?: "throw" | "return";
 }
 
-/** The result of {@link Queue.sendBatch}. */
+/** The result of {@link JobQueue.sendBatch}. */
 export interface SendBatchResult {
   /** The number of messages that were accepted, including duplicates. */
   readonly sent: number;
@@ -53,7 +52,7 @@ export interface SendBatchResult {
   readonly ids: readonly (Sent | undefined)[] | undefined;
 }
 
-/** Options of {@link Queue.receive}. */
+/** Options of {@link JobQueue.receive}. */
 export interface ReceiveOptions extends CallOptions {
   /** The maximum number of messages to return, from 1 to 1,000. Default: 1. */
   readonly maxMessages?: number;
@@ -151,7 +150,7 @@ export interface Message<Data = unknown> {
   release(options?: ReleaseOptions): Promise<boolean>;
 }
 
-/** Options of {@link Message.release} and {@link Queue.release}. */
+/** Options of {@link Message.release} and {@link JobQueue.release}. */
 export interface ReleaseOptions extends CallOptions {
   /** The delay before the redelivery, up to 2,592,000,000 ms (30 days), or 900,000 ms below feature level 5. */
   readonly delayMs?: number;
@@ -163,13 +162,13 @@ export interface ReleaseOptions extends CallOptions {
   readonly error?: string | undefined;
 }
 
-/** Options of {@link Message.extend} and {@link Queue.extend}. */
+/** Options of {@link Message.extend} and {@link JobQueue.extend}. */
 export interface ExtendOptions extends CallOptions {
   /** The progress to show in the message's result, in up to 256 bytes. It needs feature level 5. */
   readonly progress?: string | undefined;
 }
 
-/** The result for one receipt in a call to {@link Queue.tombstone}, {@link Queue.extend} or {@link Queue.release}. */
+/** The result of acknowledging, extending or releasing one receipt. */
 export type ReceiptOutcome =
   /** The operation took effect. */
   | { readonly outcome: "effective" }
@@ -180,29 +179,7 @@ export type ReceiptOutcome =
 /** A received message or its receipt handle. */
 export type Receipt = string | { readonly receiptHandle: string };
 
-/** The second argument of a {@link Handler}. */
-export interface HandlerContext {
-  /**
-   * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
-   * is a `KQueueyError`. The signal is aborted:
-   *
-   * - shortly before a lease expires that could not be renewed;
-   * - when `handlerTimeoutMs` elapses;
-   * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
-   */
-  readonly signal: AbortSignal;
-}
-
-/**
- * Processes one message. If the handler returns, the worker acknowledges the message. If it throws, the message is
- * retried after a delay, or dead-lettered at once if the error is a {@link DeadLetter}.
- */
-export type Handler<Data = unknown> = (
-  message: Message<Data>,
-  context: HandlerContext,
-) => Promise<void> | void;
-
-/** Options of {@link Queue.work}. */
+/** Options of {@link JobQueue.work}. */
 export interface WorkOptions {
   /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
@@ -321,7 +298,7 @@ export interface WorkerStats {
   readonly lost: number;
 }
 
-/** Options of {@link Queue.messages}. */
+/** Options of {@link JobQueue.messages}. */
 export interface MessagesOptions {
   /** How many messages are fetched ahead of the loop, from 1 to 1,000. Default: 10. */
   readonly prefetch?: number;
@@ -331,48 +308,4 @@ export interface MessagesOptions {
   readonly waitMs?: number;
   /** Aborting the signal ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
-}
-
-/**
- * A handle for one queue. Creating a handle sends no request.
- *
- * @typeParam Data - The type of `data` in sent messages.
- * @typeParam Received - The type of `data` in received messages. With a schema, this is the schema's output.
- * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
- */
-export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>> {
-  /** The name of the queue. */
-  readonly name: string;
-  /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */
-  send(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
-  /**
-   * Sends many messages in as many batches as needed. An async iterable is read no faster than its messages are sent.
-   * This is the fastest way to send, because it creates no promise per message.
-   */
-  sendBatch(
-    messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
-    options?: SendBatchOptions,
-  ): Promise<SendBatchResult>;
-  /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
-  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
-  /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
-  tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
-  /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
-  extend(
-    receipts: readonly Receipt[],
-    visibilityTimeoutMs: number,
-    options?: ExtendOptions,
-  ): Promise<ReceiptOutcome[]>;
-  /**
-   * Returns received messages to the queue, where they become available after `delayMs` (default: 0). Resolves to one
-   * outcome per receipt.
-   */
-  release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
-  /** Starts a worker that calls `handler` for each message. */
-  work(handler: Handler<Received>, options?: WorkOptions): Worker;
-  /**
-   * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
-   * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
-   */
-  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
 }

@@ -1,6 +1,7 @@
 /** Tests lease renewal when handlers change their own leases or the queue's visibility timeout is very short. */
 import { expect, test } from "vitest";
-import type { Message, Queue } from "../api/types.ts";
+import type { JobQueue } from "../api/job-queue-types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
@@ -76,7 +77,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
   expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });
 });
 
-test.each<[string, (message: Message, queue: Queue) => Promise<unknown>]>([
+test.each<[string, (message: Message, queue: JobQueue) => Promise<unknown>]>([
   ["message.extend", (message) => message.extend(2_000)],
   ["queue.extend", (message, queue) => queue.extend([message], 2_000)],
 ])("a handler that shortens its lease with %s keeps its message", async (_, shorten) => {

@@ -4,8 +4,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import type { Client, ClientOptions } from "../api/client-types.ts";
-import type { JobClient } from "../api/job-queue-types.ts";
+import type { ClientOptions, JobClient } from "../api/client-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { streamUrl } from "../rpc/endpoint.ts";
@@ -118,7 +117,7 @@ class RunningCluster implements LocalCluster {
   readonly #cluster: MemoryCluster;
   readonly #memoryEndpoints: MemoryEndpoints;
   readonly #time: ClusterTime;
-  readonly #clients = new Set<Client>();
+  readonly #clients = new Set<JobClient>();
   #stuck = 0;
   /** Whether the cluster has stopped. Later events of its nodes are ignored. */
   #isStopped = false;

@@ -3,14 +3,15 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { js } from "../../test/untyped.ts";
-import type { KQueueyClient } from "../api/client-types.ts";
-import type { Message, Queue } from "../api/types.ts";
+import type { JobClient } from "../api/client-types.ts";
+import type { JobQueue } from "../api/job-queue-types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
-let client: KQueueyClient;
-let queue: Queue;
-let fifo: Queue;
+let client: JobClient;
+let queue: JobQueue;
+let fifo: JobQueue;
 let message: Message;
 
 beforeAll(async () => {

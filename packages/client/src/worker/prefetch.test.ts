@@ -1,6 +1,7 @@
 /** Tests the automatic tuning of a worker's prefetch count. */
 import { expect, test } from "vitest";
-import type { Queue, WorkOptions } from "../api/types.ts";
+import type { JobQueue } from "../api/job-queue-types.ts";
+import type { WorkOptions } from "../api/types.ts";
 import { type LocalCluster, startTestCluster } from "../testing/index.ts";
 
 const MESSAGES = 3_000;
@@ -9,7 +10,7 @@ const MESSAGES = 3_000;
 async function start(kq: LocalCluster, options: WorkOptions) {
   const client = kq.client();
   await client.createQueue("jobs");
-  const jobs: Queue = client.queue("jobs");
+  const jobs: JobQueue = client.queue("jobs");
   await jobs.sendBatch(Array.from({ length: MESSAGES }, (_, at) => `${at}`));
   const ends: (() => void)[] = [];
   const worker = jobs.work(() => new Promise((resolve) => ends.push(resolve)), options);
