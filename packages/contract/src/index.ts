@@ -106,6 +106,12 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
+export {
+  attemptsOf,
+  managedQueueNameOf,
+  ownerOfManagedQueue,
+  policyWithAttempts,
+} from "./managed-queues.ts";
 export type {
   MessageMethod,
   RpcRequest,

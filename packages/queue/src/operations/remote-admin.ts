@@ -4,6 +4,7 @@
  * again, only when the data group has confirmed the creation or deletion.
  */
 import type { CatalogueRecord } from "../catalogue/catalogue.ts";
+import { deleteManagedQueue } from "../catalogue/managed-queues.ts";
 import type { RemoteQueue } from "../catalogue/remote-queue.ts";
 import { changeAttributes, type QueueAttributes } from "../commands/attributes.ts";
 import { PAUSE_FLAG } from "../commands/command.ts";
@@ -126,6 +127,7 @@ function purge(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQu
 
 function markDeleting(core: Core, call: Call, record: CatalogueRecord): void {
   const { remote } = record;
+  deleteManagedQueue(core, record);
   if (record.state === "deleting") {
     finish(call, false);
   } else if (remote === undefined) {

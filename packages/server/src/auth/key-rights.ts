@@ -2,6 +2,8 @@
  * Decides what an access key may do. Its rights are actions on the queues whose names match a pattern, such as
  * `send:orders-*`. The patterns are parsed once, so that a check on the hot path takes only a comparison or two.
  */
+
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { type Action, ALL, isAction, splitRight } from "../config/rights-syntax.ts";
 
 /** The parsed rights of one access key. */
@@ -75,6 +77,9 @@ class NameMatcher {
 
   has(name: string): boolean {
     if (this.hasAll || this.#exact.has(name)) return true;
+    // A managed dead-letter queue has the rights of its owner. No wildcard matches its suffix.
+    const owner = ownerOfManagedQueue(name);
+    if (owner !== undefined) return this.has(owner);
     for (const prefix of this.#prefixes) if (name.startsWith(prefix)) return true;
     for (const parts of this.#wildcards) if (hasParts(name, parts)) return true;
     return false;

@@ -45,10 +45,19 @@ export class QueueDirectory {
 
   /** Looks up a queue at the leader. Rejects with QUEUE_NOT_FOUND. */
   async findAtLeader(name: string, signal: CallSignal | undefined): Promise<QueueLocation> {
+    const entry = await this.entryAtLeader(name, signal);
+    if (entry?.state !== "active") throw queueNotFound(name);
+    return entry;
+  }
+
+  /** Looks up a name at the leader, even if its queue is being created or deleted. */
+  async entryAtLeader(
+    name: string,
+    signal: CallSignal | undefined,
+  ): Promise<CatalogueEntry | undefined> {
     const request = { kind: "find", name, caller: signal } as const;
     const reply = await callEngine(this.#engine, METADATA_GROUP, request);
     if (reply.kind !== "found") throw unexpectedReply(reply);
-    if (reply.entry === undefined || reply.entry.state !== "active") throw queueNotFound(name);
     return reply.entry;
   }
 

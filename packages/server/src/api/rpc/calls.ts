@@ -325,8 +325,8 @@ export async function listQueues(
   const { prefix, after } = request;
   const limit = request.limit === 0 ? LIMITS.listLimit.max : request.limit;
   checkRange("limit", limit, LIMITS.listLimit);
-  // A prefix may end in the middle of ".fifo".
-  if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:f|fi|fif)?$/, ""));
+  // A prefix may end in the middle of ".dead" or ".fifo".
+  if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:d|de|dea|f|fi|fif)?$/, ""));
   if (after !== "") checkQueueName(after);
   const names = await broker.listQueues(caller, { prefix, after, limit: limit + 1 });
   const queues = names.slice(0, limit);

@@ -2,8 +2,10 @@
  * Enforces the limit on the number of queues per access key. A partition costs the cluster as much as a queue, so each
  * one counts as a queue until it has drained and is removed. Only the partitions that a change replaces are left out
  * for that change. A key can therefore repartition within its quota, and never holds more than twice as much.
+ *
+ * A managed dead-letter queue is included in its owner, unless it has been partitioned.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Partition } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../../broker/broker.ts";
 import { scanQueueNames } from "../queue-scan.ts";
@@ -67,8 +69,9 @@ async function countUsage(
   let exists = false;
   for await (const names of scanQueueNames(broker, context)) {
     for (const name of names) {
+      const unpartitioned = ownerOfManagedQueue(name) === undefined ? 1 : 0;
       if (name === queue) exists = true;
-      else if (quota.manages(name)) others += quota.partitionsOf(name)?.length ?? 1;
+      else if (quota.manages(name)) others += quota.partitionsOf(name)?.length ?? unpartitioned;
     }
   }
   return { others, exists };

@@ -2,6 +2,8 @@
  * Looks up the access policy of a queue in this node's replica of group 0 and caches it in compiled form, so that a
  * policy is parsed again only when it changes.
  */
+
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { localPolicy } from "../../broker/queues/local-policy.ts";
 import { PolicyEvaluator, type PolicyResource } from "./policy-evaluator.ts";
@@ -25,8 +27,9 @@ export class QueuePolicies {
     this.#identity = identity;
   }
 
-  /** The policy of `queue`, or undefined if the queue has none or does not exist. */
-  readonly of = (queue: string): PolicyEvaluator | undefined => {
+  /** The policy of a queue, if it exists and has one. A managed dead-letter queue has the policy of its owner. */
+  readonly of = (name: string): PolicyEvaluator | undefined => {
+    const queue = ownerOfManagedQueue(name) ?? name;
     const text = localPolicy(this.#engine, queue);
     if (text === undefined) return undefined;
     const cached = this.#cache.get(queue);
