@@ -21,6 +21,7 @@ export type QueueFeature =
   | "groupLimits"
   | "holds"
   | "maxLength"
+  | "history"
   | "schedules";
 
 /** The feature level from which a kind of queue has a feature, or the reason why it never has it. */
@@ -84,6 +85,12 @@ export const QUEUE_FEATURES: Readonly<Record<QueueFeature, FeatureRow>> = {
     standard: JOBS_LEVEL,
     fifo: JOBS_LEVEL,
     partitioned: COUNTS_SEPARATELY,
+  },
+  history: {
+    noun: "history",
+    standard: UNIFORM_LEVEL,
+    fifo: UNIFORM_LEVEL,
+    partitioned: UNIFORM_LEVEL,
   },
   schedules: {
     noun: "schedules",

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "235e507097b453a1",
-    summary: "Messages in transit in queue descriptions.",
+    schemas: "348d790e90265a8e",
+    summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

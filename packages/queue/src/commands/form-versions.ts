@@ -6,6 +6,7 @@
 import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
+import { needsUniformLevel } from "./job-attributes.ts";
 import { readChangeMessage } from "./job-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
@@ -109,6 +110,6 @@ function readSettingsVersion(reader: ByteReader): number {
 }
 
 function attributesVersion({ jobs, fifo, fairness }: QueueAttributeChanges): number {
-  if (jobs !== undefined) return 6;
+  if (jobs !== undefined) return needsUniformLevel(jobs) ? 7 : 6;
   return fifo !== undefined || fairness !== undefined ? 2 : 1;
 }

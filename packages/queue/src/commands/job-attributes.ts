@@ -56,9 +56,11 @@ export interface JobAttributes {
   readonly maxMessages?: number;
   readonly deadLetterExpired?: boolean;
   readonly strictPriority?: boolean;
+  /** How long the records of finished messages are kept. */
+  readonly historyMs?: number;
 }
 
-/** The fields, in the order of their bits in the mask. */
+/** The fields, in the order of their bits in the mask. The mask is a varint, so level 5 has a single byte. */
 const FIELDS = [
   "retry",
   "limit",
@@ -67,7 +69,10 @@ const FIELDS = [
   "maxMessages",
   "deadLetterExpired",
   "strictPriority",
+  "historyMs",
 ] as const;
+/** The fields that need feature level 6. */
+const UNIFORM_FIELDS = FIELDS.slice(FIELDS.indexOf("historyMs"));
 const GROUP_ID_LENGTH_MAX = 128;
 
 /** Returns `current` with `changes` applied, or undefined if nothing is turned on. */
@@ -76,7 +81,7 @@ export function changeJobAttributes(
   changes: JobAttributes | undefined,
 ): JobAttributes | undefined {
   const { retry, limit, groupLimit, groupOverrides, ...rest } = { ...current, ...changes };
-  const { maxMessages = 0, deadLetterExpired, strictPriority } = rest;
+  const { maxMessages = 0, deadLetterExpired, strictPriority, historyMs = 0 } = rest;
   const changed: JobAttributes = {
     ...(retry !== undefined && retry.initialMs > 0 && { retry }),
     ...(limit !== undefined && isLimiting(limit) && { limit }),
@@ -85,6 +90,7 @@ export function changeJobAttributes(
     ...(maxMessages > 0 && { maxMessages }),
     ...(deadLetterExpired === true && { deadLetterExpired }),
     ...(strictPriority === true && { strictPriority }),
+    ...(historyMs > 0 && { historyMs }),
   };
   return Object.keys(changed).length === 0 ? undefined : changed;
 }
@@ -103,9 +109,14 @@ export function hasGroupLimits(jobs: JobAttributes | undefined): boolean {
   return (jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
 }
 
+/** Whether the attributes have a field that needs feature level 6, even one that is turned off. */
+export function needsUniformLevel(jobs: JobAttributes | undefined): boolean {
+  return UNIFORM_FIELDS.some((name) => jobs?.[name] !== undefined);
+}
+
 /** Appends job attributes. Ranges are checked only when they are decoded. */
 export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): void {
-  writer.u8(
+  writer.varint(
     FIELDS.reduce((mask, name, bit) => (jobs[name] === undefined ? mask : mask | (1 << bit)), 0),
   );
   if (jobs.retry !== undefined) {
@@ -125,6 +136,7 @@ export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): vo
   if (jobs.maxMessages !== undefined) writer.u32(jobs.maxMessages);
   if (jobs.deadLetterExpired !== undefined) writer.u8(Number(jobs.deadLetterExpired));
   if (jobs.strictPriority !== undefined) writer.u8(Number(jobs.strictPriority));
+  if (jobs.historyMs !== undefined) writer.u32(jobs.historyMs);
 }
 
 function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
@@ -137,7 +149,7 @@ function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
 
 /** Decodes the output of `encodeJobAttributes`. A value that is out of range fails the reader. */
 export function decodeJobAttributes(reader: ByteReader): JobAttributes {
-  const mask = reader.u8();
+  const mask = reader.varint();
   if (mask >= 1 << FIELDS.length) reader.fail();
   const has = (name: keyof JobAttributes): boolean => (mask & (1 << FIELDS.indexOf(name))) !== 0;
   return {
@@ -148,6 +160,7 @@ export function decodeJobAttributes(reader: ByteReader): JobAttributes {
     ...(has("maxMessages") && { maxMessages: reader.u32() }),
     ...(has("deadLetterExpired") && { deadLetterExpired: decodeFlag(reader) }),
     ...(has("strictPriority") && { strictPriority: decodeFlag(reader) }),
+    ...(has("historyMs") && { historyMs: reader.u32() }),
   };
 }
 

@@ -3,6 +3,7 @@
  * nothing to turn off is left out of the command, so it works at every feature level.
  */
 
+import { requireLevel } from "../settings/feature-level.ts";
 import { must } from "@kqueuey/base";
 import {
   excludedAttributes,
@@ -46,7 +47,7 @@ export async function jobAttributesOfNew(
     queue,
     jobs,
     { isFifo: fifo !== undefined, isPartitioned: partitions > 1 },
-    featureLevelOf(engine),
+    await levelFor(engine, jobs),
   );
   await requireJobsLevel(engine, ACTION);
   return { requested, jobs };
@@ -76,7 +77,7 @@ export async function jobChangesOf(
   const getsPartitions = count !== undefined && (count > 1 || location.group === METADATA_GROUP);
   const isPartitioned = getsPartitions || location.partitions !== undefined;
   const kind = { isFifo: fifo !== undefined, isPartitioned };
-  const level = featureLevelOf(engine);
+  const level = await levelFor(engine, after);
   const hasOnePartition = level >= UNIFORM_LEVEL && (count ?? partitionCountOf(location)) === 1;
   const call = { context, queue, location };
   checkSupported(queue, after, hasOnePartition ? { ...kind, isPartitioned: false } : kind, level);
@@ -92,8 +93,21 @@ export async function jobChangesOf(
   if (losesSchedules && hasJobsLevel(engine))
     await checkHasNoSchedules(calls, { context, queue, location });
   if (jobs === undefined || (before ?? after) === undefined) return { partitioning: requested };
-  if (level < UNIFORM_LEVEL) return { jobs, partitioning: requested };
+  // Below level 6 the history is off already, and a command cannot have its field.
+  const { historyMs: _, ...earlierFields } = jobs;
+  if (level < UNIFORM_LEVEL) return { jobs: earlierFields, partitioning: requested };
   return { jobs, partitioning: partitioningFor(jobs, { count, addsGroupLimit }, call) };
+}
+
+/** Returns the level to check attributes against. A new cluster may still be on its way to the level of the history. */
+async function levelFor(engine: QueueCalls["engine"], jobs: Jobs["jobs"]): Promise<number> {
+  if (jobs?.historyMs === undefined) return featureLevelOf(engine);
+  await requireLevel(engine, UNIFORM_LEVEL, {
+    action: "keeping a history of finished messages",
+    because: "older nodes cannot store it",
+    code: "UNSUPPORTED",
+  });
+  return Math.max(UNIFORM_LEVEL, featureLevelOf(engine));
 }
 
 /** Returns the change of partitions that job attributes need. The attributes must be valid for `count` partitions. */

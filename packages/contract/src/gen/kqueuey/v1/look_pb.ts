@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiegoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJQg0KC19uZXh0X2FmdGVyIoEFCg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBEigKA2pvYhgTIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gIiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2IiOgoVRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkirQIKFkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSFQoIc2VxdWVuY2UYAyABKARIAIgBARIVCg1yZWNlaXZlX2NvdW50GAQgASgNEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgBiAEBEhcKCmJsb2NrZWRfYnkYBiABKAlIAogBARIeChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCUgDiAEBEigKA2pvYhgIIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gEiAEBQgsKCV9zZXF1ZW5jZUIPCg1fcmVtYWluaW5nX21zQg0KC19ibG9ja2VkX2J5QhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIGCgRfam9iInoKF0xpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKRAQoYTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEigKBnF1ZXVlcxgBIAMoCzIYLmtxdWV1ZXkudjEuUXVldWVGaWd1cmVzEg0KBWZvdW5kGAIgASgNEicKBXRvdGFsGAMgASgLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSEwoLcXVldWVfY291bnQYBCABKA0ipwMKDFF1ZXVlRmlndXJlcxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMy/wIKC0xvb2tTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJdChBMaXN0UXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEmAKEVdhdGNoUXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlMAEaA4gCAWIGcHJvdG8z", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEieQoTUGVla01lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRINCgVhZnRlchgDIAEoBBINCgVsaW1pdBgEIAEoDRIXCgpib2R5X2J5dGVzGAUgASgNSACIAQFCDQoLX2JvZHlfYnl0ZXMiuQEKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEisKCG1lc3NhZ2VzGAEgAygLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlEhcKCm5leHRfYWZ0ZXIYAiABKARIAIgBARINCgVxdWV1ZRgDIAEoCRIxCgdoaXN0b3J5GAQgASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIAYgBAUINCgtfbmV4dF9hZnRlckIKCghfaGlzdG9yeSI0Cg9IaXN0b3J5Q292ZXJhZ2USEAoIc2luY2VfbXMYASABKAQSDwoHZXZpY3RlZBgCIAEoBCKLAQoPRmluaXNoZWREZXRhaWxzEg8KB291dGNvbWUYASABKAkSFgoOZmluaXNoZWRfYXRfbXMYAiABKAQSDwoHd2FpdF9tcxgDIAEoBBITCgZydW5fbXMYBCABKARIAIgBARITCgZ3b3JrZXIYBSABKAlIAYgBAUIJCgdfcnVuX21zQgkKB193b3JrZXIiwgUKDVBlZWtlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIQCghzZXF1ZW5jZRgCIAEoBBINCgVzdGF0ZRgDIAEoCRIOCgR0ZXh0GAQgASgJSAASDgoEZGF0YRgFIAEoDEgAEhMKC2JvZHlfbGVuZ3RoGAYgASgNEjAKCmF0dHJpYnV0ZXMYByADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAggASgJSAGIAQESDgoGc2VuZGVyGAkgASgJEhIKCnNlbnRfYXRfbXMYCiABKAQSIQoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCyABKARIAogBARIVCg1yZWNlaXZlX2NvdW50GAwgASgNEhkKDHJlbWFpbmluZ19tcxgNIAEoBEgDiAEBEhUKCGdyb3VwX2lkGA4gASgJSASIAQESHQoQZGVkdXBsaWNhdGlvbl9pZBgPIAEoCUgFiAEBEh8KEmRlYWRfbGV0dGVyX3NvdXJjZRgQIAEoCUgGiAEBEg8KB2lzX2xvc3QYESABKAgSGQoMbGFzdF9mYWlsdXJlGBIgASgJSAeIAQESKAoDam9iGBMgASgLMhYua3F1ZXVleS52MS5Kb2JEZXRhaWxzSAiIAQESMgoIZmluaXNoZWQYFCABKAsyGy5rcXVldWV5LnYxLkZpbmlzaGVkRGV0YWlsc0gJiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2JCCwoJX2ZpbmlzaGVkIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJIqcDChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBARIoCgNqb2IYCCABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNIBIgBARIuCgZyZWNvcmQYCSABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2VIBYgBARIxCgdoaXN0b3J5GAogASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIBogBAUILCglfc2VxdWVuY2VCDwoNX3JlbWFpbmluZ19tc0INCgtfYmxvY2tlZF9ieUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCBgoEX2pvYkIJCgdfcmVjb3JkQgoKCF9oaXN0b3J5InoKF0xpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKRAQoYTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEigKBnF1ZXVlcxgBIAMoCzIYLmtxdWV1ZXkudjEuUXVldWVGaWd1cmVzEg0KBWZvdW5kGAIgASgNEicKBXRvdGFsGAMgASgLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSEwoLcXVldWVfY291bnQYBCABKA0ipwMKDFF1ZXVlRmlndXJlcxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMy/wIKC0xvb2tTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJdChBMaXN0UXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEmAKEVdhdGNoUXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlMAEaA4gCAWIGcHJvdG8z", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -26,12 +26,13 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * Selects the messages:
    * `next` (the default): those that receives would get next, in that order;
    * `ready`, `delayed`, `in_flight`: those in the given state, oldest first; `all`: those in any state;
-   * `dead_letters`: all messages in the queue's dead-letter queue.
+   * `dead_letters`: all messages in the queue's dead-letter queue;
+   * `finished`: the records in the queue's history, newest first, with at most 256 bytes of each body.
    */
   state: string;
 
   /**
-   * Returns only messages after this sequence number: the `next_after` of the previous page. Not valid with `next`.
+   * The `next_after` of the previous page, which is a sequence number except for `finished`. Not valid with `next`.
    */
   after: bigint;
 
@@ -71,6 +72,11 @@ export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & 
    * The queue that holds the messages: the requested queue or its dead-letter queue.
    */
   queue: string;
+
+  /**
+   * Set for the state `finished`.
+   */
+  history?: HistoryCoverage | undefined;
 };
 
 /**
@@ -79,6 +85,70 @@ export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & 
  */
 export const PeekMessagesResponseSchema: GenMessage<PeekMessagesResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_look, 1);
+
+/**
+ * How far back the history of a queue reaches.
+ *
+ * @generated from message kqueuey.v1.HistoryCoverage
+ */
+export type HistoryCoverage = Message<"kqueuey.v1.HistoryCoverage"> & {
+  /**
+   * Every message that has finished after this Unix time has a record.
+   */
+  sinceMs: bigint;
+
+  /**
+   * The number of records that were evicted at a size limit, since the history was turned on or purged.
+   */
+  evicted: bigint;
+};
+
+/**
+ * Describes the message kqueuey.v1.HistoryCoverage.
+ * Use `create(HistoryCoverageSchema)` to create a new message.
+ */
+export const HistoryCoverageSchema: GenMessage<HistoryCoverage> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_look, 2);
+
+/**
+ * How a message finished.
+ *
+ * @generated from message kqueuey.v1.FinishedDetails
+ */
+export type FinishedDetails = Message<"kqueuey.v1.FinishedDetails"> & {
+  /**
+   * `done` (it was acknowledged), `dead` (it was dead-lettered), `cancelled` (or replaced in its slot), `expired` (by
+   * its time to live or the retention period) or `moved` (by a redrive or a retry of a dead letter).
+   */
+  outcome: string;
+
+  /**
+   * Unix time.
+   */
+  finishedAtMs: bigint;
+
+  /**
+   * The time from the send to the first receive, or to the end if there was none. It includes any delay.
+   */
+  waitMs: bigint;
+
+  /**
+   * The duration of the last attempt. Absent if the message did not finish with an attempt.
+   */
+  runMs?: bigint | undefined;
+
+  /**
+   * The worker of the last attempt: the name that it gave, or else its access key and address.
+   */
+  worker?: string | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.FinishedDetails.
+ * Use `create(FinishedDetailsSchema)` to create a new message.
+ */
+export const FinishedDetailsSchema: GenMessage<FinishedDetails> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_look, 3);
 
 /**
  * @generated from message kqueuey.v1.PeekedMessage
@@ -95,7 +165,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   sequence: bigint;
 
   /**
-   * `ready`, `delayed`, `in_flight`, or `moving` (being moved to another queue).
+   * `ready`, `delayed`, `in_flight`, `moving` (being moved to another queue) or `finished`.
    */
   state: string;
 
@@ -169,6 +239,11 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
    * Absent if the message has no job options and no recorded attempts.
    */
   job?: JobDetails | undefined;
+
+  /**
+   * Set for the state `finished`. Such a message has no attributes, sender, trace header or deduplication id.
+   */
+  finished?: FinishedDetails | undefined;
 };
 
 /**
@@ -176,7 +251,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
  * Use `create(PeekedMessageSchema)` to create a new message.
  */
 export const PeekedMessageSchema: GenMessage<PeekedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 2);
+  messageDesc(file_kqueuey_v1_look, 4);
 
 /**
  * @generated from message kqueuey.v1.ExplainMessageRequest
@@ -195,7 +270,7 @@ export type ExplainMessageRequest = Message<"kqueuey.v1.ExplainMessageRequest"> 
  * Use `create(ExplainMessageRequestSchema)` to create a new message.
  */
 export const ExplainMessageRequestSchema: GenMessage<ExplainMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 3);
+  messageDesc(file_kqueuey_v1_look, 5);
 
 /**
  * @generated from message kqueuey.v1.ExplainMessageResponse
@@ -243,6 +318,16 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
   deadLetterQueue?: string | undefined;
 
   job?: JobDetails | undefined;
+
+  /**
+   * The newest record of a message that has left the queue, if the queue's history has one.
+   */
+  record?: PeekedMessage | undefined;
+
+  /**
+   * Set if the message has left a queue that keeps history.
+   */
+  history?: HistoryCoverage | undefined;
 };
 
 /**
@@ -250,7 +335,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
  * Use `create(ExplainMessageResponseSchema)` to create a new message.
  */
 export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 4);
+  messageDesc(file_kqueuey_v1_look, 6);
 
 /**
  * Deprecated: use ListQueueStatsRequest, which has the same fields.
@@ -276,7 +361,7 @@ export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresReques
  * Use `create(ListQueueFiguresRequestSchema)` to create a new message.
  */
 export const ListQueueFiguresRequestSchema: GenMessage<ListQueueFiguresRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 5);
+  messageDesc(file_kqueuey_v1_look, 7);
 
 /**
  * Deprecated: use ListQueueStatsResponse, which has the same fields.
@@ -298,7 +383,7 @@ export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresRespo
  * Use `create(ListQueueFiguresResponseSchema)` to create a new message.
  */
 export const ListQueueFiguresResponseSchema: GenMessage<ListQueueFiguresResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 6);
+  messageDesc(file_kqueuey_v1_look, 8);
 
 /**
  * Deprecated: use QueueStats, which has the same fields.
@@ -344,7 +429,7 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
  * Use `create(QueueFiguresSchema)` to create a new message.
  */
 export const QueueFiguresSchema: GenMessage<QueueFigures> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 7);
+  messageDesc(file_kqueuey_v1_look, 9);
 
 /**
  * Deprecated: use InspectService, which has the same behaviour.
