@@ -75,6 +75,7 @@ export const METHOD = {
   /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
   listQueueFigures: 42,
   getQueueHistory: 43,
+  listMessageGroups: 44,
   cancelMessage: 48,
   rescheduleMessage: 49,
   retryMessage: 50,

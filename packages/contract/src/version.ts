@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "348d790e90265a8e",
+    schemas: "67da0ecdcbb17c35",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -270,6 +270,7 @@ export type {
 } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
 export type { QueueView } from "./operations/queue-view.ts";
+export { type GroupBacklog, LISTED_GROUPS_MAX } from "./order/group-view.ts";
 export type { MemoryView } from "./pages/memory.ts";
 export {
   changedSlotOf,

@@ -48,7 +48,6 @@ import {
 import {
   type Backlog,
   type LoadRange,
-  oldestSecondOf,
   type QueueStats,
   viewBacklog,
   viewLoads,
@@ -56,6 +55,7 @@ import {
 } from "./operations/load-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
 import { type QueueView, viewQueue } from "./operations/queue-view.ts";
+import { MessageGroupsView } from "./order/group-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./pages/live-bodies.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
 import { PartitionView } from "./partitions/partition-view.ts";
@@ -375,14 +375,19 @@ export class QueueMachine {
     return peek(this.#core, queueId, options);
   }
 
+  /** The backlogs of message groups. */
+  get messageGroups(): MessageGroupsView {
+    return new MessageGroupsView(this.#core);
+  }
+
   /** Explains why the message with this 16-byte id is not being delivered. Undefined if the queue does not exist. */
   explain(queueId: QueueId, id: Uint8Array): ExplainView | undefined {
     return explain(this.#core, queueId, id);
   }
 
-  /** Returns the cluster second in which the queue's first remaining message was enqueued. */
+  /** Returns the cluster second since which the queue's oldest message that is not delayed has waited. */
   oldestSecond(queueId: QueueId): number | undefined {
-    return oldestSecondOf(this.#core, queueId);
+    return this.backlog(queueId).waitingSince;
   }
 
   /** Returns how long the queue's messages have waited, and how many of them have failed. */

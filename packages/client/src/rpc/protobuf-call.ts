@@ -34,6 +34,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   explainMessage: { mutates: false },
   listQueueFigures: { mutates: false },
   getQueueHistory: { mutates: false },
+  listMessageGroups: { mutates: false },
   cancelMessage: { mutates: true },
   rescheduleMessage: { mutates: true },
   retryMessage: { mutates: true },

@@ -70,27 +70,6 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
   return loads;
 }
 
-/**
- * Returns the cluster second in which the queue's oldest message was enqueued, or undefined if it is empty. A dead
- * letter can be older than the messages before it, and a replacement in a slot can be younger than those after it. Only
- * the first pages are searched for these.
- */
-export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined {
-  const pages = core.queues.get(queueId)?.pages;
-  let oldest: number | undefined;
-  for (let position = 0; oldest === undefined || position < PAGES_READ_MAX; position++) {
-    const page = pages?.at(position);
-    if (page === undefined) break;
-    for (let slot = 0; slot < page.used; slot++) {
-      if (oldest !== undefined && page.oldestSecond >= oldest) break;
-      if (page.state(slot) === STATE.dead) continue;
-      oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, page.enqueuedSecond(slot));
-      if (page.origin === undefined) break;
-    }
-  }
-  return oldest;
-}
-
 /** The state of a queue's backlog, beyond its message counts. */
 export interface Backlog {
   /** The cluster second since which the oldest message that is not delayed has waited, or undefined without one. */

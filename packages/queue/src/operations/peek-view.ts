@@ -6,6 +6,7 @@
 import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
 import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
+import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import type { Job } from "../jobs/job.ts";
 import { isSuccessor } from "../jobs/job-index.ts";
@@ -82,6 +83,8 @@ export interface PeekOptions {
   /** Only return messages with a higher sequence number; 0 starts at the beginning. Ignored for the order `next`. */
   readonly after: number;
   readonly limit: number;
+  /** Only return messages of the group with this 16-byte key. Ignored for the order `next`. */
+  readonly groupKey?: Uint8Array;
 }
 
 /** Lists messages of a queue. Returns undefined if the queue does not exist. */
@@ -164,10 +167,19 @@ function readyIn(page: QueuePage): number {
   return page.freshCount + page.redeliveredCount + page.groupedReady;
 }
 
+/** Returns the number of the message group with this 16-byte key, or 0 if it has no messages. */
+export function findGroup({ fifo, fair }: QueueState, bytes: Uint8Array): number {
+  const key = new Uint32Array(KEY_WORDS);
+  readKey(bytes, 0, key);
+  return (fifo?.groups ?? fair?.tenants)?.find(key) ?? 0;
+}
+
 function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
   const { order, after, limit } = options;
   const collector = new PeekCollector(limit);
   const { messages } = collector;
+  const group = options.groupKey && findGroup(queue, options.groupKey);
+  if (group === 0) return { messages, nextAfter: undefined };
   let steps = STEPS_MAX;
   for (let at = queue.pages.positionAfter(after); ; at++) {
     const page = queue.pages.at(at);
@@ -180,6 +192,7 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
       steps -= 1;
       const slotState = page.state(slot);
       if (slotState === STATE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
+      if (group !== undefined && page.group(slot) !== group) continue;
       // A follow-up message belongs to another queue, which the caller may not be allowed to read.
       if (page.job(slot)?.followUp !== undefined) continue;
       if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };

@@ -2,6 +2,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type {
   ExplainView,
+  GroupBacklog,
   MessageView,
   PeekOrder,
   QueueId,
@@ -10,17 +11,30 @@ import type {
   StoredMessage,
 } from "@kqueuey/queue";
 
+/** Selects one page of a queue's messages. */
+interface PeekFields {
+  readonly queueId: QueueId;
+  readonly order: PeekOrder;
+  readonly after: number;
+  readonly limit: number;
+  /** The maximum number of bytes to return of each body. */
+  readonly bodyBytes: number;
+}
+
+/** The queries about message groups, which need feature level 6. A key is the 16-byte hash of a group id. */
+type MessageGroupQuery =
+  | ({ readonly kind: "peekGroup"; readonly groupKey: Uint8Array } & PeekFields)
+  | { readonly kind: "largestGroups"; readonly queueId: QueueId }
+  | {
+      readonly kind: "groupBacklogs";
+      readonly queueId: QueueId;
+      readonly keys: readonly Uint8Array[];
+    };
+
 /** A read-only query about queues or messages. Unlike a receive, it leases no message. */
 export type InspectQuery =
-  | {
-      readonly kind: "peek";
-      readonly queueId: QueueId;
-      readonly order: PeekOrder;
-      readonly after: number;
-      readonly limit: number;
-      /** The maximum number of bytes to return of each body. */
-      readonly bodyBytes: number;
-    }
+  | ({ readonly kind: "peek" } & PeekFields)
+  | MessageGroupQuery
   | {
       readonly kind: "explain";
       readonly queueId: QueueId;
@@ -85,7 +99,7 @@ export interface InspectedMessage {
 
 /** The statistics of one queue. */
 export type QueueStatsRow = Omit<QueueStats, "taken" | "granted" | "removed" | "parent"> & {
-  /** When the oldest remaining message was sent, in seconds of cluster time. Undefined if the queue is empty. */
+  /** The cluster second since which the oldest message that is not delayed has waited, if there is one. */
   readonly oldestSecond: number | undefined;
   /** The rates, in thousandths of a message per second. */
   readonly sent: number;
@@ -183,6 +197,12 @@ export interface GroupHistory {
 /** The result of an inspection query. */
 export type InspectResult =
   | { readonly kind: "no-queue" }
+  | {
+      readonly kind: "largestGroups";
+      readonly groups: readonly { readonly groupId: string; readonly messages: number }[];
+      readonly hasMore: boolean;
+    }
+  | { readonly kind: "groupBacklogs"; readonly groups: readonly GroupBacklog[] }
   | {
       readonly kind: "peeked";
       readonly messages: readonly InspectedMessage[];

@@ -57,7 +57,16 @@ export class Inspector {
   execute(query: InspectQuery, reply: Reply): void {
     const respond = (result: InspectResult): void => reply({ kind: "inspected", result });
     switch (query.kind) {
+      case "largestGroups":
+        this.#largestGroups(query, respond, reply);
+        return;
+      case "groupBacklogs": {
+        const groups = this.#deps.machine().messageGroups.byKeys(query.queueId, query.keys);
+        respond(groups === undefined ? { kind: "no-queue" } : { kind: "groupBacklogs", groups });
+        return;
+      }
       case "peek":
+      case "peekGroup":
         this.#peek(query, respond, reply);
         return;
       case "explain":
@@ -88,7 +97,7 @@ export class Inspector {
   }
 
   #peek(
-    query: Extract<InspectQuery, { kind: "peek" }>,
+    query: Extract<InspectQuery, { kind: "peek" | "peekGroup" }>,
     respond: (result: InspectResult) => void,
     reply: Reply,
   ): void {
@@ -102,6 +111,28 @@ export class Inspector {
     this.#readMessages(views, { bodyBytes, reply }, (messages) =>
       respond({ kind: "peeked", messages, nextAfter }),
     );
+  }
+
+  #largestGroups(
+    { queueId }: Extract<InspectQuery, { kind: "largestGroups" }>,
+    respond: (result: InspectResult) => void,
+    reply: Reply,
+  ): void {
+    const largest = this.#deps.machine().messageGroups.largest(queueId);
+    if (largest === undefined) {
+      respond({ kind: "no-queue" });
+      return;
+    }
+    const views = largest.groups.map(({ sample }) => sample);
+    this.#readMessages(views, { bodyBytes: 0, reply }, (samples) => {
+      const groups = largest.groups.flatMap(({ messages }, at) => {
+        const record = samples[at]?.record;
+        const groupId = record && readBodyRecord(record)?.groupId;
+        return groupId === undefined ? [] : { groupId, messages };
+      });
+      const hasMore = largest.hasMore || groups.length < views.length;
+      respond({ kind: "largestGroups", groups, hasMore });
+    });
   }
 
   #explain(

@@ -6,9 +6,13 @@ import type { ByteReader, ByteWriter, Codec } from "@kqueuey/base";
 import {
   bool,
   clusterTime,
+  copied,
   custom,
   list,
   oneOf,
+  optional,
+  raw,
+  struct,
   text,
   u16,
   u32,
@@ -17,6 +21,8 @@ import {
   zeroAs,
 } from "@kqueuey/base";
 import {
+  type GroupBacklog,
+  LISTED_GROUPS_MAX,
   MESSAGE_STATES,
   PEEK_ORDERS,
   type QueueId,
@@ -40,13 +46,24 @@ import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 const HAS_JOB = 0x80;
 const EXPLAINED = 2;
 const RESULT_IDS = list(u16, custom(writeStored, readStored), RESULT_IDS_MAX);
+const PEEK_FIELDS = {
+  queueId: QUEUE_ID,
+  order: oneOf(PEEK_ORDERS),
+  after: u48,
+  limit: u16,
+  bodyBytes: u32,
+};
+const GROUP_KEY = copied(raw(16));
+const GROUP_BACKLOG = struct<GroupBacklog>({
+  messages: u32,
+  inFlight: u32,
+  restriction: optional(RESTRICTION),
+});
+const GROUP_SIZE = struct<{ groupId: string; messages: number }>({ groupId: text, messages: u32 });
 
 /** An inspection query. */
 export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
-  peek: [
-    1,
-    { queueId: QUEUE_ID, order: oneOf(PEEK_ORDERS), after: u48, limit: u16, bodyBytes: u32 },
-  ],
+  peek: [1, PEEK_FIELDS],
   explain: [2, { queueId: QUEUE_ID, id: MESSAGE_ID }],
   stats: [
     3,
@@ -62,6 +79,9 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   // This query needs feature level 5.
   history: [16, { queueId: zeroAs(0, u48, queueId) }],
   // These queries need feature level 6.
+  largestGroups: [30, { queueId: QUEUE_ID }],
+  groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
+  peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
 });
@@ -77,6 +97,8 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
     },
   ],
   history: [16, HISTORY_FIELDS],
+  largestGroups: [30, { groups: list(u16, GROUP_SIZE, LISTED_GROUPS_MAX), hasMore: bool }],
+  groupBacklogs: [31, { groups: list(u16, GROUP_BACKLOG, LISTED_GROUPS_MAX) }],
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
 });

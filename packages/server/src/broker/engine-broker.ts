@@ -16,6 +16,7 @@ import { Sender, type SenderDeps } from "./messages/sender.ts";
 import { operationsOf } from "./operation-mapping.ts";
 import type { MessageOperation } from "./operations.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { MessageGroups } from "./queues/message-groups.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
 import { groupsForNewQueue } from "./queues/new-queue-groups.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
@@ -43,6 +44,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ engine, settings: deps.settings, admin, pauses })),
     ...operationsOf(new MoveTasks(calls)),
+    ...operationsOf(new MessageGroups(calls, deps)),
     ...operationsOf(new Inspector(calls, pauses, deps)),
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),

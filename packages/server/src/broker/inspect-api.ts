@@ -18,6 +18,10 @@ export interface PeekQuery {
   readonly limit: number;
   /** Maximum number of bytes returned of each body. */
   readonly bodyBytes: number;
+  /** Returns only messages that contain this text, ignoring case. */
+  readonly search?: string;
+  /** Returns only messages of this message group. */
+  readonly groupId?: string;
 }
 
 /** A message as a peek shows it. */
@@ -52,6 +56,8 @@ export interface PeekedPage {
   readonly messages: readonly PeekedMessage[];
   /** Undefined on the last page. */
   readonly nextAfter: number | undefined;
+  /** The number of messages that were compared with the filters, if the query has any. */
+  readonly examined?: number;
   /** The queue that holds the messages, which is the dead-letter queue for the state "dead_letters". */
   readonly queue: string;
 }
@@ -143,6 +149,12 @@ export interface InspectApi {
     messageId: string,
     mayRead?: (queue: string) => boolean,
   ): Promise<Explanation>;
+  /** Returns the largest groups if `groupId` is empty, and otherwise that group if it has messages. */
+  listMessageGroups(
+    context: CallContext,
+    queue: string,
+    groupId: string,
+  ): Promise<MessageGroupList>;
   listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
 }
 
@@ -164,4 +176,21 @@ export interface QueueSample {
 export interface HistoryApi {
   /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
   getQueueHistory(context: CallContext, queue: string): Promise<readonly QueueSample[]>;
+}
+
+/** The backlog of one message group. */
+export interface MessageGroup {
+  readonly groupId: string;
+  /** The messages in any state. */
+  readonly messages: number;
+  readonly inFlight: number;
+  /** What holds back the group's waiting messages, apart from the limit of the whole queue. */
+  readonly limitedBy: "rate" | "in_flight" | "hold" | undefined;
+  readonly remainingMs: number | undefined;
+}
+
+/** Message groups, largest first. */
+export interface MessageGroupList {
+  readonly groups: readonly MessageGroup[];
+  readonly hasMore: boolean;
 }

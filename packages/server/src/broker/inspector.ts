@@ -5,7 +5,7 @@
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder } from "@kqueuey/queue";
-import { messageId, readBodyRecord } from "@kqueuey/queue";
+import { messageId, readBodyRecord, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { type InspectedMessage, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { buildExplanation } from "./explanation.ts";
@@ -20,7 +20,10 @@ import type {
   QueueStatsQuery,
 } from "./inspect-api.ts";
 import type { JobDetails } from "./job-types.ts";
+import { featureLevelOf } from "./jobs/job-level.ts";
 import { findMessage, inspect, parseMessageId, unexpectedResponse } from "./message-finder.ts";
+import { keyOf } from "./messages/fifo-messages.ts";
+import { searchMessages } from "./messages/message-search.ts";
 import { holdersOf } from "./partitions.ts";
 import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import type { QueueCalls } from "./queue-calls.ts";
@@ -49,7 +52,7 @@ export interface InspectorDeps {
 }
 
 /** Serves peek, explain and queue statistics. */
-export class Inspector implements InspectApi {
+export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
   readonly #deps: InspectorDeps;
@@ -60,15 +63,24 @@ export class Inspector implements InspectApi {
     this.#deps = deps;
   }
 
-  async peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
-    const { state, ...rest } = query;
+  peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+    return searchMessages((page) => this.#peek(context, queue, page), query);
+  }
+
+  async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+    const { state, search: _, groupId = "", ...rest } = query;
+    // The leader can skip the messages of other groups without reading their bodies.
+    const selection =
+      groupId !== "" && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL
+        ? ({ kind: "peekGroup", groupKey: keyOf(groupId) } as const)
+        : ({ kind: "peek" } as const);
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
     return this.#calls.onQueue(context, from, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, from, location);
       const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
         const query = {
-          kind: "peek",
+          ...selection,
           queueId: holder.queueId,
           order: ORDERS[state],
           ...rest,

@@ -51,6 +51,7 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   listMoveTasks: ["see", METADATA, "move", "refused", "q"],
   cancelMoveTask: ["manage", "CancelMessageMoveTask", "move", "always", "q"],
   peekMessages: ["receive", "ReceiveMessage", "look", "refused", "q"],
+  listMessageGroups: ["receive", "ReceiveMessage", "look", "refused", "q"],
   explainMessage: ["see", METADATA, "look", "refused", "q"],
   listQueueStats: ["key", "", "look", "refused", ""],
   getQueueHistory: ["see", METADATA, "look", "refused", "q"],
@@ -91,6 +92,7 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   listMoveTasks: ["q"],
   cancelMoveTask: ["q", "x"],
   peekMessages: ["q", { state: "all", after: 0, limit: 1, bodyBytes: 1 }],
+  listMessageGroups: ["q", ""],
   explainMessage: ["q", messageId],
   listQueueStats: [
     { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 },

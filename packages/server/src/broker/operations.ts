@@ -81,6 +81,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
 
   /** Peeking reveals message bodies. */
   peekMessages: { needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  /** Group ids are part of the messages, and often name customers. */
+  listMessageGroups: { needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
   explainMessage: { needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   /** The result, including its totals, omits the queues that the key may not see. */
   listQueueStats: { needs: "key", actions: [], metric: "look" },

@@ -75,6 +75,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   clusterStatus: ["any key", {}],
   pauseQueue: ["manage", { queue }],
   resumeQueue: ["manage", { queue }],
+  listMessageGroups: ["receive", { queue }],
   peekMessages: ["receive", { queue }],
   explainMessage: ["any right", { queue, messageId: "x" }],
   listQueueFigures: ["any key", {}],

@@ -4,6 +4,7 @@ import { assert, encodeUtf8, must, Prng } from "@kqueuey/base";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import { createClient, type JobClient } from "../../../../packages/client/src/index.ts";
 import { SQS_LIMITS } from "../../../../packages/server/src/api/sqs/limits.ts";
+import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
 import { StepwiseNetwork } from "./stepwise-network.ts";
 import { START_MS } from "./timing.ts";
 
@@ -88,6 +89,13 @@ export class Deployment {
     const client = this.#clients.get(key) ?? this.#createClient(key);
     this.#clients.set(key, client);
     return client;
+  }
+
+  /** Returns an operation of a node's broker, for the reads that the console makes and the client does not offer. */
+  operation<Name extends keyof Broker>(node: number, name: Name): Broker[Name] {
+    this.called.add(name);
+    const { nodes } = this.#cluster;
+    return must(nodes[node % nodes.length], "a node").broker[name];
   }
 
   /** Calls an SQS action at the next node in turn. Returns the JSON of the response, and throws that of an error. */

@@ -51,6 +51,7 @@ export const INSPECTION_HANDLERS: Handlers<
     const { nextAfter, queue } = page;
     return {
       messages: page.messages.map(toPeekedMessage),
+      examined: page.examined,
       queue,
       nextAfter: nextAfter === undefined ? undefined : BigInt(nextAfter),
     };
@@ -72,6 +73,18 @@ export const INSPECTION_HANDLERS: Handlers<
     };
   },
   listQueueFigures: listQueueStats,
+  async listMessageGroups(broker, caller, { queue, groupId }) {
+    const context = contextFor(caller, queue, "");
+    const { groups, hasMore } = await broker.listMessageGroups(context, queue, groupId);
+    return {
+      groups: groups.map(({ limitedBy = "", remainingMs, ...counts }) => ({
+        limitedBy,
+        remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
+        ...counts,
+      })),
+      hasMore,
+    };
+  },
   async getQueueHistory(broker, caller, { queue }) {
     const context = queue === "" ? caller : contextFor(caller, queue, "");
     const samples = await broker.getQueueHistory(context, queue);
@@ -103,7 +116,9 @@ export async function listQueueStats(
 }
 
 function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"]>[2] {
-  const wanted = request.state === "" ? "next" : request.state;
+  const { search, groupId } = request;
+  const isFiltered = search !== "" || groupId !== "";
+  const wanted = request.state || (isFiltered ? "all" : "next");
   const state = STATES.find((each) => each === wanted);
   if (state === undefined) {
     const text = `state is "${request.state}"; it must be one of ${STATES.join(", ")}`;
@@ -115,11 +130,11 @@ function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"
   checkRange("limit", limit, RELAXED_LIMITS.peekMessages);
   checkRange("body_bytes", bodyBytes, RELAXED_LIMITS.peekBodyBytes);
   checkRange("after", after, { min: 0, max: 2 ** 48 - 1 });
-  if (state === "next" && after > 0) {
-    const text = 'after requires a state other than "next", which cannot be paginated';
+  if (state === "next" && (after > 0 || isFiltered)) {
+    const text = `${after > 0 ? "after" : "a filter"} requires a state other than "next", which cannot be paginated`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  return { state, limit, bodyBytes, after };
+  return { state, limit, bodyBytes, after, search, groupId };
 }
 
 function wholeMs(ms: number): bigint {

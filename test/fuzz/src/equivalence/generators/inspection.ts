@@ -5,6 +5,7 @@ import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Generator, Target } from "./choices.ts";
+import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
 
 const STATES: readonly PeekState[] = [
@@ -37,6 +38,7 @@ export const INSPECTION_GENERATORS = {
       return [step(callText("peekAll", name, state), run, isNotEmpty)];
     },
   },
+  listMessageGroups: LIST_MESSAGE_GROUPS,
   explainMessage: {
     weight: 4,
     generate: (choices) => choices.sent().map(explain),

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEieAoVTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKLAQoWTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFZm91bmQYAiABKA0SJQoFdG90YWwYAyABKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSEwoLcXVldWVfY291bnQYBCABKA0iuQMKClF1ZXVlU3RhdHMSDQoFcXVldWUYASABKAkSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGAoQcmVjZWl2ZXNfd2FpdGluZxgJIAEoDRIRCglpc19wYXVzZWQYCiABKAgSHgoRZGVhZF9sZXR0ZXJfcXVldWUYCyABKAlIAIgBARIPCgdleHBpcmVkGAwgASgEEh8KEmxhc3RfZXhwaXJlZF9hdF9tcxgNIAEoBEgBiAEBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGA4gASgBEhQKDGRlYWRfbGV0dGVycxgPIAEoDRIPCgd3b3JrZXJzGBAgASgNEhIKCmxpbWl0ZWRfYnkYESABKAlCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiJwoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCSJDChdHZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRIoCgdzYW1wbGVzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVNhbXBsZSLTAQoLUXVldWVTYW1wbGUSDQoFYXRfbXMYASABKAQSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYCSABKAEyzQMKDkluc3BlY3RTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJXCg5MaXN0UXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlEloKD1dhdGNoUXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlMAESWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZWIGcHJvdG8z", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEieAoVTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKLAQoWTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFZm91bmQYAiABKA0SJQoFdG90YWwYAyABKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSEwoLcXVldWVfY291bnQYBCABKA0iuQMKClF1ZXVlU3RhdHMSDQoFcXVldWUYASABKAkSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGAoQcmVjZWl2ZXNfd2FpdGluZxgJIAEoDRIRCglpc19wYXVzZWQYCiABKAgSHgoRZGVhZF9sZXR0ZXJfcXVldWUYCyABKAlIAIgBARIPCgdleHBpcmVkGAwgASgEEh8KEmxhc3RfZXhwaXJlZF9hdF9tcxgNIAEoBEgBiAEBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGA4gASgBEhQKDGRlYWRfbGV0dGVycxgPIAEoDRIPCgd3b3JrZXJzGBAgASgNEhIKCmxpbWl0ZWRfYnkYESABKAlCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiJwoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCSJDChdHZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRIoCgdzYW1wbGVzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVNhbXBsZSLTAQoLUXVldWVTYW1wbGUSDQoFYXRfbXMYASABKAQSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYCSABKAEiOwoYTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJIlcKGUxpc3RNZXNzYWdlR3JvdXBzUmVzcG9uc2USKAoGZ3JvdXBzGAEgAygLMhgua3F1ZXVleS52MS5NZXNzYWdlR3JvdXASEAoIaGFzX21vcmUYAiABKAgihQEKDE1lc3NhZ2VHcm91cBIQCghncm91cF9pZBgBIAEoCRIQCghtZXNzYWdlcxgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SEgoKbGltaXRlZF9ieRgEIAEoCRIZCgxyZW1haW5pbmdfbXMYBSABKARIAIgBAUIPCg1fcmVtYWluaW5nX21zMq8ECg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABEloKD0dldFF1ZXVlSGlzdG9yeRIiLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVxdWVzdBojLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USYAoRTGlzdE1lc3NhZ2VHcm91cHMSJC5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBolLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZWIGcHJvdG8z", [file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -99,7 +99,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   delayed: number;
 
   /**
-   * The age of the oldest message, or 0 if the queue is empty.
+   * The age of the oldest message that is not delayed, or 0 if there is none.
    */
   oldestMs: bigint;
 
@@ -237,6 +237,78 @@ export const QueueSampleSchema: GenMessage<QueueSample> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 5);
 
 /**
+ * @generated from message kqueuey.v1.ListMessageGroupsRequest
+ */
+export type ListMessageGroupsRequest = Message<"kqueuey.v1.ListMessageGroupsRequest"> & {
+  queue: string;
+
+  /**
+   * Returns only this group, if it has messages.
+   */
+  groupId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListMessageGroupsRequest.
+ * Use `create(ListMessageGroupsRequestSchema)` to create a new message.
+ */
+export const ListMessageGroupsRequestSchema: GenMessage<ListMessageGroupsRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 6);
+
+/**
+ * @generated from message kqueuey.v1.ListMessageGroupsResponse
+ */
+export type ListMessageGroupsResponse = Message<"kqueuey.v1.ListMessageGroupsResponse"> & {
+  /**
+   * Largest first.
+   */
+  groups: MessageGroup[];
+
+  /**
+   * True if the queue has groups that are not listed.
+   */
+  hasMore: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListMessageGroupsResponse.
+ * Use `create(ListMessageGroupsResponseSchema)` to create a new message.
+ */
+export const ListMessageGroupsResponseSchema: GenMessage<ListMessageGroupsResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 7);
+
+/**
+ * @generated from message kqueuey.v1.MessageGroup
+ */
+export type MessageGroup = Message<"kqueuey.v1.MessageGroup"> & {
+  groupId: string;
+
+  /**
+   * The group's messages in any state, and those of them that are in flight.
+   */
+  messages: number;
+
+  inFlight: number;
+
+  /**
+   * What holds back the group's waiting messages: its `rate` or `in_flight` limit, a `hold`, or empty.
+   */
+  limitedBy: string;
+
+  /**
+   * The time until the hold ends or the rate limit allows a delivery.
+   */
+  remainingMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.MessageGroup.
+ * Use `create(MessageGroupSchema)` to create a new message.
+ */
+export const MessageGroupSchema: GenMessage<MessageGroup> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 8);
+
+/**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
  * the calls and forwards them to the leader, which responds in bounded time regardless of queue size.
  *
@@ -294,6 +366,16 @@ export const InspectService: GenService<{
     methodKind: "unary";
     input: typeof GetQueueHistoryRequestSchema;
     output: typeof GetQueueHistoryResponseSchema;
+  },
+  /**
+   * Returns the 50 message groups with the most messages, or one group. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.
+   *
+   * @generated from rpc kqueuey.v1.InspectService.ListMessageGroups
+   */
+  listMessageGroups: {
+    methodKind: "unary";
+    input: typeof ListMessageGroupsRequestSchema;
+    output: typeof ListMessageGroupsResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kqueuey_v1_inspect, 0);
