@@ -18,6 +18,14 @@ export function differingAttributes(current: Compared, wanted: Compared): readon
   const before = effectiveJobAttributes(current.jobs);
   const after = effectiveJobAttributes(wanted.jobs);
   const differing = ATTRIBUTES.filter(({ name, within }) => {
+    if (after.attempts !== undefined && !isRecord(wanted.deadLetter)) {
+      // `attempts` is the maximum of any dead-letter policy. With `deadLetter: null`, it asks for the managed queue.
+      const changesQueue = wanted.deadLetter === null && before.attempts === undefined;
+      if (name === "deadLetter") return changesQueue && current.deadLetter !== undefined;
+      if (name === "attempts" && changesQueue) return true;
+    }
+    if (name === "attempts" && after.attempts !== undefined && before.attempts === undefined)
+      return !includes(current.deadLetter, { maximumReceives: after.attempts });
     if (within === "jobs")
       return wanted.jobs?.[name] !== undefined && !isEqual(before[name], after[name]);
     return wanted[name] !== undefined && !includes(current[name], wanted[name] ?? undefined);

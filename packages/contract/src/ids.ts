@@ -1,5 +1,6 @@
 /** Queue names, message ids and receipt handles, each with a parser that reports exactly what is invalid. */
 import type { Brand } from "./brand.ts";
+import { ownerOfManagedQueue } from "./managed-queues.ts";
 
 /**
  * 1 to 80 letters, digits, hyphens and underscores. A FIFO queue's name ends in `.fifo`, which counts towards the 80.
@@ -32,11 +33,14 @@ export function isFifoQueueName(name: string): boolean {
   return name.endsWith(FIFO_SUFFIX);
 }
 
-/** Parses and validates a queue name. */
+/** Parses and validates a queue name. The suffix of a managed dead-letter queue does not count towards its length. */
 export function parseQueueName(text: string): Parsed<QueueName> {
   if (text.length === 0) return invalid("a queue name must not be empty");
   // Checking millions of characters one by one would block the event loop.
   if (text.length > INSPECTED_LENGTH_MAX) return nameTooLong(text.length);
+  const owner = ownerOfManagedQueue(text);
+  if (owner !== undefined && parseQueueName(owner).ok)
+    return { ok: true, value: text as QueueName };
   let characters = 0;
   const suffixAt = isFifoQueueName(text) ? text.length - FIFO_SUFFIX.length : text.length;
   if (suffixAt === 0) return invalid("a queue name must have at least one character before .fifo");

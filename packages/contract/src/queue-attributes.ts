@@ -256,4 +256,17 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     label: "Strict priority order",
     description: "Otherwise every tenth delivery is the oldest message of any priority.",
   },
+  attempts: {
+    type: "count",
+    range: RELAXED_LIMITS.maximumReceives,
+    off: 0,
+    within: "jobs",
+    sqs: "KQueuey.Attempts",
+    yaml: "attempts",
+    flag: "--attempts",
+    help: "dead-letter a message after this many deliveries; needs no second queue",
+    label: "Attempts",
+    description:
+      "A message becomes a dead letter after this many deliveries. No second queue is needed.",
+  },
 };

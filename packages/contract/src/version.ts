@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "67da0ecdcbb17c35",
+    schemas: "97e81e3a5e4ba902",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -25,6 +25,11 @@ export interface JobAttributes {
   readonly deadLetterExpired?: boolean | undefined;
   /** Whether to deliver strictly by priority. By default every tenth delivery is the oldest message of any priority. */
   readonly strictPriority?: boolean | undefined;
+  /**
+   * The number of deliveries after which a message is dead-lettered, from 1 to 1,000. If the queue has no `deadLetter`
+   * queue, the cluster creates and manages one, which keeps each dead letter for 14 days.
+   */
+  readonly attempts?: number | undefined;
 }
 
 /** Changes to {@link JobAttributes}. `null` turns a feature off, and an object replaces the previous one as a whole. */

@@ -5,6 +5,11 @@
 
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { CatalogueRecord, Creation } from "../catalogue/catalogue.ts";
+import {
+  deleteManagedQueue,
+  reserveWithManagedQueue,
+  whyNotReservable,
+} from "../catalogue/managed-queues.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
@@ -283,7 +288,12 @@ export function applyReserve(core: Core, call: Call): void {
   }
   const group = chooseGroup(core, candidates, creation) ?? named;
   const existing = core.catalogue.byName(name);
-  const record = existing ?? core.catalogue.reserve({ name, group, creation });
+  const reason = existing === undefined ? whyNotReservable(core, name, creation) : undefined;
+  if (reason !== undefined) {
+    reject(core, call, reason);
+    return;
+  }
+  const record = existing ?? reserveWithManagedQueue(core, { name, group, creation });
   if (existing === undefined && count !== undefined) {
     const isByGroup = needsDivisionByGroup(core, creation.attributes);
     const partitions = newGeneration(core, {
@@ -370,6 +380,7 @@ export function applyCatalogueStep(core: Core, call: Call): void {
   if (call.kind === "markDeleting") {
     const changed = record.state !== "deleting";
     if (changed) core.catalogue.setState(record, "deleting");
+    deleteManagedQueue(core, record);
     finish(call, changed);
     return;
   }

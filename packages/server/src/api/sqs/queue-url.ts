@@ -2,20 +2,24 @@
  * Parses and formats queue names, URLs and ARNs. On input, the host and the account are ignored, so a URL from another
  * node, from behind a proxy or from a client's configuration still refers to the queue of that name.
  */
+
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { resourceOfSqsArn } from "../../auth/policy/policy-document.ts";
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
 import { type Members, requiredString } from "./validation/input.ts";
 
-/** Whether `name` is a valid standard queue name: 1 to 80 letters, digits, hyphens and underscores. */
+/** Whether `name` names a standard queue: 1 to 80 letters, digits, hyphens and underscores, and `.dead` if it is managed. */
 export function isQueueName(name: string): boolean {
-  return /^[A-Za-z0-9_-]{1,80}$/.test(name);
+  return /^[A-Za-z0-9_-]{1,80}$/.test(ownerOfManagedQueue(name) ?? name);
 }
 
 /** Whether `name` is a valid FIFO queue name. The suffix ".fifo" counts towards the 80 characters. */
 export function isFifoQueueName(name: string): boolean {
   // The cheap suffix check comes first: this runs several times per message, and most queues are standard queues.
-  return name.endsWith(".fifo") && name.length <= 80 && /^[A-Za-z0-9_-]+\.fifo$/.test(name);
+  if (!name.endsWith(".fifo")) return false;
+  const chosen = ownerOfManagedQueue(name) ?? name;
+  return chosen.length <= 80 && /^[A-Za-z0-9_-]+\.fifo$/.test(chosen);
 }
 
 /**

@@ -16,8 +16,10 @@ export interface DescribedJobAttributes extends OptionalScalars<JobScalar> {
   readonly groupOverrides?: { readonly groups: Readonly<Record<string, Limit>> } | undefined;
 }
 
-/** Converts the job attributes of a queue, or a change to them. */
-export function fromStored(stored: JobAttributes = {}): DescribedJobAttributes {
+/** Converts the job attributes of a queue, or a change to them. `attempts` comes from the dead-letter policy. */
+export function fromStored(
+  stored: JobAttributes & Pick<DescribedJobAttributes, "attempts"> = {},
+): DescribedJobAttributes {
   const { retry, limit, groupLimit, groupOverrides } = stored;
   return {
     retry: retry && {

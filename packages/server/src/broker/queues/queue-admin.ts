@@ -5,7 +5,15 @@
  */
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import { BASIC_SCALARS, KQueueyError, mapScalars } from "@kqueuey/contract";
+import {
+  attemptsOf,
+  BASIC_SCALARS,
+  isFifoQueueName,
+  KQueueyError,
+  managedQueueNameOf,
+  mapScalars,
+  ownerOfManagedQueue,
+} from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
   QueueAttributeChanges as EngineChanges,
@@ -23,6 +31,8 @@ import {
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSetQueue,
+  MANAGED_QUEUE_ID,
+  managedQueueAttributes,
   PARTITIONS_LEVEL,
   queueId as queueIdOf,
   usablePartitions,
@@ -39,6 +49,7 @@ import type { CallSignal } from "../call-signal.ts";
 import {
   AppliedToDeletedQueueError,
   ifAppliedToDeletedQueue,
+  ignoreNotFound,
   queueNotFound,
 } from "../engine-call.ts";
 import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
@@ -46,9 +57,10 @@ import { withDistinctResults } from "../jobs/result-counts.ts";
 import { withScheduleCount } from "../jobs/schedule-views.ts";
 import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
+import { resolveAttempts } from "./attempts.ts";
 import { contentOfOptions } from "./change-checksum.ts";
 import { differingAttribute } from "./existing-queue.ts";
 import {
@@ -65,6 +77,7 @@ import { allowsSource } from "./redrive-allow-policy.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];
 type Requested = Parameters<typeof differingAttribute>[1];
+type Reserved = Extract<CommandOutcome, { kind: "reserved" }>;
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
 
 /**
@@ -113,9 +126,10 @@ export class QueueAdmin {
       throw new KQueueyError("INVALID_QUEUE_NAME", text);
     }
     const { ids } = this.#calls;
-    const changes = await this.#engineChanges(options.attributes, context.signal, name);
+    const given = await resolveAttempts(this.#calls.engine, name, options.attributes);
+    const changes = await this.#engineChanges(given, context.signal, name);
     await this.#checkRedriveAllowed(name, changes, context.signal);
-    const { requested, ...jobs } = await jobAttributesOfNew(this.#calls, name, options.attributes);
+    const { requested, ...jobs } = await jobAttributesOfNew(this.#calls, name, given);
     const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
@@ -136,12 +150,7 @@ export class QueueAdmin {
       requestId: ids.make(context, "reserve", name, (crc) => contentOfOptions(options, crc)),
       ...reserve,
     });
-    const reserved = await this.#calls.command(context, catalogue, reserving.take());
-    if (reserved.kind !== "reserved")
-      throw new KQueueyError(
-        "INTERNAL",
-        `unexpected outcome "${reserved.kind}" of reserving the queue name ${name}: please report this bug`,
-      );
+    const reserved = await this.#reserve(context, name, reserving.take());
     const { queueId, group, placement } = reserved;
     const location = { queueId, group };
     const wanted = {
@@ -154,16 +163,17 @@ export class QueueAdmin {
       await check();
       return { created: false };
     }
-    if (reserved.state === "deleting") {
-      throw new KQueueyError("UNAVAILABLE", `queue ${name} is being deleted: try again shortly`);
-    }
     const creating = new ByteWriter();
     const header = {
       requestId: ids.make(context, "create", name, (crc) => contentOfOptions(options, crc)),
       queueId,
       placement,
     };
-    const own = resolveSelfReference(attributes, location);
+    const own = await this.#withManagedQueue(
+      context,
+      name,
+      resolveSelfReference(attributes, location),
+    );
     encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
     const made = await this.#calls.command(context, catalogue, creating.take());
     // The confirmation of a data group has already activated the name.
@@ -173,6 +183,34 @@ export class QueueAdmin {
     const isOurs = made.kind === "done" && made.changed;
     if (!isOurs) await check();
     return { created: isOurs || reserved.created };
+  }
+
+  async #reserve(context: CallContext, name: string, command: Uint8Array): Promise<Reserved> {
+    const request = { group: METADATA_GROUP, queue: name, command };
+    const reserved = await this.#calls.commandUnless("wrong-state", context, request);
+    if (reserved !== undefined && reserved.kind !== "reserved")
+      throw new KQueueyError(
+        "INTERNAL",
+        `unexpected outcome "${reserved.kind}" of reserving the queue name ${name}: please report this bug`,
+      );
+    if (reserved !== undefined && reserved.state !== "deleting") return reserved;
+    throw new KQueueyError("UNAVAILABLE", `queue ${name} is being deleted: try again shortly`);
+  }
+
+  /** Replaces the placeholder for the managed dead-letter queue of `owner`, and creates that queue if necessary. */
+  async #withManagedQueue<T extends EngineChanges>(
+    { principal, signal }: CallContext,
+    owner: string,
+    changes: T,
+  ): Promise<T> {
+    if (changes.deadLetter?.queueId !== MANAGED_QUEUE_ID) return changes;
+    const { directory } = this.#calls;
+    const name = managedQueueNameOf(owner);
+    if ((await directory.entryAtLeader(name, signal))?.state !== "active") {
+      const attributes = managedQueueAttributes(isFifoQueueName(owner));
+      await this.create({ principal, signal }, name, { attributes, extra: {}, tags: {} });
+    }
+    return withTarget(changes, await directory.findAtLeader(name, signal));
   }
 
   /** Throws QUEUE_EXISTS unless an existing queue is as requested, and completes an interrupted creation. */
@@ -185,7 +223,12 @@ export class QueueAdmin {
     if (view === undefined) throw queueNotFound(name);
     const { deadLetter } = view.attributes;
     const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
-    checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
+    const managed =
+      changes.deadLetter?.queueId === MANAGED_QUEUE_ID
+        ? await this.#calls.directory.entryAtLeader(managedQueueNameOf(name), context.signal)
+        : undefined;
+    const wanted = managed ? withTarget(changes, managed) : resolveSelfReference(changes, location);
+    checkEqual(found, { changes: wanted, extra });
     await this.#checkPartitions(context, name, partitions);
     if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
     const { maximumReceives } = deadLetter;
@@ -233,7 +276,7 @@ export class QueueAdmin {
     });
   }
 
-  /** Describes a partitioned queue without asking its partitions. */
+  /** Describes a queue without asking its Raft group or its partitions. */
   async #definition({ signal }: CallContext, name: string): Promise<QueueDescription> {
     const { directory } = this.#calls;
     const location = await directory.findAtLeader(name, signal);
@@ -248,27 +291,26 @@ export class QueueAdmin {
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
     const call = { context, queue: name };
-    const changes = await this.#engineChanges(options.attributes, context.signal);
-    const { partitioning, ...jobChanges } = await jobChangesOf(
-      this.#calls,
-      call,
-      options.attributes,
-    );
-    const attributes = { ...changes, ...jobChanges };
-    await this.#checkRedriveAllowed(name, attributes, context.signal);
+    const policy = async (): Promise<QueueAttributeChanges["deadLetter"]> =>
+      (await this.#definition(context, name)).attributes.deadLetter;
+    const given = await resolveAttempts(this.#calls.engine, name, options.attributes, policy);
+    const changes = await this.#engineChanges(given, context.signal);
+    const { partitioning, ...jobChanges } = await jobChangesOf(this.#calls, call, given);
+    await this.#checkRedriveAllowed(name, changes, context.signal);
     const extra = new Map<string, string | undefined>();
     for (const [key, text] of Object.entries(options.extra)) {
       extra.set(key, text === "" ? undefined : text);
     }
     const tags = new Map(Object.entries(options.tags ?? {}));
     if (partitioning !== undefined) {
-      const { fifo, jobs } = options.attributes;
+      const { fifo, jobs } = given;
       // This change comes first, because it has more reasons to be rejected than the others.
       await this.#setPartitions(context, { name, fifo, ...partitioning });
       // The earlier partitions took messages until they were sealed just now, so the first check may have missed some.
       if (jobs !== undefined) await jobChangesOf(this.#calls, call, { jobs });
     }
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
+      const attributes = await this.#withManagedQueue(context, name, { ...changes, ...jobChanges });
       const writer = new ByteWriter();
       const header = {
         requestId: this.#calls.ids.make(context, "set", name, (crc) =>
@@ -354,6 +396,28 @@ export class QueueAdmin {
   }
 
   async delete(context: CallContext, name: string): Promise<void> {
+    const owner = ownerOfManagedQueue(name);
+    const ofOwner =
+      owner === undefined
+        ? undefined
+        : await this.#definition(context, owner).catch(ignoreNotFound);
+    if (ofOwner?.attributes.deadLetter?.queue === name) {
+      const text = `${name} holds the dead letters of queue ${owner}, and is deleted with it: purge it instead, or first turn off the attempts of ${owner}`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    await this.#delete(context, name);
+    if (this.#deps !== undefined) await this.#awaitManagedDeletion(context, name);
+  }
+
+  /** Completes the deletion of a managed queue, which the state machine has started together with its owner's. */
+  async #awaitManagedDeletion({ principal, signal }: CallContext, owner: string): Promise<void> {
+    const entry = await this.#calls.directory.entryAtLeader(managedQueueNameOf(owner), signal);
+    if (entry?.state !== "deleting") return;
+    await this.#step({ principal, signal }, entry, "mark").catch(ignoreNotFound);
+    await this.#finishDeletion({ principal, signal }, entry.name, entry);
+  }
+
+  async #delete(context: CallContext, name: string): Promise<void> {
     // If the name now refers to a different queue, only the first step is retried on that queue. The later steps must
     // act on the queue that the first step marked.
     const marked = this.#calls.onQueue(context, name, async (found) => {
@@ -368,6 +432,14 @@ export class QueueAdmin {
     });
     // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
     if (location === undefined) return this.#awaitDeletion(context, name);
+    await this.#finishDeletion(context, name, location);
+  }
+
+  async #finishDeletion(
+    context: CallContext,
+    name: string,
+    location: QueueLocation,
+  ): Promise<void> {
     const { group, queueId } = location;
     // The confirmation of a data group has already freed the name.
     if (group === METADATA_GROUP) {
@@ -409,11 +481,9 @@ export class QueueAdmin {
     const target = changes.deadLetter;
     if (target === undefined) return { ...result, deadLetter: undefined };
     const { maximumReceives } = target;
-    if (target.queue === created) {
-      return {
-        ...result,
-        deadLetter: { queueId: SELF_QUEUE_ID, group: METADATA_GROUP, maximumReceives },
-      };
+    if (target.queue === created || ownerOfManagedQueue(target.queue) !== undefined) {
+      const queueId = target.queue === created ? SELF_QUEUE_ID : MANAGED_QUEUE_ID;
+      return { ...result, deadLetter: { queueId, group: METADATA_GROUP, maximumReceives } };
     }
     // The id is stored permanently, so it must come from the leader and not from a stale replica.
     const { queueId, group } = await this.#calls.directory
@@ -434,7 +504,8 @@ export class QueueAdmin {
     { deadLetter }: EngineChanges,
     signal: CallSignal,
   ): Promise<void> {
-    if (deadLetter === undefined || deadLetter.queueId === SELF_QUEUE_ID) return;
+    if (deadLetter === undefined || [SELF_QUEUE_ID, MANAGED_QUEUE_ID].includes(deadLetter.queueId))
+      return;
     const { directory } = this.#calls;
     const target = await directory.definitionAtLeader(deadLetter, signal);
     if (target === undefined || target.name === source) return;
@@ -453,15 +524,17 @@ export class QueueAdmin {
       deadLetter === undefined
         ? undefined
         : await this.#calls.directory.nameAtLeader(deadLetter, signal);
+    const policy =
+      deadLetter === undefined || target === undefined
+        ? undefined
+        : { queue: target, maximumReceives: deadLetter.maximumReceives };
+    const attempts = attemptsOf(view.name, policy);
     return {
       name: view.name,
       attributes: {
         ...numbers,
-        ...(jobs !== undefined && { jobs: fromStored(jobs) }),
-        deadLetter:
-          deadLetter === undefined || target === undefined
-            ? undefined
-            : { queue: target, maximumReceives: deadLetter.maximumReceives },
+        ...((jobs ?? attempts) !== undefined && { jobs: fromStored({ attempts, ...jobs }) }),
+        deadLetter: policy,
       },
       extra: Object.fromEntries(view.extra),
       tags: Object.fromEntries(view.tags),
@@ -479,9 +552,13 @@ export class QueueAdmin {
 
 /** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
 function resolveSelfReference<T extends EngineChanges>(attributes: T, location: QueueLocation): T {
-  const { deadLetter } = attributes;
-  if (deadLetter?.queueId !== SELF_QUEUE_ID) return attributes;
-  return { ...attributes, deadLetter: { ...deadLetter, ...location } };
+  return attributes.deadLetter?.queueId === SELF_QUEUE_ID
+    ? withTarget(attributes, location)
+    : attributes;
+}
+
+function withTarget<T extends EngineChanges>(attributes: T, { queueId, group }: QueueLocation): T {
+  return { ...attributes, deadLetter: { ...attributes.deadLetter, queueId, group } };
 }
 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */

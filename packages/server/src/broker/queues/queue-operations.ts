@@ -5,6 +5,7 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker, CallContext, QueueDescription } from "../broker.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
+import { checkAccessPolicy, checkIsNotManaged } from "./attempts.ts";
 import { POLICY_ATTRIBUTE, withLocalPolicy } from "./local-policy.ts";
 import type { QueueAdmin } from "./queue-admin.ts";
 import { namingUnavailablePartition } from "./queue-partitions.ts";
@@ -29,12 +30,13 @@ export class QueueOperations {
     this.#deps = deps;
   }
 
-  createQueue(
+  async createQueue(
     context: CallContext,
     name: string,
     options: Parameters<Broker["createQueue"]>[2],
   ): Promise<{ readonly created: boolean }> {
-    return this.#withPolicy(name, options.extra[POLICY_ATTRIBUTE], () =>
+    checkIsNotManaged(name);
+    return await this.#withPolicy(name, options.extra[POLICY_ATTRIBUTE], () =>
       this.#deps.admin.create(context, name, options),
     );
   }
@@ -92,8 +94,13 @@ export class QueueOperations {
     return this.#change(name, this.#deps.pauses.set(context, name, isPaused));
   }
 
-  #withPolicy<T>(queue: string, policy: string | undefined, change: () => Promise<T>): Promise<T> {
-    return this.#change(queue, withLocalPolicy(this.#deps, { queue, policy }, change));
+  async #withPolicy<T>(
+    queue: string,
+    policy: string | undefined,
+    change: () => Promise<T>,
+  ): Promise<T> {
+    checkAccessPolicy(queue, policy);
+    return await this.#change(queue, withLocalPolicy(this.#deps, { queue, policy }, change));
   }
 
   #change<T>(queue: string, result: Promise<T>): Promise<T> {
