@@ -57,8 +57,7 @@ export class GroupAudits implements ObservedGroups {
       ...(options.hasGroups ? crossGroupCheckers(this) : []),
       ...(options.hasPartitions || options.hasJobs ? [calm] : []),
       ...(options.hasPartitions ? partitionCheckers(this, calm) : []),
-      // A leader suspends the schedules until it learns that the disks have space again, which outlasts the fault.
-      ...(options.hasJobs && !options.hasFullDisks ? [new OverdueSchedules(this, calm)] : []),
+      ...(options.hasJobs ? [new OverdueSchedules(this, calm, options.hasFullDisks)] : []),
     ];
     this.#jobs = options.hasJobs ? new JobAudits(calm) : undefined;
   }

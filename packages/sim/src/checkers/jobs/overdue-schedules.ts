@@ -30,11 +30,13 @@ export class OverdueSchedules implements Checker {
   readonly #violations = new ViolationList(this.name, this.promise);
   readonly #groups: ObservedGroups;
   readonly #calm: CalmPeriods;
+  readonly #hasFullDisks: boolean;
   readonly #periods: Overdue[] = [];
   #open = new Map<string, Overdue>();
   #sampledMs = 0;
 
-  constructor(groups: ObservedGroups, calm: CalmPeriods) {
+  constructor(groups: ObservedGroups, calm: CalmPeriods, hasFullDisks = false) {
+    this.#hasFullDisks = hasFullDisks;
     this.#groups = groups;
     this.#calm = calm;
   }
@@ -45,7 +47,8 @@ export class OverdueSchedules implements Checker {
 
   stepped(node: NodeView, nowMs: number): void {
     this.#markMissedTicks(node);
-    if (nowMs < this.#sampledMs + SAMPLE_EVERY_MS) return;
+    // A leader suspends the schedules until it learns that the disks have space again, which outlasts the fault.
+    if (this.#hasFullDisks || nowMs < this.#sampledMs + SAMPLE_EVERY_MS) return;
     this.#sampledMs = nowMs;
     const open = new Map<string, Overdue>();
     for (const due of this.#due()) {
@@ -66,7 +69,7 @@ export class OverdueSchedules implements Checker {
     }
   }
 
-  /** No log entry shows the wall clock by which a leader withdraws a tick. */
+  /** No log entry shows the wall clock by which a leader withdraws a tick, so `schedule-ticks` needs these marks. */
   #markMissedTicks({ id }: NodeView): void {
     const { cluster, audits } = this.#groups;
     for (const run of audits.get(METADATA_GROUP)?.auditor.schedules.pending.values() ?? []) {
