@@ -96,6 +96,12 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "fails certificate verification with a peer",
     advice: "issue all nodes' certificates from one CA, each for its node's name: kqueuey certs",
   },
+  "schedules.ahead": {
+    severity: "warning",
+    summary: "found schedules that were planned by a clock that was ahead",
+    advice:
+      "synchronise the clocks with NTP; the schedules resume by themselves from feature level 6 (kqueuey cluster upgrade)",
+  },
 };
 
 /** Looks up a condition. An unknown name, which a newer node may report, is treated as a warning. */

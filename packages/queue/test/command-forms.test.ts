@@ -110,7 +110,8 @@ complete, no follow-ups         26     2e61a57e  6              1           []  
 changeMessage, by sequence      24     05b81ede  6              1           []            5
 fireSchedule, advance           33     5ed650ac  6              1           []            5
 fireSchedule, manual            133    3959c7ea  6              1           [65]          5
-storeRuns                       26     850cf66c  7              1           []            6
+fireSchedule, rewind            33     b048770e  7              1           []            5
+storeRuns                       27     a1fc3694  7              1           []            6
 settleRuns                      25     4202315f  7              1           []            3
 adoptSchedules                  15     ae4c05bb  7              1           []            3
 dropSchedules                   13     e9c862f0  7              1           []            3

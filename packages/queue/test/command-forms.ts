@@ -140,8 +140,9 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   }),
   "fireSchedule, advance": encodeJobCommand({ mode: "advance", ...tick }),
   "fireSchedule, manual": encodeJobCommand({ mode: "manual", id: "a", ...tick }),
+  "fireSchedule, rewind": encodeJobCommand({ mode: "rewind", ...tick, nextMs: 1 }),
   storeRuns: storeRuns([
-    { number: 1, previous: 2, action: "check", options: {}, record: new Uint8Array(0) },
+    { number: 1, previous: [2], action: "check", options: {}, record: new Uint8Array(0) },
   ]),
   settleRuns: settleRuns({ number: 1, result: 2 }),
   adoptSchedules: adoptSchedules([]),

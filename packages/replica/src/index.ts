@@ -43,7 +43,7 @@ export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { NodeReport } from "./health/peer-status.ts";
-export { isRetryTime } from "./jobs/ticks.ts";
+export { isRetryTime, stepOf } from "./jobs/ticks.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { isCollision } from "./leader/retry-marker.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";

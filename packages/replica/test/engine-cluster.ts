@@ -85,6 +85,7 @@ export class EngineCluster {
   letsNodesSleep = false;
   readonly #config: Partial<NodeConfig>;
   readonly #frames: Frame[] = [];
+  #wallStartMs = WALL_START_MS;
   #nowMs = 1_000;
   #seed = 0;
 
@@ -98,8 +99,13 @@ export class EngineCluster {
     return monotonic(this.#nowMs);
   }
 
+  /** Steps the wall clock of all nodes forwards or backwards. */
+  stepWall(byMs: number): void {
+    this.#wallStartMs += byMs;
+  }
+
   get wall(): WallTimeMs {
-    return wallTime(WALL_START_MS + this.#nowMs);
+    return wallTime(this.#wallStartMs + this.#nowMs);
   }
 
   /** The current leader, if there is one. */

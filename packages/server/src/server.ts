@@ -304,6 +304,7 @@ class ServerNode implements RunningServer {
       openRejected: (rejection) => this.#onOpenRejected(rejection),
       log: (level, event, fields) => {
         if (event === "storage.full") this.#conditions.record("disk.tight", fields);
+        else if (event === "schedules.ahead") this.#conditions.record(event, fields);
         else logger[level](event, fields);
       },
       roleChanged: (group, state) => logger.info("raft.role", { group, ...state }),

@@ -1,5 +1,6 @@
 /** Runs a few fixed seeds and all recorded regressions through the full simulator. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { withJobLoad } from "../planted/job-tuning.ts";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
@@ -74,4 +75,29 @@ describe("recorded regressions", () => {
   test.each(readRegressions())("does not recur: $symptom", async ({ plan }) => {
     expect((await run(plan)).violations).toEqual([]);
   });
+});
+
+test("a tick that a jump of the clock makes missed may be withdrawn in a run with a full disk", async () => {
+  const plan = withJobLoad(planOf(1, { faultyMs: FAULTY_MS }), {
+    clients: { schedules: 1 },
+    load: { senders: 0, workers: 1 },
+  });
+  // A tick is pending most of the time while the schedule catches up with the previous jump.
+  const jumps = [1, 1, 1, 1, 1, 1, 1, 1, -8].map(
+    (hours, at) =>
+      ({
+        kind: "clock-jump",
+        atMs: 500 + 37 * at,
+        victim: "leader",
+        byMs: hours * 3_600_000,
+      }) as const,
+  );
+  const fullDisk = {
+    kind: "full-disk",
+    atMs: 2_000,
+    victim: "follower",
+    freeBytes: 0,
+    durationMs: 100,
+  } as const;
+  expect((await run({ ...plan, faults: [...jumps, fullDisk] })).violations).toEqual([]);
 });

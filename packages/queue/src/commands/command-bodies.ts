@@ -47,8 +47,8 @@ export const FOLLOW_UP_BODIES: CommandBodies = {
 export const TICK_BODIES: CommandBodies = {
   areOptional: true,
   locate: (reader) => {
-    const { mode, offset } = readFireSchedule(reader);
-    return mode === "advance" ? [] : [offset];
+    const { offset, length } = readFireSchedule(reader);
+    return length === 0 ? [] : [offset];
   },
 };
 

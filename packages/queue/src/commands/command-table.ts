@@ -65,7 +65,12 @@ import {
   readSendJobs,
 } from "./job-commands.ts";
 import { readRecoverGroup } from "./recover-command.ts";
-import { readChangeSchedule, readFireSchedule, readPutSchedule } from "./schedule-commands.ts";
+import {
+  fireScheduleVersion,
+  readChangeSchedule,
+  readFireSchedule,
+  readPutSchedule,
+} from "./schedule-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import {
   readDeliver,
@@ -393,7 +398,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     ...RAISES_TO_JOBS,
   },
   fireSchedule: {
-    version: 6,
+    version: fireScheduleVersion,
     target: "queue",
     walk: one(readFireSchedule),
     bodies: TICK_BODIES,

@@ -3,7 +3,7 @@
  *
  *     putSchedule     text name · u8 only if missing · definition
  *     changeSchedule  text name · u8 action
- *     fireSchedule    text name · u8 mode · u48 version · u48 tick · u48 next tick · [body record, unless it advances]
+ *     fireSchedule    text name · u8 mode · u48 version · u48 tick · u48 next tick · [body record, if it sends]
  *
  *     definition      text cron · u32 interval · text time zone · u8 missed · u8 overlap · options · body record
  */
@@ -20,7 +20,7 @@ import { decodeChoice, decodeOptions, encodeOptions } from "./message-options.ts
 const MISSED = ["once", "skip"] as const;
 const OVERLAP = ["allow", "skip"] as const;
 const ACTIONS = ["delete", "pause", "resume"] as const;
-const MODES = ["advance", "send", "manual"] as const;
+const MODES = ["advance", "send", "manual", "rewind"] as const;
 /** A tick adds two attributes, and a body record has at most 64. */
 const ATTRIBUTES_MAX = 62;
 
@@ -61,12 +61,13 @@ export interface Tick {
   /**
    * "advance" only stores the next tick: it plans a new schedule, or passes over missed ticks. "send" also sends the
    * message. Both take effect only if the version and the tick are the stored ones. "manual" only sends the message.
+   * "rewind" is like "advance", but stores an earlier tick after the clock was set back. It needs feature level 6.
    */
   readonly mode: (typeof MODES)[number];
   readonly version: number;
   /** In wall-clock ms, like `nextMs`. It is 0 for a schedule that has not been planned. */
   readonly tickMs: number;
-  /** Later than `tickMs`, or `NEVER`. Ignored for "manual". */
+  /** Later than `tickMs` or `NEVER`, except for "rewind". Ignored for "manual". */
   readonly nextMs: number;
 }
 
@@ -174,7 +175,7 @@ export function encodeFireSchedule(
   writer.u48(command.version);
   writer.u48(tickMs);
   writer.u48(command.nextMs);
-  if (mode !== "advance") {
+  if (hasMessage(mode)) {
     const attributes = [
       ...message.attributes,
       { name: "kqueuey.schedule", type: "String", value: encodeUtf8(name) },
@@ -190,10 +191,19 @@ export function readFireSchedule(reader: ByteReader): LocatedTick {
   const name = decodeScheduleName(reader);
   const mode = decodeChoice(reader, MODES);
   const [version, tickMs, nextMs] = [reader.u48(), reader.u48(), reader.u48()];
-  if (mode !== "manual" && nextMs <= tickMs) reader.fail();
+  if (mode !== "manual" && nextMs <= (mode === "rewind" ? 0 : tickMs)) reader.fail();
   const offset = reader.position;
-  if (mode !== "advance") walkBodyRecord(reader);
+  if (hasMessage(mode)) walkBodyRecord(reader);
   return { name, mode, version, tickMs, nextMs, offset, length: reader.position - offset };
+}
+
+function hasMessage(mode: Tick["mode"]): boolean {
+  return mode === "send" || mode === "manual";
+}
+
+/** A `fireSchedule` needs entry version 7 if it rewinds. `fields` is the offset of its fields. */
+export function fireScheduleVersion(command: Uint8Array, fields: number): number {
+  return readFireSchedule(new ByteReader(command, fields)).mode === "rewind" ? 7 : 6;
 }
 
 /** Reads the name of a schedule. */

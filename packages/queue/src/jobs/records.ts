@@ -6,6 +6,7 @@ import { decodeScheduleDefinition, decodeScheduleName } from "../commands/schedu
 import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
 import { sequence as asSequence, queueId } from "../ids.ts";
 import { RESULT_BYTES_MAX } from "../limits.ts";
+import { PREVIOUS_MESSAGES, type PreviousMessage } from "../schedules/run-records.ts";
 import { decodeShortText } from "./job.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import type { RecordChunk, TableRecord } from "./record-table.ts";
@@ -156,11 +157,16 @@ export interface ScheduleProgress {
   readonly lastSequence: number;
   /** The queue or partition that stored the last message. Only the registry in group 0 records it. */
   readonly lastPartition?: number;
+  /** The messages before the last one that a tick must not overlap either, because a manual run has followed them. */
+  readonly earlier?: readonly PreviousMessage[];
+  /** When the last message was sent if a manual run sent it, and otherwise 0. */
+  readonly manualRunMs?: number;
 }
 
 /** The flags of a stored schedule. */
 const IS_PAUSED = 1;
 const HAS_PARTITION = 2;
+const HAS_MANUAL_RUN = 4;
 
 /** A schedule, whose `key` is its name. */
 export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
@@ -183,13 +189,21 @@ export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
     writer.text(this.key);
     writer.blob(this.definition);
     writer.u48(progress.version);
-    const { isPaused, lastPartition } = progress;
-    writer.u8((isPaused ? IS_PAUSED : 0) | (lastPartition === undefined ? 0 : HAS_PARTITION));
+    const { isPaused, lastPartition, earlier = [], manualRunMs = 0 } = progress;
+    const hasManualRun = manualRunMs > 0 || earlier.length > 0;
+    writer.u8(
+      (isPaused ? IS_PAUSED : 0) |
+        (lastPartition === undefined ? 0 : HAS_PARTITION) |
+        (hasManualRun ? HAS_MANUAL_RUN : 0),
+    );
     writer.u48(progress.fromMs);
     writer.u48(progress.nextTickMs);
     writer.u48(progress.lastTickMs);
     writer.u48(progress.lastSequence);
     if (lastPartition !== undefined) writer.u48(lastPartition);
+    if (!hasManualRun) return;
+    writer.u48(manualRunMs);
+    PREVIOUS_MESSAGES.write(writer, earlier);
   }
 }
 
@@ -197,7 +211,7 @@ export class ScheduleRecord extends TimedRecord implements TableRecord<string> {
 export function decodeScheduleRecord(reader: ByteReader): ScheduleRecord {
   const [name, definition] = [decodeScheduleName(reader), reader.blob()];
   const [version, flags] = [reader.u48(), reader.u8()];
-  if (flags > (IS_PAUSED | HAS_PARTITION)) reader.fail();
+  if (flags > (IS_PAUSED | HAS_PARTITION | HAS_MANUAL_RUN)) reader.fail();
   const record = new ScheduleRecord(name, definition, {
     version,
     isPaused: (flags & IS_PAUSED) !== 0,
@@ -206,6 +220,10 @@ export function decodeScheduleRecord(reader: ByteReader): ScheduleRecord {
     lastTickMs: reader.u48(),
     lastSequence: reader.u48(),
     ...((flags & HAS_PARTITION) !== 0 && { lastPartition: reader.u48() }),
+    ...((flags & HAS_MANUAL_RUN) !== 0 && {
+      manualRunMs: reader.u48(),
+      earlier: PREVIOUS_MESSAGES.read(reader) ?? [],
+    }),
   });
   if (decodeScheduleDefinition(record.definition) === undefined) reader.fail();
   return record;

@@ -183,7 +183,7 @@ function fireLocally(
   const advanced = isManual ? progress : { ...progress, nextTickMs: tick.nextMs };
   core.chain.number(advanced.nextTickMs);
   const overlaps = !isManual && overlap === "skip" && holdsMessage(queue, progress.lastSequence);
-  if (tick.mode === "advance" || isFull || overlaps) {
+  if (tick.length === 0 || isFull || overlaps) {
     if (tick.tickMs > 0) countEvent(queue, "tickSkipped");
     update(jobs, record, advanced);
     finishJob(core, call, "skipped");

@@ -59,7 +59,9 @@ export class RegistryView {
   offers({ queueId, runs }: RunLane, wallMs: number): readonly (RunOffer & Pick<Run, "id">)[] {
     return batchOf(runs, ({ record }) => record.length).map((run) => {
       const { id, number, options, record } = run;
-      const previous = run.previousPartition === run.partition ? run.previousSequence : 0;
+      const previous = run.previous
+        .filter(({ partition }) => partition === run.partition)
+        .map(({ sequence }) => sequence);
       return {
         id,
         number,
@@ -77,6 +79,18 @@ export class RegistryView {
     const isStopped = schedule === undefined || schedule.progress.isPaused;
     if (isStopped || run.record.length === 0 || wallMs >= run.missedAtMs) return "skip";
     return run.isCheck ? "check" : "tick";
+  }
+
+  /** Yields the schedules that this group fires. It may be continued after further entries have been applied. */
+  *names(): Generator<{ readonly queueId: QueueId; readonly name: string }, undefined> {
+    const core = this.#core;
+    if (core.level < UNIFORM_LEVEL && this.hasLocalSchedules) {
+      for (const { queue, record } of localSchedulesOf(core))
+        yield { queueId: queue, name: record.key };
+    }
+    for (const { queueId, schedules } of core.schedules.queues.values()) {
+      for (const { key } of schedules.values()) yield { queueId, name: key };
+    }
   }
 
   /** Whether any schedules are stored with this group's queues, as they are below feature level 6. */

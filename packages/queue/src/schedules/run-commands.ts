@@ -1,7 +1,7 @@
 /**
  * The commands that take the runs of schedules from group 0 to their queues. They need feature level 6.
  *
- *     storeRuns   u8 count · offers: u48 number · u48 previous message · u8 action · [options · body record]
+ *     storeRuns   u8 count · offers: u48 number · u8 count · u48 previous messages · u8 action · [options · body record]
  *     settleRuns  u8 count · results: u48 number · u48 result
  */
 import { type ByteReader, type ByteWriter, list, struct, u8, u48 } from "@kqueuey/base";
@@ -15,6 +15,7 @@ import {
   type MessageOptions,
 } from "../commands/message-options.ts";
 import { ID_END, type QueueId } from "../ids.ts";
+import { PREVIOUS_MESSAGES_MAX } from "./run-records.ts";
 
 /** The maximum number of runs or schedules in one command. */
 export const SCHEDULE_BATCH_MAX = 250;
@@ -28,9 +29,9 @@ const ACTIONS = ["tick", "manual", "check", "skip"] as const;
 
 interface OfferHeader {
   readonly number: number;
-  /** The run is skipped if the partition still holds the message with this sequence number. 0 stands for none. */
-  readonly previous: number;
-  /** "check" only looks for the previous message. "skip" ends the run, unless an earlier offer has decided it. */
+  /** The run is skipped if the partition still holds a message with one of these sequence numbers. */
+  readonly previous: readonly number[];
+  /** "check" only looks for those messages. "skip" ends the run, unless an earlier offer has decided it. */
   readonly action: (typeof ACTIONS)[number];
 }
 
@@ -54,6 +55,7 @@ export interface RunResult {
   readonly result: number;
 }
 
+const PREVIOUS = list(u8, u48, PREVIOUS_MESSAGES_MAX);
 const RESULTS = list(u8, struct<RunResult>({ number: u48, result: u48 }), SCHEDULE_BATCH_MAX);
 
 /** Appends a `storeRuns`. The offers must be the oldest runs that wait for the partition, in order. */
@@ -66,7 +68,7 @@ export function encodeStoreRuns(
   writer.u8(offers.length);
   for (const { number, previous, action, options, record } of offers) {
     writer.u48(number);
-    writer.u48(previous);
+    PREVIOUS.write(writer, previous);
     writer.u8(ACTIONS.indexOf(action));
     if (!hasMessage(action)) continue;
     encodeOptions(writer, options);
@@ -81,7 +83,8 @@ export function readStoreRuns(reader: ByteReader): readonly LocatedOffer[] {
   if (count === 0 || count > SCHEDULE_BATCH_MAX) reader.fail();
   const offers: LocatedOffer[] = [];
   while (offers.length < count && reader.ok) {
-    const [number, previous, action] = [reader.u48(), reader.u48(), decodeChoice(reader, ACTIONS)];
+    const [number, previous = []] = [reader.u48(), PREVIOUS.read(reader)];
+    const action = decodeChoice(reader, ACTIONS);
     if (number <= (offers.at(-1)?.number ?? 0)) reader.fail();
     const message = hasMessage(action) ? readMessage(reader) : undefined;
     offers.push({ number, previous, action, message });

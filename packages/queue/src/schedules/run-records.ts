@@ -2,17 +2,19 @@
  * The records of a run, which is one tick or one manual start of a schedule. Group 0 keeps the run until it has logged
  * the result, and the partition that decided on it keeps that decision for as long as the run can be offered again.
  */
-import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
+import type { ByteReader, ByteWriter, Codec, GroupId } from "@kqueuey/base";
 import {
   blob,
   bool,
   copied,
   custom,
   groupId,
+  list,
   mapped,
   nonZero,
   struct,
   text,
+  u8,
   u16,
   u48,
 } from "@kqueuey/base";
@@ -29,11 +31,27 @@ import type { RecordChunk, TableRecord } from "../jobs/record-table.ts";
 const RUN_BYTES = 256;
 const DECISION_BYTES = 64;
 
+/** The maximum number of messages that a tick is checked against for an overlap. */
+export const PREVIOUS_MESSAGES_MAX = 8;
+
+/** A message that an earlier run has stored. */
+export interface PreviousMessage {
+  readonly partition: number;
+  readonly sequence: number;
+}
+
+/** The stored form of a list of such messages. */
+export const PREVIOUS_MESSAGES: Codec<readonly PreviousMessage[]> = list(
+  u8,
+  struct<PreviousMessage>({ partition: u48, sequence: u48 }),
+  PREVIOUS_MESSAGES_MAX,
+);
+
 /** The partition for which a run waits. A queue that has not been partitioned is its own only partition. */
 export interface RunTarget {
   readonly partition: QueueId;
   readonly group: GroupId;
-  /** True if the partition is not on the run's route, and is asked only whether it holds the previous message. */
+  /** True if the partition is not on the run's route, and is asked only whether it holds a previous message. */
   readonly isCheck: boolean;
 }
 
@@ -48,9 +66,8 @@ export interface RunContent {
   readonly missedAtMs: number;
   /** The request id of a manual run, including its tag. It is empty if there is none. */
   readonly requestId: Uint8Array;
-  /** The message that the run must not overlap. Both numbers are 0 if there is none. */
-  readonly previousPartition: number;
-  readonly previousSequence: number;
+  /** The messages that the run must not overlap. */
+  readonly previous: readonly PreviousMessage[];
   readonly options: MessageOptions;
   /** The body record. It is empty if the tick was already skipped when it was fired. */
   readonly record: Uint8Array;
@@ -72,8 +89,7 @@ const RUN = struct<Run>({
   tickMs: u48,
   missedAtMs: u48,
   requestId: copied(blob),
-  previousPartition: u48,
-  previousSequence: u48,
+  previous: PREVIOUS_MESSAGES,
   options: custom(encodeOptions, (reader) => copyOptions(decodeOptions(reader))),
   record: copied(blob),
 });

@@ -21,7 +21,13 @@ import { keyRouteIn, routeOfKey, routeOfSlot } from "../partitions/key-routes.ts
 import { type Partition, usablePartitions } from "../partitions/partition.ts";
 import { MOVED_SEQUENCE } from "../partitions/sealed.ts";
 import { readSettleRuns, SKIPPED_SEQUENCE } from "./run-commands.ts";
-import type { Run, RunContent, RunTarget } from "./run-records.ts";
+import {
+  PREVIOUS_MESSAGES_MAX,
+  type PreviousMessage,
+  type Run,
+  type RunContent,
+  type RunTarget,
+} from "./run-records.ts";
 import { type QueueSchedules, resetTimer } from "./schedule-registry.ts";
 
 /** The maximum number of pending manual runs per queue. */
@@ -59,7 +65,7 @@ export function startRun(
     resetTimer(own, schedule);
     core.chain.number(tick.nextMs);
   }
-  if (!isManual && tick.tickMs === 0) {
+  if (tick.mode === "rewind" || (!isManual && tick.tickMs === 0)) {
     finishJob(core, call, "skipped");
     return;
   }
@@ -85,7 +91,6 @@ function contentOf(
 ): RunContent {
   const { name, mode, offset, length } = tick;
   const { overlap, missed, message } = definitionOf(schedule.definition);
-  const { lastPartition = 0, lastSequence } = schedule.progress;
   const { manualRuns } = core.schedules.of(call.queueId as QueueId);
   const isManual = mode === "manual";
   const avoidsOverlap = !isManual && overlap === "skip";
@@ -98,20 +103,33 @@ function contentOf(
     tickMs: isManual ? 0 : tick.tickMs,
     missedAtMs: isManual ? NEVER : Math.min(NEVER, dueMs + MISSED_AFTER_MS),
     requestId: isManual && call.requestId ? new Uint8Array(call.requestId) : NO_BYTES,
-    previousPartition: avoidsOverlap ? lastPartition : 0,
-    previousSequence: avoidsOverlap ? lastSequence : 0,
+    previous: avoidsOverlap ? previousMessages(schedule) : [],
     options: copyOptions(message),
     record: overlaps ? NO_BYTES : new Uint8Array(call.data.subarray(offset, offset + length)),
   };
 }
 
-/** The previous message is off the route if the schedule has since been given another message group or slot. */
-function firstTarget(core: Core, queueId: QueueId, run: RunContent): RunTarget {
+function previousMessages({ progress }: ScheduleRecord): readonly PreviousMessage[] {
+  const { earlier = [], lastPartition = 0, lastSequence } = progress;
+  return lastSequence === 0
+    ? []
+    : [...earlier, { partition: lastPartition, sequence: lastSequence }];
+}
+
+/**
+ * A previous message is off the route if the schedule has since been given another message group or slot. The run
+ * first visits such partitions in the order of their ids, of which `checked` is the last that it has visited.
+ */
+function firstTarget(core: Core, queueId: QueueId, run: RunContent, checked = 0): RunTarget {
   const targets = targetsOnRoute(core, queueId, run);
-  const partitions = usablePartitions(core.catalogue.byId(queueId)?.partitions ?? []);
-  const previous = partitions.find((each) => each.queueId === run.previousPartition);
-  if (previous !== undefined && targets.every(({ partition }) => partition !== previous.queueId))
-    return { partition: previous.queueId, group: previous.group, isCheck: true };
+  const [offRoute] = usablePartitions(core.catalogue.byId(queueId)?.partitions ?? [])
+    .filter(
+      ({ queueId: id }) => id > checked && run.previous.some(({ partition }) => partition === id),
+    )
+    .filter(({ queueId: id }) => targets.every(({ partition }) => partition !== id))
+    .sort((one, other) => one.queueId - other.queueId);
+  if (offRoute !== undefined)
+    return { partition: offRoute.queueId, group: offRoute.group, isCheck: true };
   return must(targets[0], "an open partition on every route");
 }
 
@@ -144,7 +162,7 @@ export function applySettleRuns(core: Core, call: Call): void {
     if (schedule !== undefined) resetTimer(own, schedule);
     if (result === MOVED_SEQUENCE) passOn(core, own, run);
     else if (result !== SKIPPED_SEQUENCE) {
-      recordLastMessage(own, run, result);
+      recordLastMessage(core, own, run, result);
       recordForRetries(core, call, run, result);
     }
   }
@@ -153,19 +171,44 @@ export function applySettleRuns(core: Core, call: Call): void {
 
 /** The partitions of a newer generation have higher ids. */
 function passOn(core: Core, own: QueueSchedules, run: Run): void {
-  const next = targetsOnRoute(core, own.queueId, run).find(
-    ({ partition }) => run.isCheck || partition > run.partition,
-  );
+  const next = run.isCheck
+    ? firstTarget(core, own.queueId, run, run.partition)
+    : targetsOnRoute(core, own.queueId, run).find(({ partition }) => partition > run.partition);
   if (next !== undefined) core.schedules.addRun(own, run, next);
 }
 
-function recordLastMessage({ schedules }: QueueSchedules, run: Run, lastSequence: number): void {
+function recordLastMessage(
+  core: Core,
+  { schedules }: QueueSchedules,
+  run: Run,
+  lastSequence: number,
+): void {
   const schedule = schedules.get(run.name);
   if (schedule === undefined) return;
-  const { progress } = schedule;
-  const lastTickMs = run.tickMs === 0 ? progress.lastTickMs : run.tickMs;
+  const time =
+    run.tickMs === 0 ? { manualRunMs: core.wall } : { manualRunMs: 0, lastTickMs: run.tickMs };
+  const earlier = uncheckedMessages(schedule, run);
   schedules.touch(schedule);
-  schedule.progress = { ...progress, lastTickMs, lastSequence, lastPartition: run.partition };
+  schedule.progress = {
+    ...schedule.progress,
+    ...time,
+    earlier,
+    lastSequence,
+    lastPartition: run.partition,
+  };
+}
+
+/** Returns the messages that may still be in the queue although `run` was stored. A manual run checks for none. */
+function uncheckedMessages(schedule: ScheduleRecord, run: Run): readonly PreviousMessage[] {
+  if (definitionOf(schedule.definition).overlap === "allow") return [];
+  const unchecked = previousMessages(schedule).filter(
+    (one) =>
+      !run.previous.some(
+        (other) => one.partition === other.partition && one.sequence === other.sequence,
+      ),
+  );
+  // The first message is that of the last tick, so a full list forgets the oldest manual run instead.
+  return unchecked.length < PREVIOUS_MESSAGES_MAX ? unchecked : unchecked.toSpliced(1, 1);
 }
 
 /** Stores the record that `finishJob` would have stored if the manual `fireSchedule` had sent the message itself. */

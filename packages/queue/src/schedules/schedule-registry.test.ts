@@ -11,6 +11,7 @@ import {
 } from "../../test/schedule-commands.ts";
 import { queueId } from "../ids.ts";
 import { SCHEDULE_BATCH_MAX } from "./run-commands.ts";
+import { PREVIOUS_MESSAGES_MAX } from "./run-records.ts";
 import { MANUAL_RUNS_MAX } from "./runs.ts";
 
 const QUEUE = queueId(1);
@@ -117,4 +118,25 @@ test("a late copy of a handover neither repeats a tick nor brings a deleted sche
   for (const command of [dropSchedules(local), adoptSchedules([]), remove, adoption])
     registry.step(command);
   expect(registry.machine.jobs.schedule(QUEUE, "n")).toBeUndefined();
+});
+
+test("a tick is checked against the last tick and the newest manual runs, until one is stored", () => {
+  const registry = new Registry(6);
+  registry.step(
+    encodeJobCommand({ op: "putSchedule", cron: "", everyMs: 1_000, overlap: "skip", ...SCHEDULE }),
+  );
+  let number = 0;
+  const run = (mode: "send" | "manual", tickMs: number): readonly number[] | undefined => {
+    registry.step(registry.fire(mode, tickMs));
+    const view = registry.machine.jobs.registry;
+    const [lane] = view.lanes.get(groupId(0)) ?? [];
+    const [offer] = view.offers(must(lane, "a lane"), 0);
+    number += 1;
+    registry.step(settleRuns({ number, result: number }));
+    return offer?.previous;
+  };
+  run("send", 1_000);
+  for (let count = 0; count < PREVIOUS_MESSAGES_MAX; count++) run("manual", 5);
+  expect(run("send", 2_000)).toEqual([1, 3, 4, 5, 6, 7, 8, 9]);
+  expect(run("send", 3_000)).toEqual([10]);
 });

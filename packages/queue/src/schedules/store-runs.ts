@@ -45,7 +45,7 @@ function decide(
   queue: QueueState,
   { action, previous, message }: LocatedOffer,
 ): number {
-  if (action === "skip" || holdsMessage(queue, previous)) {
+  if (action === "skip" || previous.some((number) => holdsMessage(queue, number))) {
     countEvent(queue, "tickSkipped");
     return SKIPPED_SEQUENCE;
   }

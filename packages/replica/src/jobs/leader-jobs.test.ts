@@ -149,6 +149,21 @@ describe("feature level 5", () => {
 });
 
 describe("schedules in a cluster", () => {
+  test.each(["the same", "the next"])(
+    "%s leader resumes a schedule after the clock was 30 days ahead",
+    (which) => {
+      const jobs = new JobCluster();
+      const { cluster, leader, follower } = jobs;
+      for (const request of scheduledQueue(2_000)) jobs.call(request);
+      cluster.stepWall(30 * 86_400_000);
+      cluster.pass(3_000);
+      if (which === "the next") cluster.kill(leader);
+      cluster.stepWall(-30 * 86_400_000);
+      const sent = machineOf(follower).available(REPORTS);
+      jobs.until(10_000, () => machineOf(follower).available(REPORTS) >= sent + 3);
+    },
+  );
+
   test.each(["no follower", "one follower"])(
     "each tick is sent once if the leader fails when %s has its proposal",
     (holders) => {

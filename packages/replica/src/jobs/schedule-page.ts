@@ -23,7 +23,7 @@ export function readSchedules(
     return { kind: "schedules", schedules: undefined, hasMore: false };
   if (name !== "") {
     const schedule = machine.jobs.schedule(queueId, name);
-    return { kind: "schedules", schedules: schedule ? [schedule] : [], hasMore: false };
+    return { kind: "schedules", schedules: schedule ? [listed(schedule)] : [], hasMore: false };
   }
   const count = Math.max(1, Math.min(limit, PAGE_SCHEDULES_MAX));
   const found = machine.jobs.schedules(queueId, { after, limit: count + 1 }) ?? [];
@@ -32,7 +32,12 @@ export function readSchedules(
   for (const schedule of found.slice(0, count)) {
     bytes += schedule.encodedDefinition.length;
     if (bytes > PAGE_BYTES_MAX) break;
-    schedules.push(schedule);
+    schedules.push(listed(schedule));
   }
   return { kind: "schedules", schedules, hasMore: schedules.length < found.length };
+}
+
+/** A reply has one field for the time of the last run, whether that was a tick or a manual run. */
+function listed({ manualRunMs = 0, ...schedule }: ScheduleView): ScheduleView {
+  return manualRunMs === 0 ? schedule : { ...schedule, lastTickMs: manualRunMs };
 }

@@ -41,6 +41,11 @@ export class ScheduleRunner {
     this.#deps = deps;
   }
 
+  /** Whether every step that was proposed has ended. */
+  get isIdle(): boolean {
+    return this.#pendingBytes === 0;
+  }
+
   /** Proposes the steps that are due. The leader calls it after applying entries, and at least once per tick. */
   run(nowMs: MonotonicMs, wallMs: number): void {
     const deps = this.#deps;

@@ -5,6 +5,7 @@ import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 import { RunDispatcher } from "./run-dispatcher.ts";
 import { ScheduleHandover } from "./schedule-handover.ts";
 import { ScheduleReplies } from "./schedule-replies.ts";
+import { ScheduleRewinder } from "./schedule-rewinder.ts";
 import { ScheduleRunner, type ScheduleRunnerDeps } from "./schedule-runner.ts";
 
 /** The collaborators of {@link ScheduleTasks}. */
@@ -17,6 +18,7 @@ export interface ScheduleTasksDeps extends ReconcilerDeps, Pick<ScheduleRunnerDe
 export class ScheduleTasks {
   readonly replies: ScheduleReplies;
   readonly #runner: ScheduleRunner;
+  readonly #rewinder: ScheduleRewinder;
   readonly #dispatcher: RunDispatcher;
   readonly #handover: ScheduleHandover;
 
@@ -24,13 +26,16 @@ export class ScheduleTasks {
     const { node } = deps;
     this.replies = new ScheduleReplies(() => deps.machine());
     this.#runner = new ScheduleRunner({ ticks: node.ticks, ...deps });
+    this.#rewinder = new ScheduleRewinder({ ticks: node.ticks, ...deps });
     this.#dispatcher = new RunDispatcher(deps, this.replies);
     this.#handover = new ScheduleHandover({ metadata: () => node.metadata(), ...deps });
   }
 
   /** Begins the work that is due. */
   run(nowMs: MonotonicMs, wallMs: number): void {
+    if (this.#runner.isIdle) this.#rewinder.start(nowMs, wallMs);
     this.#runner.run(nowMs, wallMs);
+    this.#rewinder.run(nowMs, wallMs);
     this.#dispatcher.run(nowMs, wallMs);
     this.#handover.run(nowMs);
     this.replies.run(nowMs);

@@ -5,9 +5,9 @@
 import type { Crc32 } from "@kqueuey/base";
 import type { ScheduleView } from "@kqueuey/queue";
 import type { Calendar } from "../api/ports.ts";
-import { isRetryTime, type ScheduleStep, stepOf } from "./ticks.ts";
+import { isRetryTime, rewoundTick, type ScheduleStep, stepOf } from "./ticks.ts";
 
-/** The calendar calls per run. One takes up to 2 ms. The last schedule may add one more. */
+/** The calendar calls per run. One takes up to 2 ms. The last schedule may add three more. */
 export const CALENDAR_CALLS_MAX = 4;
 /** The commands per run. */
 export const RUN_COMMANDS_MAX = 64;
@@ -75,6 +75,21 @@ export class TickSource {
       });
     }
     return step;
+  }
+
+  /** Returns the tick at which a schedule that is ahead of the clock resumes, and charges the check to the budget. */
+  rewind(schedule: ScheduleView, wallMs: number): number | undefined {
+    const { cron, timeZone } = schedule.definition;
+    this.#commands += 1;
+    return rewoundTick(schedule, wallMs, (afterMs) => this.#next(cron, timeZone, afterMs));
+  }
+
+  /** Reports a schedule that is ahead of the clock. The server turns the event into a condition. */
+  reportAhead({ name, nextTickMs }: ScheduleView, wallMs: number): void {
+    this.#deps.log("warn", "schedules.ahead", {
+      schedule: name,
+      nextRunInMs: String(nextTickMs - wallMs),
+    });
   }
 
   #next(cron: string, timeZone: string, afterMs: number): number | undefined {

@@ -1,7 +1,14 @@
 /** Tests which ticks of a schedule are sent, missed or postponed. */
 import { NEVER } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { isRetryTime, type NextCronTick, type ScheduleTimes, stepOf } from "./ticks.ts";
+import {
+  isRetryTime,
+  type NextCronTick,
+  rewoundTick,
+  type ScheduleTimes,
+  SETBACK_WAIT_MS_MAX,
+  stepOf,
+} from "./ticks.ts";
 
 const HOUR = 3_600_000;
 const hourly: NextCronTick = (afterMs) => (Math.floor(afterMs / HOUR) + 1) * HOUR;
@@ -75,5 +82,38 @@ describe("the step of a due schedule", () => {
   test("the ticks of an interval, an unplanned schedule and a finished one have no retry time", () => {
     expect(isRetryTime({ everyMs: 1_000 }, 1_001)).toBe(false);
     expect([0, NEVER].map((timeMs) => isRetryTime({ everyMs: 0 }, timeMs))).toEqual([false, false]);
+  });
+});
+
+describe("a schedule whose clock was set back", () => {
+  test("an interval waits for 15 minutes at most, and then resumes in its phase", () => {
+    const schedule = { ...scheduleOf(HOUR + 1_000, "once", 1_000), lastTickMs: HOUR };
+    const limitMs = HOUR - SETBACK_WAIT_MS_MAX;
+    expect(rewoundTick(schedule, limitMs, noCalendar)).toBeUndefined();
+    expect(rewoundTick(schedule, limitMs - 1_500, noCalendar)).toBe(limitMs - 1_000);
+  });
+
+  test.each([1.1 * HOUR, 1.9 * HOUR])(
+    "the tick that was sent early is not repeated at %i",
+    (wallMs) => {
+      const schedule = { ...scheduleOf(720 * HOUR, "once"), lastTickMs: 2 * HOUR };
+      expect(rewoundTick(schedule, wallMs, hourly)).toBe(3 * HOUR);
+      expect(rewoundTick({ ...schedule, nextTickMs: 3 * HOUR }, wallMs, hourly)).toBeUndefined();
+    },
+  );
+
+  test("a long interval does not run at the time of its creation", () => {
+    const schedule = { ...scheduleOf(26 * HOUR, "once", 24 * HOUR), fromMs: 2 * HOUR };
+    expect(rewoundTick(schedule, HOUR, noCalendar)).toBeUndefined();
+  });
+
+  test("a resumed schedule is planned from the present if its last tick is far ahead", () => {
+    const schedule = { ...scheduleOf(0, "once"), fromMs: 720 * HOUR, lastTickMs: 720 * HOUR };
+    expect(stepOf(schedule, 5, hourly)).toEqual({ mode: "advance", nextMs: HOUR });
+  });
+
+  test("a failing calendar keeps a distant tick, but is asked again within a minute", () => {
+    expect(rewoundTick(scheduleOf(HOUR, "once"), 0, () => undefined)).toBeUndefined();
+    expect(rewoundTick(scheduleOf(HOUR + 1, "once"), 0, () => undefined)).toBe(60_001);
   });
 });

@@ -10,6 +10,8 @@ import { MISSED_AFTER_MS, NEVER, type ScheduleView } from "@kqueuey/queue";
 
 /** The pause before a calendar that has failed is asked again. */
 export const CALENDAR_RETRY_MS = 60_000;
+/** A schedule waits for a clock that was set back by up to this much, so that it repeats no tick. */
+export const SETBACK_WAIT_MS_MAX = 900_000;
 const SECOND_MS = 1_000;
 
 /** The parts of a schedule that determine its ticks. */
@@ -31,7 +33,11 @@ export function stepOf(schedule: ScheduleTimes, wallMs: number, next: NextCronTi
   const { definition, fromMs, nextTickMs: tickMs } = schedule;
   const after = (afterMs: number): number =>
     tickAfter(schedule, afterMs, next) ?? retryTime(Math.max(wallMs, afterMs));
-  if (tickMs === 0) return { mode: "advance", nextMs: after(fromMs) };
+  if (tickMs === 0) {
+    if (fromMs <= wallMs + SETBACK_WAIT_MS_MAX) return { mode: "advance", nextMs: after(fromMs) };
+    const nextMs = resumedTick({ ...schedule, fromMs: wallMs }, wallMs, next);
+    return { mode: "advance", nextMs: nextMs ?? retryTime(wallMs) };
+  }
   const missedUpToMs = wallMs - MISSED_AFTER_MS;
   const sendsMissed = definition.missed === "once";
   if (isRetryTime(definition, tickMs)) {
@@ -41,6 +47,46 @@ export function stepOf(schedule: ScheduleTimes, wallMs: number, next: NextCronTi
   }
   const mode = tickMs > missedUpToMs || sendsMissed ? "send" : "advance";
   return { mode, nextMs: after(Math.max(tickMs, missedUpToMs)) };
+}
+
+/**
+ * Returns the tick at which a schedule resumes if it was planned by a clock that was far ahead of `wallMs`, which shows
+ * in a distant tick that the stored one would leave out. Returns undefined if the stored tick stands.
+ */
+export function rewoundTick(
+  schedule: ScheduleTimes,
+  wallMs: number,
+  next: NextCronTick,
+): number | undefined {
+  const { definition, nextTickMs } = schedule;
+  const horizonMs = wallMs + SETBACK_WAIT_MS_MAX;
+  if (nextTickMs <= horizonMs) return undefined;
+  if (isRetryTime(definition, nextTickMs)) return retryTime(wallMs);
+  const leftOutMs = unusedTickAfter(schedule, horizonMs, next) ?? NEVER;
+  return leftOutMs < nextTickMs ? resumedTick(schedule, wallMs, next) : undefined;
+}
+
+function resumedTick(
+  schedule: ScheduleTimes,
+  wallMs: number,
+  next: NextCronTick,
+): number | undefined {
+  const { lastTickMs } = schedule;
+  const isNear = lastTickMs <= wallMs + SETBACK_WAIT_MS_MAX;
+  return unusedTickAfter(schedule, isNear ? Math.max(wallMs, lastTickMs) : wallMs, next);
+}
+
+/** Passes over the tick that was sent last, and over the start of an interval, which is not a tick. */
+function unusedTickAfter(
+  schedule: ScheduleTimes,
+  afterMs: number,
+  next: NextCronTick,
+): number | undefined {
+  const { definition, fromMs, lastTickMs } = schedule;
+  const tickMs = tickAfter(schedule, afterMs, next);
+  if (tickMs === undefined || tickMs === NEVER) return tickMs;
+  const isUsed = tickMs === lastTickMs || (definition.everyMs > 0 && tickMs === fromMs);
+  return isUsed ? unusedTickAfter(schedule, tickMs, next) : tickMs;
 }
 
 /** Returns true if a schedule's `nextTickMs` is no tick, but the time at which the leader asks its calendar again. */

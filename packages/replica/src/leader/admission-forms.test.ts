@@ -97,6 +97,7 @@ complete, no follow-ups         5        3           admitted         direct
 changeMessage, by sequence      5        3           admitted         direct
 fireSchedule, advance           5        3           admitted         direct
 fireSchedule, manual            5        3           STORAGE_FULL     direct
+fireSchedule, rewind            6        6           admitted         direct
 storeRuns                       6        3           admitted         direct
 settleRuns                      6        6           admitted         direct
 adoptSchedules                  6        6           admitted         direct

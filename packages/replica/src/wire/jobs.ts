@@ -29,7 +29,7 @@ import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
 
 /** A schedule. Its definition is sent in the encoding of the Raft log. */
 export const SCHEDULE: Codec<ScheduleView> = mapped(
-  struct<Omit<ScheduleView, "definition">>({
+  struct<Omit<ScheduleView, "definition" | "earlier" | "manualRunMs">>({
     queueId: QUEUE_ID,
     name: text,
     encodedDefinition: copied(blob),

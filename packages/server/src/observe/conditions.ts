@@ -21,6 +21,7 @@ export const CONDITION_NAMES = [
   "messages.lost",
   "messages.stuck",
   "peers.untrusted",
+  "schedules.ahead",
 ] as const;
 
 /**

@@ -26,6 +26,12 @@ function withLateOffers(plan: Plan): Plan {
   ]);
 }
 
+/** Sets back the clock of the leader of group 0 once the schedules have sent some ticks. */
+function withSetback(plan: Plan, byMs: number): Plan {
+  const faults = [{ kind: "clock-jump", atMs: 3_000, victim: "leader", byMs: -byMs } as const];
+  return { ...scheduled(plan), faultyMs: 9_000, faults };
+}
+
 /** The planted bugs of this file. */
 export const SCHEDULE_BUGS: readonly PlantedBug[] = [
   {
@@ -34,8 +40,8 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/schedules/runs.ts",
-        find: "run.isCheck || partition > run.partition",
-        replace: "run.isCheck",
+        find: "({ partition }) => partition > run.partition",
+        replace: "() => false",
       },
     ],
     caughtBy: ["schedule-ticks"],
@@ -56,6 +62,34 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["schedule-ticks"],
     plan: withLateOffers,
     seedsMax: 12,
+  },
+  {
+    name: "schedules-wait-for-a-wrong-clock",
+    promise: "schedules resume after the clock was set back",
+    patches: [
+      {
+        file: "replica/src/jobs/schedule-rewinder.ts",
+        find: "Math.max(this.#highestWallMs, wallMs)",
+        replace: "0",
+      },
+    ],
+    caughtBy: ["overdue-schedules"],
+    plan: (plan) => withSetback(plan, 86_400_000),
+    seedsMax: 3,
+  },
+  {
+    name: "small-setback-repeats-ticks",
+    promise: "a small correction of the clock repeats no tick",
+    patches: [
+      {
+        file: "replica/src/jobs/ticks.ts",
+        find: "SETBACK_WAIT_MS_MAX = 900_000",
+        replace: "SETBACK_WAIT_MS_MAX = 0",
+      },
+    ],
+    caughtBy: ["schedule-ticks"],
+    plan: (plan) => withSetback(plan, 5_000),
+    seedsMax: 3,
   },
   {
     name: "recovered-group-refuses-ticks",

@@ -120,6 +120,28 @@ describe("a schedule of a partitioned queue", () => {
     expect(await bench.texts("q.fifo")).toEqual(["g4"]);
   });
 
+  test("manual runs in several partitions each hold back the ticks, and count as the last run", async () => {
+    const bench = new JobBench();
+    await bench.create("q.fifo", { partitions: 3, ...FIFO });
+    const ids: string[] = [];
+    for (const groupId of numbered("g", 5)) {
+      await bench.put("q.fifo", "s", {
+        message: message(groupId, { groupId }),
+        overlap: "skip",
+        ...EVERY_SECOND,
+      });
+      ids.push(
+        (await bench.run((broker) => broker.runSchedule(context(), "q.fifo", "s"))).messageId,
+      );
+    }
+    expect(await bench.schedules("q.fifo")).toMatchObject([{ lastRunMs: expect.any(Number) }]);
+    while (ids.length > 0) {
+      await bench.cancel("q.fifo", must(ids.pop(), "an id"));
+      bench.cluster.advance(1_100);
+      expect(await bench.describe("q.fifo")).toMatchObject({ available: Math.max(1, ids.length) });
+    }
+  });
+
   test("a tick replaces the waiting message of its slot, and keeps its options", async () => {
     const bench = new JobBench();
     await bench.create("q", { partitions: 3 });

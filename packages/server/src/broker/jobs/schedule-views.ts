@@ -10,7 +10,7 @@ import {
   type ScheduleView,
   UNIFORM_LEVEL,
 } from "@kqueuey/queue";
-import { isRetryTime, METADATA_GROUP } from "@kqueuey/replica";
+import { isRetryTime, METADATA_GROUP, stepOf } from "@kqueuey/replica";
 import { nodeCalendar } from "../../host/calendar.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { Schedule } from "../job-api.ts";
@@ -104,17 +104,15 @@ export async function toSchedules(
   return schedules;
 }
 
-function nextRuns(
-  { definition, fromMs, nextTickMs }: ScheduleView,
-  nowMs: number,
-): readonly number[] {
+function nextRuns(view: ScheduleView, nowMs: number): readonly number[] {
+  const { definition, nextTickMs } = view;
   const { cron, timeZone, everyMs } = definition;
   const after = (ms: number): number =>
     cron === "" ? ms + everyMs : (nodeCalendar.next(cron, timeZone, ms) ?? NEVER);
   let atMs = nextTickMs;
   // The leader plans the first tick of a new schedule only after the schedule has been stored.
-  if (nextTickMs === 0) atMs = after(fromMs);
-  else if (isRetryTime(definition, nextTickMs)) atMs = after(nowMs);
+  if (nextTickMs === 0) atMs = stepOf(view, Math.floor(nowMs), after).nextMs;
+  if (isRetryTime(definition, atMs)) atMs = after(nowMs);
   const runs: number[] = [];
   while (atMs < NEVER && runs.push(atMs) < NEXT_RUNS) atMs = after(atMs);
   return runs;

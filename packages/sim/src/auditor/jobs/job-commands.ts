@@ -56,8 +56,8 @@ export interface JobLease {
 /** A run of a schedule that group 0 offers to a queue or partition. */
 export interface RunOffer {
   readonly number: number;
-  /** The sequence number of the message that the run must not overlap, or 0. */
-  readonly previous: number;
+  /** The sequence numbers of the messages that the run must not overlap. */
+  readonly previous: readonly number[];
   readonly action: (typeof RUN_ACTIONS)[number];
   readonly message: JobSend | undefined;
 }
@@ -162,7 +162,7 @@ export function readJobCommand(
       const offers = Array.from({ length: reader.u8() }, () => {
         const [number, previous, action] = [
           reader.u48(),
-          reader.u48(),
+          Array.from({ length: reader.u8() }, () => reader.u48()),
           choose(reader, RUN_ACTIONS),
         ];
         const message = action === "tick" || action === "manual" ? readSend() : undefined;

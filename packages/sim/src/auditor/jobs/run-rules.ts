@@ -24,13 +24,15 @@ export function storeRuns(
 function decide(queue: Queue, offer: RunOffer, at: Moment, store: JobStore): MessageId {
   const { action, message } = offer;
   // A replacement in a slot has the position of an earlier message.
-  const previous = [...queue.live.values()].find(
-    ({ id, sequence, job }) =>
-      id === messageIdOf(queue.id, offer.previous) &&
-      (sequence === offer.previous || (job?.slot ?? "") !== ""),
+  const overlaps = [...queue.live.values()].some(({ id, sequence, job, state }) =>
+    offer.previous.some(
+      (previous) =>
+        id === messageIdOf(queue.id, previous) &&
+        (sequence === previous || (job?.slot ?? "") !== "") &&
+        state !== "outbox",
+    ),
   );
-  if (action === "skip" || (previous !== undefined && previous.state !== "outbox"))
-    return "skipped";
+  if (action === "skip" || overlaps) return "skipped";
   if (message === undefined || queue.turnsAway(message, at)) return "moved";
   return store.exceedsLength(queue, [message]) ? "skipped" : store.store(queue, message, at);
 }

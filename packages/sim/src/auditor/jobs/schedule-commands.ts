@@ -49,7 +49,7 @@ export type ScheduleCommand =
   | { readonly step: "handover" };
 
 const SCHEDULE_ACTIONS = ["delete", "pause", "resume"] as const;
-const TICK_MODES = ["advance", "send", "manual"] as const;
+const TICK_MODES = ["advance", "send", "manual", "rewind"] as const;
 /** The position of the send time in a body record. */
 const SENT_AT_OFFSET = 8;
 const RESERVED_RESULTS = new Map<number, RunResult["result"]>([
@@ -77,7 +77,7 @@ export function readScheduleCommand(
     case 45: {
       const [name, mode] = [reader.text(), choose(reader, TICK_MODES)];
       const [version, tickMs, nextMs] = [reader.u48(), reader.u48(), reader.u48()];
-      const body = mode === "advance" ? undefined : readBody();
+      const body = mode === "advance" || mode === "rewind" ? undefined : readBody();
       const message = body && {
         sentAtMs: new ByteReader(data, body.offset + SENT_AT_OFFSET).u48(),
         ...body,

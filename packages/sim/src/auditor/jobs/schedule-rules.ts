@@ -23,8 +23,8 @@ export interface Schedule {
   readonly isPaused: boolean;
   /** In wall-clock ms, or 0 until the leader has planned the schedule. */
   readonly nextTickMs: number;
-  /** The id of the last message that the schedule sent. */
-  readonly lastSent: MessageId | undefined;
+  /** The messages of the schedule that may still be in the queue, oldest first. */
+  readonly sent: readonly MessageId[];
 }
 
 /** A tick or a manual run that group 0 has accepted. */
@@ -35,14 +35,16 @@ export interface Run extends Tick, Pick<Schedule, "definition" | "createdAt"> {
   readonly index: number;
   /** The leader's wall clock in the entry. */
   readonly wallMs: number;
-  /** The message that the run must not overlap. */
-  readonly previous: MessageId | undefined;
+  /** The messages that the run must not overlap. */
+  readonly previous: readonly MessageId[];
   /** The result that group 0 has logged for each number of the run, in the form of `RunDecision.result`. */
   readonly results: Map<number, MessageId>;
   /** Whether the leader has had a reason to withdraw the run. */
   mayBeWithdrawn: boolean;
 }
 
+/** A schedule remembers its oldest message and its newest ones, up to this number. */
+const SENT_MAX = 8;
 /** Like a rejection, the outcome of a pending run is not remembered for retries. No client ever sees it. */
 const PENDING = rejected("pending");
 
@@ -91,7 +93,7 @@ export class ScheduleRules {
       return jobOutcome("unchanged");
     const keepsTick = known !== undefined && hasSameTiming(known.definition, definition);
     const nextTickMs = keepsTick ? known.nextTickMs : 0;
-    const before = known ?? { queueId, createdAt: index, isPaused: false, lastSent: undefined };
+    const before = known ?? { queueId, createdAt: index, isPaused: false, sent: [] };
     this.schedules.set(keyOf(command), { ...before, definition, nextTickMs, version: index });
     return jobOutcome(known === undefined ? "created" : "updated");
   }
@@ -121,8 +123,8 @@ export class ScheduleRules {
     if (command.version !== known.version || !(isManual || (isFree && tickMs === known.nextTickMs)))
       return rejected("not-as-expected");
     if (!isManual) this.schedules.set(key, { ...known, nextTickMs: command.nextMs });
-    if (tickMs === 0) return jobOutcome("skipped");
-    const { definition, createdAt, lastSent } = known;
+    if (tickMs === 0 || mode === "rewind") return jobOutcome("skipped");
+    const { definition, createdAt, sent } = known;
     const avoidsOverlap = !isManual && definition.skipsOverlap;
     const run: Run = {
       ...command,
@@ -132,7 +134,7 @@ export class ScheduleRules {
       wallMs,
       definition,
       createdAt,
-      previous: avoidsOverlap ? lastSent : undefined,
+      previous: avoidsOverlap ? sent : [],
       results: new Map(),
       mayBeWithdrawn: mode === "advance" || (avoidsOverlap && pending.length > 0),
     };
@@ -158,7 +160,14 @@ export class ScheduleRules {
     const lastSent = messageIdOf(this.offeredTo.get(number) ?? 0, result);
     run.results.set(number, lastSent);
     const known = this.schedules.get(run.key);
-    if (known !== undefined) this.schedules.set(run.key, { ...known, lastSent });
+    if (known !== undefined) {
+      const left = known.sent.filter(
+        (id) => known.definition.skipsOverlap && !run.previous.includes(id),
+      );
+      const sent = [...left, lastSent];
+      if (sent.length > SENT_MAX) sent.splice(1, 1);
+      this.schedules.set(run.key, { ...known, sent });
+    }
     if (run.mode === "manual")
       this.#manualRunSent(run.command, jobOutcome("sent", [lastSent]), index);
   }

@@ -1,7 +1,7 @@
 /**
  * Checks that schedules keep running. While the cluster is calm, a tick that is due by the leader's wall clock, or a
  * schedule that has to be planned, does not wait for long. In particular, a new leader takes over the schedules.
- * A pending run does not wait for long either.
+ * A pending run does not wait for long either, and neither does a schedule that is far ahead of the leader's clock.
  */
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CalmPeriods } from "../calm-periods.ts";
@@ -11,6 +11,8 @@ import { ViolationList } from "../violation-list.ts";
 
 /** A leader may withdraw a tick that has been pending for this long by its wall clock. */
 const MISSED_AFTER_MS = 60_000;
+/** A schedule may wait 15 minutes for a clock that was set back, and then for its interval. */
+const AHEAD_MS_MAX = 905_000;
 const SAMPLE_EVERY_MS = 50;
 const OVERDUE_MS_MAX = 1_000;
 
@@ -87,6 +89,8 @@ export class OverdueSchedules implements Checker {
       yield { what: `run ${number} of ${key} was pending at node ${leader}`, caller: leader };
     for (const [key, { isPaused, nextTickMs, version }] of rules.schedules) {
       const isWaiting = isPaused || rules.pendingOf(key).some(({ mode }) => mode !== "manual");
+      if (!isWaiting && nextTickMs > cluster.wallMs(leader) + AHEAD_MS_MAX)
+        yield { what: `tick ${nextTickMs} of ${key} was far ahead of the clock of node ${leader}` };
       if (isWaiting || cluster.wallMs(leader) < nextTickMs) continue;
       yield { what: `tick ${nextTickMs} of ${key} (version ${version}) was due at node ${leader}` };
     }

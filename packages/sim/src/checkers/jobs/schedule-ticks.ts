@@ -2,6 +2,7 @@
  * Checks that each tick of a schedule sends exactly one message, through failovers and jumps of the wall clock. The
  * ticks that leaders propose must follow each other without a gap, and none may be early. Only a tick that is a minute
  * late may be left out. The queue must store a message for exactly the ticks that the model accepts.
+ * Ticks start again from an earlier time only after the clock was set back by more than 15 minutes.
  * Whatever its partitions, each run ends with the decision of one partition, and group 0 logs that decision.
  */
 import type { Run } from "../../auditor/jobs/schedule-rules.ts";
@@ -12,6 +13,8 @@ import type { JobCheck, JobQueue } from "./job-facts.ts";
 const MISSED_AFTER_MS = 60_000;
 /** The largest jump of a wall clock that is shorter than an hour. */
 const SMALL_JUMP_MS = 5_000;
+/** A schedule that is rewound goes back by at least 15 minutes, less its longest interval. */
+const REWIND_MS_MIN = 899_000;
 /** The bodies of the messages of schedules start with this. */
 const TICK_PREFIX = "tick-";
 
@@ -27,6 +30,7 @@ export const scheduleTicks: JobCheck = {
       for (const what of checkDecisions(run, queues)) yield `${where} ${what}`;
       if (run.mode === "manual") continue;
       const key = `${run.key} ${run.createdAt}`;
+      if (run.tickMs <= (lastSent.get(key) ?? 0) - REWIND_MS_MIN) lastSent.delete(key);
       const isRepeated = run.tickMs <= (lastSent.get(key) ?? 0);
       const what = isRepeated ? "is not after the last one that was sent" : checkStep(run);
       if (what !== undefined) yield `${where} ${what}`;
@@ -64,9 +68,9 @@ function* checkDecisions(run: Run, queues: readonly JobQueue[]): Iterable<string
       JSON.stringify({ ...message, ...expected }) !== JSON.stringify(message)
     )
       yield "was offered with another body or other options";
-    const isPreviousHere = String(run.previous).startsWith(`${model.id}/`);
-    if (isPreviousHere ? messageIdOf(model.id, previous) !== run.previous : previous !== 0)
-      yield `was checked for an overlap with message ${previous} instead of ${run.previous}`;
+    const here = run.previous.filter((id) => String(id).startsWith(`${model.id}/`));
+    if (previous.map((sequence) => messageIdOf(model.id, sequence)).join() !== here.join())
+      yield `was checked for an overlap with [${previous.join()}] instead of [${here.join()}]`;
   }
 }
 
