@@ -147,4 +147,5 @@ export { explainTlsFailure } from "./rpc/tls-failure.ts";
 export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";
+export { Postpone } from "./worker/postpone.ts";
 export { RetryLater, type RetryLaterOptions } from "./worker/retry-later.ts";

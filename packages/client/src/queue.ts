@@ -66,7 +66,8 @@ import {
 import type { InvalidMessage } from "./validation/data-schema.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
 import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
-import { LAST_POLL_MS, QueueWorker, type WorkerDeps } from "./worker/worker.ts";
+import { LAST_POLL_MS } from "./worker/shutdown.ts";
+import { QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 
 /** How long a worker's acknowledgements (tombstones) may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;
@@ -262,7 +263,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("release", given, RELEASE_RULES);
     const entries = entriesOf(receipts, releaseArguments(options));
-    const outcomes = await this.#receipts.all(releaseAction(options.holdGroupMs), entries, options);
+    const outcomes = await this.#receipts.all(releaseAction(options), entries, options);
     notifyEffective(receipts, outcomes, (message) => message.done(false));
     return outcomes;
   }

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "97e81e3a5e4ba902",
+    schemas: "fc73e67bb12ec30c",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -41,7 +41,7 @@ export type JobCommand = { readonly queue: number; readonly id?: string | undefi
   | { readonly op: "sendJobs" | "sendFifoJobs"; readonly messages: readonly TestJob[] }
   | { readonly op: "extendJobs"; readonly lease: TestLease; readonly progress: string }
   | ({ readonly op: "releaseJobs"; readonly lease: TestLease } & Partial<
-      Pick<JobRelease, "usesRetryPolicy" | "holdGroupMs" | "failure">
+      Pick<JobRelease, "usesRetryPolicy" | "isPostponed" | "holdGroupMs" | "failure">
     >)
   | {
       readonly op: "complete";
@@ -115,8 +115,8 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
       encodeExtendJobs(writer, { ...to, leases: [{ ...lease, progress: command.progress }] });
       break;
     case "releaseJobs": {
-      const { usesRetryPolicy = false, holdGroupMs = 0, failure = "" } = command;
-      const leases = [{ ...lease, usesRetryPolicy, holdGroupMs, failure }];
+      const { usesRetryPolicy = false, isPostponed, holdGroupMs = 0, failure = "" } = command;
+      const leases = [{ ...lease, usesRetryPolicy, isPostponed, holdGroupMs, failure }];
       encodeReleaseJobs(writer, { ...to, leases });
       break;
     }

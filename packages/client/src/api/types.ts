@@ -112,6 +112,8 @@ export interface Message<Data = unknown> {
   readonly firstReceivedAtMs: number;
   /** How many times the message has been received, including this delivery. */
   readonly receiveCount: number;
+  /** Whether the queue's attempts are used up if this one fails. It is undefined below feature level 6. */
+  readonly isLastAttempt?: boolean | undefined;
   /**
    * Why the previous attempt to process the message failed, in up to 256 bytes. The text is kept when the message is
    * dead-lettered. It is `undefined` on the first attempt, after a worker was killed, and in a cluster created by
@@ -158,6 +160,11 @@ export interface ReleaseOptions extends CallOptions {
   readonly holdGroupMs?: number | undefined;
   /** Whether the queue's retry policy, if it has one, replaces `delayMs`. Default: `false`. */
   readonly useRetryPolicy?: boolean | undefined;
+  /**
+   * If `true`, this delivery does not count as an attempt. It excludes `error` and `useRetryPolicy`, and needs feature
+   * level 6. Default: `false`.
+   */
+  readonly postpone?: boolean | undefined;
   /** Why processing failed. The next consumer reads the first 256 bytes as `lastError`. */
   readonly error?: string | undefined;
 }

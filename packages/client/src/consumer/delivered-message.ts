@@ -1,6 +1,11 @@
 /** A received message: a lazy view of the response bytes, with methods to acknowledge, extend and release it. */
 import { inspect } from "node:util";
-import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
+import {
+  type HotAttribute,
+  type HotReceivedMessage,
+  KQueueyError,
+  UNIFORM_LEVEL,
+} from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type {
   CallOptions,
@@ -53,6 +58,7 @@ export class DeliveredMessage implements Message, Leased {
   /** The length of the lease when it was granted. */
   readonly leaseMs: number;
   #parsed: ParsedData | undefined;
+  #isLastAttempt: boolean | undefined;
   /** Whether an acknowledgement or release has been requested, so that the worker need not request either. */
   settled = false;
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
@@ -198,6 +204,16 @@ export class DeliveredMessage implements Message, Leased {
     return this.#hot.receiveCount;
   }
 
+  get isLastAttempt(): boolean | undefined {
+    return (
+      this.#isLastAttempt ?? (this.#context.featureLevel() < UNIFORM_LEVEL ? undefined : false)
+    );
+  }
+
+  set isLastAttempt(value: boolean | undefined) {
+    this.#isLastAttempt = value;
+  }
+
   get lastError(): string | undefined {
     const { lastFailure } = this.#hot;
     if (lastFailure !== undefined) return lastFailure;
@@ -287,7 +303,7 @@ export class DeliveredMessage implements Message, Leased {
     const options = checkOptions("release", given, RELEASE_RULES);
     this.settled = true;
     this.#onSettled(false);
-    return this.#perform(releaseAction(options.holdGroupMs), releaseArguments(options), options);
+    return this.#perform(releaseAction(options), releaseArguments(options), options);
   }
 
   async extend(leaseMs: number, given: ExtendOptions = {}): Promise<boolean> {

@@ -6,6 +6,7 @@
  * A batch has the receipts of only one Raft group. It can therefore go directly to that group's leader, and a partition
  * that is unavailable does not hold back the receipts of the others.
  */
+
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   decodeReceiptResponse,
@@ -19,9 +20,10 @@ import {
   ReleaseRequestSchema,
   type WireWriter,
 } from "@kqueuey/contract";
-import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
+import type { CallOptions, ReceiptOutcome, ReleaseOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { requireUniformLevel } from "../jobs/required-level.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Call, RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
@@ -33,12 +35,22 @@ export type ReceiptRef = string | PackedMessage;
 /**
  * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
  * count. `hold` is a release that also suspends the message's group. It has its own batches, so that a node that
- * refuses holds does not fail other releases.
+ * refuses holds does not fail other releases. So does `postpone`, a release that does not count as an attempt.
  */
-export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed" | "hold";
+export type ReceiptAction =
+  | "tombstone"
+  | "extend"
+  | "release"
+  | "releaseUnprocessed"
+  | "hold"
+  | "postpone";
 
-/** Returns the action of a release with the given `holdGroupMs`. */
-export function releaseAction(holdGroupMs = 0): ReceiptAction {
+/** Returns the action of a release with the given options. */
+export function releaseAction({
+  holdGroupMs = 0,
+  postpone,
+}: Pick<ReleaseOptions, "holdGroupMs" | "postpone">): ReceiptAction {
+  if (postpone === true) return "postpone";
   return holdGroupMs > 0 ? "hold" : "release";
 }
 
@@ -172,6 +184,7 @@ export class Receipts {
         release: batcher("release"),
         releaseUnprocessed: batcher("releaseUnprocessed"),
         hold: batcher("hold"),
+        postpone: batcher("postpone"),
       },
       awaited: new Map(),
     };
@@ -283,8 +296,8 @@ export class Receipts {
   /** Lease renewals are not awaited, because they are of no use to a client that is closing. */
   #whenIdle(): Promise<unknown> {
     const batchers = [...this.#groups.values()].flatMap(({ unawaited, awaited }) => {
-      const { tombstone, release, releaseUnprocessed, hold } = unawaited;
-      return [tombstone, release, releaseUnprocessed, hold, ...awaited.values()];
+      const { tombstone, release, releaseUnprocessed, hold, postpone } = unawaited;
+      return [tombstone, release, releaseUnprocessed, hold, postpone, ...awaited.values()];
     });
     return Promise.all(batchers.map((batcher) => batcher.idle()));
   }
@@ -321,7 +334,11 @@ export class Receipts {
       mutates: true,
       isLongPoll: false,
       jobFeature: action === "hold" ? "holdGroupMs" : undefined,
-      write: (writer) => writeRequest(writer, action, head, entries),
+      write: (writer) => {
+        if (action === "postpone")
+          requireUniformLevel("postponing a message", this.#rpc.featureLevel);
+        writeRequest(writer, action, head, entries);
+      },
       read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
         sentMs: timing.firstSentMs,
@@ -387,6 +404,7 @@ function writeRequest(
     }
     case "release":
     case "hold":
+    case "postpone":
     case "releaseUnprocessed": {
       const request = create(ReleaseRequestSchema, {
         ...head,
@@ -404,6 +422,7 @@ function writeRequest(
             delayMs: Math.trunc(ms),
             failure,
             final: isFinal,
+            postpone: action === "postpone",
             useRetryPolicy: usesRetryPolicy,
             holdGroupMs: Math.ceil(holdGroupMs),
           }),

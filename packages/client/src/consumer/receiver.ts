@@ -137,12 +137,14 @@ export class Receiver {
         request.firstAttempt = false;
       },
       read: (bytes, start, { roundTripMs }) => {
-        const { messages, packed, pacing } = decodeReceiveResponse(bytes, start);
+        const { messages, packed, pacing, lastAttempts } = decodeReceiveResponse(bytes, start);
         const all = packed === undefined ? messages : unpackMessages(packed);
         if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
         else if (all.length > 0) this.#pacing = "free";
         const respondedMs = this.#context.timers.nowMs() - roundTripMs;
-        return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
+        const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
+        if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
+        return delivered;
       },
       abandoned: () => {
         this.#pendingCleanups += 1;
@@ -177,6 +179,13 @@ export class Receiver {
     const waiting = this.#whenDrained;
     this.#whenDrained = [];
     for (const resolve of waiting) resolve();
+  }
+}
+
+function markLastAttempts(messages: readonly DeliveredMessage[], indexes: Uint32Array): void {
+  for (const index of indexes) {
+    const message = messages[index];
+    if (message !== undefined) message.isLastAttempt = true;
   }
 }
 

@@ -204,6 +204,7 @@ export const RELEASE_RULES: RulesOf<ReleaseOptions> = {
   delayMs: numberInRange(0, JOB_LIMITS.retryDelayMs.max),
   holdGroupMs: numberInRange(0, JOB_LIMITS.holdGroupMs.max),
   useRetryPolicy: oneOf(true, false),
+  postpone: oneOf(true, false),
   error: checkedLater,
 };
 /** The rules for the options of `extend`. */

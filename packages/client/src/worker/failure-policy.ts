@@ -2,14 +2,23 @@
  * Chooses the retry delay and the stored error text for a failed message by calling the user's callbacks. If a callback
  * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
  */
-import { JOB_LIMITS, JOBS_LEVEL, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+
+import {
+  JOB_LIMITS,
+  JOBS_LEVEL,
+  KQueueyError,
+  RELAXED_LIMITS,
+  UNIFORM_LEVEL,
+} from "@kqueuey/contract";
 import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { defaultRetryDelay } from "../consumer/retry-delays.ts";
+import { uniformLevelError } from "../jobs/required-level.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import { truncateFailure } from "./failure-text.ts";
+import { Postpone } from "./postpone.ts";
 import { RetryLater } from "./retry-later.ts";
 import type { Retry } from "./settlements.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
@@ -49,6 +58,12 @@ export class FailurePolicy {
   /** Returns how to release a message whose handler failed with `error`. */
   evaluate(message: DeliveredMessage, error: unknown): Retry {
     const { delayMs, holdGroupMs = 0 } = requestOf(error);
+    if (Postpone.is(error)) {
+      const holds = holdGroupMs > 0 && message.groupId !== undefined;
+      if (this.#featureLevel() >= UNIFORM_LEVEL)
+        return { postpone: true, ms: error.delayMs, holdGroupMs: holds ? holdGroupMs : undefined };
+      this.#report(uniformLevelError("postponing a message without using an attempt"), message);
+    }
     return {
       ms: this.#delayOf(message, error, delayMs),
       failure: this.#textOf(message, error),
@@ -108,10 +123,12 @@ export class FailurePolicy {
   }
 }
 
-/** Returns the times that a `RetryLater` asks for. */
+/** Returns the times that a `RetryLater` or a `Postpone` asks for. */
 function requestOf(error: unknown): Partial<Pick<RetryLater, "delayMs" | "holdGroupMs">> {
   try {
-    return RetryLater.is(error) ? { delayMs: error.delayMs, holdGroupMs: error.holdGroupMs } : {};
+    return RetryLater.is(error) || Postpone.is(error)
+      ? { delayMs: error.delayMs, holdGroupMs: error.holdGroupMs }
+      : {};
   } catch {
     // The error's getters or proxy traps threw.
     return {};

@@ -2,20 +2,21 @@
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { checkRange } from "../validation/arguments.ts";
 
-/** Options of {@link RetryLater}. */
+/** Options of {@link RetryLater} and {@link Postpone}. */
 export interface RetryLaterOptions extends ErrorOptions {
   /** The delay before the retry, up to 2,592,000,000 ms (30 days). Default: the usual backoff. */
   readonly delayMs?: number | undefined;
   /**
    * Suspends deliveries of the message's group to all workers, for up to 86,400,000 ms. Handlers that are already
-   * running continue. Not available in a partitioned queue.
+   * running continue.
    */
   readonly holdGroupMs?: number | undefined;
 }
 
 /**
  * Throw this from a handler to fail the attempt with a delay of your choice, or to suspend the message's group, for
- * example after an HTTP 429. The attempt counts towards `maximumReceives` like any other.
+ * example after an HTTP 429. The attempt counts towards `maximumReceives` like any other, unlike with
+ * {@link Postpone}.
  *
  * ```ts
  * import { createClient, RetryLater } from "@kqueuey/client";
@@ -45,6 +46,7 @@ export class RetryLater extends Error {
   }
 }
 
-function wholeMs(name: string, ms: number | undefined, max: number): number | undefined {
+/** Validates an optional time, and rounds it up to whole milliseconds. */
+export function wholeMs(name: string, ms: number | undefined, max: number): number | undefined {
   return ms === undefined ? undefined : Math.ceil(checkRange(name, ms, 0, max));
 }

@@ -28,8 +28,11 @@ export interface SettlementsDeps {
   ended(): void;
 }
 
-/** How a failed message is released. */
-export type Retry = Pick<ReceiptOperation, "ms" | "failure" | "usesRetryPolicy" | "holdGroupMs">;
+/** How a failed or postponed message is released. */
+export interface Retry
+  extends Pick<ReceiptOperation, "ms" | "failure" | "usesRetryPolicy" | "holdGroupMs"> {
+  readonly postpone?: true;
+}
 
 /** One pending tombstone or release. */
 class Settlement implements ReceiptEntry {
@@ -125,7 +128,7 @@ export class Settlements {
 
   /** Releases a message for a retry. */
   release(message: DeliveredMessage, retry: Retry & Pick<Details, "onSettled">): void {
-    this.#begin(new Settlement(this, releaseAction(retry.holdGroupMs), message, retry));
+    this.#begin(new Settlement(this, releaseAction(retry), message, retry));
   }
 
   /** Moves a message to the dead-letter queue with a final release. */

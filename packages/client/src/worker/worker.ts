@@ -33,8 +33,10 @@ import {
 } from "./handler-outputs.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
+import { Postpone } from "./postpone.ts";
 import { PrefetchTuner, SURPLUS_MS } from "./prefetch.ts";
 import { type Retry, Settlements } from "./settlements.ts";
+import { Shutdown } from "./shutdown.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
@@ -43,14 +45,8 @@ import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
  * running. After an immediate release, this worker would receive the message again at once.
  */
 const HOLD_MS = 1_000;
-/** Handlers are aborted this long before the stop timeout, or a tenth of the timeout before it if that is less. */
-const ABORT_GRACE_MS = 1_000;
 /** Leases shorter than this cannot be renewed reliably. */
 const LEASE_MIN_MS = 1_000;
-/** How long `stop` waits for a node to confirm the cancellation of the last poll. */
-export const LAST_POLL_MS = 1_000;
-/** The release of a message whose handler was interrupted by `stop`. */
-const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
 /** The collaborators of a worker. */
 export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
@@ -95,13 +91,8 @@ export class QueueWorker implements Worker {
   #lost = 0;
   readonly #prefetchTuner: PrefetchTuner;
   #cancelSurplus: (() => void) | undefined;
-  /** True during `stop` while the cancelled poll may still deliver messages. */
-  #awaitsLastPoll = false;
+  readonly #shutdown: Shutdown;
   #starting = false;
-  #stopping = false;
-  #stopped = false;
-  #cancelAbort: () => void = noop;
-  #cancelEnd: () => void = noop;
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
@@ -142,7 +133,7 @@ export class QueueWorker implements Worker {
         this.#report(error, message);
       },
       tombstoned: (message, isDeleted) => this.#advanceGroup(message, isDeleted),
-      ended: () => this.#finishIfDone(),
+      ended: () => this.#shutdown.endIfIdle(),
     });
     this.#poller = new Poller(this.#settings, deps, {
       prefetchTuner: this.#prefetchTuner,
@@ -157,6 +148,7 @@ export class QueueWorker implements Worker {
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
     });
+    this.#shutdown = this.#createShutdown();
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
     });
@@ -193,7 +185,7 @@ export class QueueWorker implements Worker {
   }
 
   #pollFailed(error: unknown): void {
-    if (this.#stopping) this.#finishIfDone();
+    if (this.#shutdown.hasBegun) this.#shutdown.endIfIdle();
     else if (this.#deps.isClosed()) {
       this.#report(error, undefined);
       this.#beginStop();
@@ -201,9 +193,9 @@ export class QueueWorker implements Worker {
   }
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
-    if (this.#stopping || this.#overdue.isStuck) {
+    if (this.#shutdown.hasBegun || this.#overdue.isStuck) {
       for (const message of messages) this.#releaseUnprocessed(message);
-      this.#finishIfDone();
+      this.#shutdown.endIfIdle();
       return;
     }
     const nowMs = this.#deps.timers.nowMs();
@@ -452,30 +444,30 @@ export class QueueWorker implements Worker {
     const { message, abortReason } = running;
     running.hasEnded = true;
     const isInterrupted = this.#isInterrupted(running, error);
+    const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
     // already been reported.
-    if (abortReason === undefined && !isInterrupted) {
+    if (abortReason === undefined && !isInterrupted && !isPostponed) {
       this.#failed += 1;
       this.#report(error, message);
     }
-    if (isInterrupted && !message.settled) this.#release(message, INTERRUPTED);
     // A message whose lease is lost may already belong to another worker, so it is not released.
-    else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
+    if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
       const reason = deadLetterReason(message, error, this.#settings.invalidData);
-      if (reason !== undefined) {
+      if (isInterrupted && !isPostponed) this.#releaseUnprocessed(message);
+      else if (reason === undefined) this.#retry(message, error);
+      else {
         this.#deadLetter(running, reason, error);
         return;
       }
-      this.#retry(message, error);
     }
     this.#handlerEnded(running);
   }
 
-  /** Whether the handler ended only because the worker is stopping, so that the message can be retried at once. */
+  /** Whether the shutdown ended the handler. Libraries wrap abort errors, so any error after the abort qualifies. */
   #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
-    if (!this.#stopping || (abortReason !== undefined && abortReason.code !== "CANCELLED"))
-      return false;
-    return isAbort(error, abortReason ?? this.#settings.signal?.reason);
+    if (abortReason !== undefined) return abortReason.code === "CANCELLED";
+    return this.#shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
   }
 
   /**
@@ -506,8 +498,8 @@ export class QueueWorker implements Worker {
     this.#leases.drop(running.message);
     this.#running.delete(running);
     this.#overdue.delete(running);
-    if (this.#stopping) {
-      this.#finishIfDone();
+    if (this.#shutdown.hasBegun) {
+      this.#shutdown.endIfIdle();
       return;
     }
     if (this.#groups !== undefined) {
@@ -539,7 +531,7 @@ export class QueueWorker implements Worker {
     this.#release(message, this.#failurePolicy.evaluate(message, error));
   }
 
-  /** Releases a message that no handler started, without counting the receive. */
+  /** Releases a message that no handler started, or whose handler was interrupted, without counting the receive. */
   #releaseUnprocessed(message: DeliveredMessage): void {
     this.#removeFromGroup(message);
     this.#leases.drop(message);
@@ -547,7 +539,7 @@ export class QueueWorker implements Worker {
   }
 
   #report(error: unknown, message: Message | undefined): void {
-    if (this.#stopped) return;
+    if (this.#shutdown.hasEnded) return;
     this.#context.run(this.#settings.onError, error, message);
   }
 
@@ -562,46 +554,40 @@ export class QueueWorker implements Worker {
   }
 
   #beginStop(): void {
-    if (this.#stopping) return;
-    this.#stopping = true;
+    if (this.#shutdown.hasBegun) return;
     this.#endSignal();
     this.#cancelSurplus?.();
     this.#poller.stop();
+    this.#shutdown.begin(this.#settings.stopTimeoutMs);
     this.#releaseWaiting();
     this.#settlements.flush();
-    const { timers, receiver } = this.#deps;
-    const { stopTimeoutMs } = this.#settings;
-    this.#awaitsLastPoll = true;
-    const onDrained = (): void => {
-      cancelDrainTimer();
-      this.#awaitsLastPoll = false;
-      this.#finishIfDone();
-    };
-    const cancelDrainTimer = timers.schedule(Math.min(LAST_POLL_MS, stopTimeoutMs), onDrained);
-    void receiver.drained().then(onDrained);
-    const abortMs = stopTimeoutMs - Math.min(ABORT_GRACE_MS, stopTimeoutMs / 10);
-    this.#cancelAbort = timers.schedule(abortMs, () => this.#abortRunning());
-    // Handlers and calls that outlast the timeout are abandoned, and their leases are no longer renewed.
-    this.#cancelEnd = timers.schedule(stopTimeoutMs, () => this.#end());
-    this.#finishIfDone();
   }
 
-  #abortRunning(): void {
-    const text = `the worker is stopping and stopTimeoutMs (${this.#settings.stopTimeoutMs} ms) has almost elapsed`;
-    for (const running of [...this.#running.all])
-      running.abort(new KQueueyError("CANCELLED", text));
+  #createShutdown(): Shutdown {
+    return new Shutdown({
+      timers: this.#deps.timers,
+      drained: () => this.#deps.receiver.drained(),
+      isIdle: () => this.#running.size === 0 && this.#settlements.pending === 0,
+      abortHandlers: (reason) => {
+        for (const running of [...this.#running.all]) running.abort(reason);
+      },
+      giveUpOnHandlers: () => this.#postponeLastAttempts(),
+      ended: () => this.#end(),
+    });
   }
 
-  #finishIfDone(): void {
-    if (!this.#stopping || this.#awaitsLastPoll) return;
-    if (this.#running.size === 0 && this.#settlements.pending === 0) this.#end();
+  /**
+   * The leases of handlers that outlast the shutdown are left to expire, unless that would dead-letter the message. It
+   * is then postponed for the rest of its lease, because its handler is still running.
+   */
+  #postponeLastAttempts(): void {
+    for (const { message, abortReason } of this.#running.all) {
+      if (abortReason?.code === "CANCELLED" && message.isLastAttempt === true && !message.settled)
+        this.#release(message, { postpone: true, ms: message.remainingMs() });
+    }
   }
 
   #end(): void {
-    if (this.#stopped) return;
-    this.#stopped = true;
-    this.#cancelAbort();
-    this.#cancelEnd();
     if (this.#settlements.pending > 0 || this.#running.size > 0) this.#deps.receipts.limitDrain();
     // The timers of handlers that are still running would keep the process alive.
     for (const running of this.#running.all) running.cancelTimeout?.();

@@ -160,9 +160,14 @@ export function encodeReceiveResponse(
   }
 }
 
-/** Appends `pacing` to a ReceiveResponse in either form, unless it is undefined. */
-export function encodePacing(writer: WireWriter, pacing: string | undefined): void {
+/** Appends `pacing` and `last_attempts` to a ReceiveResponse in either form, each unless it is undefined. */
+export function encodePacing(
+  writer: WireWriter,
+  pacing: string | undefined,
+  lastAttempts?: Uint32Array,
+): void {
   if (pacing !== undefined) writer.textField(3, pacing);
+  if (lastAttempts !== undefined) writer.uint32sField(4, lastAttempts);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -171,6 +176,8 @@ export interface HotReceiveResponse {
   readonly packed: HotPackedMessages | undefined;
   /** `limited` or `prioritized` if the worker should restrict its prefetching. */
   readonly pacing?: string | undefined;
+  /** The indexes of the messages that have their last attempt. */
+  readonly lastAttempts?: Uint32Array | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -179,13 +186,15 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   const messages: HotReceivedMessage[] = [];
   let packed: HotPackedMessages | undefined;
   let pacing: string | undefined;
+  let lastAttempts: Uint32Array | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
     else if (reader.field === 3) pacing = reader.text();
+    else if (reader.field === 4) lastAttempts = reader.uint32s(lastAttempts ?? new Uint32Array(0));
     else reader.skip();
   }
-  return { messages, packed, pacing };
+  return { messages, packed, pacing, lastAttempts };
 }
 
 function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {

@@ -49,6 +49,7 @@ import {
   purgeVersion,
   raiseLevelVersion,
   receiveVersion,
+  releaseJobsVersion,
   reserveVersion,
   settleShipmentVersion,
   startMoveVersion,
@@ -340,13 +341,14 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     ...RAISES_TO_JOBS,
   },
   releaseJobs: {
-    version: 6,
+    version: releaseJobsVersion,
     target: "queue",
     walk: (reader) => readReleaseJobs(reader).length,
     bodies: "none",
     replay: "settled",
     isSafeToRepeat: true,
     ...RAISES_TO_JOBS,
+    admittedEarly: [JOBS_IN_DATA_GROUPS, { version: 7, fromLevel: JOBS_LEVEL, groups: "data" }],
   },
   complete: {
     version: 6,

@@ -7,7 +7,7 @@ import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
 import { needsUniformLevel } from "./job-attributes.ts";
-import { readChangeMessage } from "./job-commands.ts";
+import { readChangeMessage, readReleaseJobs } from "./job-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
 
@@ -73,6 +73,12 @@ export function partitionVersion(command: Uint8Array, fields: number): number {
 /** A `changeMessage` needs version 7 if it has the id of its message. */
 export function changeMessageVersion(command: Uint8Array, fields: number): number {
   return readChangeMessage(new ByteReader(command, fields)).origin === undefined ? 6 : 7;
+}
+
+/** A `releaseJobs` needs version 7 if it postpones a message. */
+export function releaseJobsVersion(command: Uint8Array, fields: number): number {
+  const leases = readReleaseJobs(new ByteReader(command, fields));
+  return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
 }
 
 /** A `purgeQueue` needs version 2 if it has a minimum interval. */

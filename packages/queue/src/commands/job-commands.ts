@@ -4,7 +4,7 @@
  *     sendJobs, sendFifoJobs  u16 count · for each message: options · body record
  *     extendJobs              u16 count · for each lease: u48 sequence · u48 token · u32 duration · text progress
  *     releaseJobs             u16 count · for each lease: u48 sequence · u48 token · u32 delay
- *                             u8 uses the retry policy · u32 hold of the group · text failure reason
+ *                             u8 mode · u32 hold of the group · text failure reason
  *     complete                u48 sequence · u48 token · blob result · u8 count
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
@@ -68,11 +68,16 @@ export interface JobRelease {
   readonly ms: number;
   /** Replaces the delay with that of the queue's retry policy, if it has one. */
   readonly usesRetryPolicy: boolean;
+  /** The delivery is not counted, and the failure reason and the retry policy do not apply. It needs feature level 6. */
+  readonly isPostponed?: boolean | undefined;
   /** Suspends the leases of the message's group for 0 to 86,400,000 ms. */
   readonly holdGroupMs: number;
   /** At most 256 bytes of UTF-8. */
   readonly failure: string;
 }
+
+/** The modes of a `JobRelease`. The order must not change, because the index is persisted. */
+const RELEASE_MODES = ["delay", "policy", "postpone"] as const;
 
 /** The queue to which a follow-up message is sent. For a partitioned queue, `target` is not the id of a partition. */
 export interface FollowUpTarget {
@@ -182,7 +187,8 @@ export function encodeReleaseJobs(
     writer.u48(lease.sequence);
     writer.u48(lease.token);
     writer.u32(lease.ms);
-    writer.u8(Number(lease.usesRetryPolicy));
+    const counted = lease.usesRetryPolicy ? "policy" : "delay";
+    writer.u8(RELEASE_MODES.indexOf(lease.isPostponed === true ? "postpone" : counted));
     writer.u32(lease.holdGroupMs);
     writer.text(lease.failure);
   }
@@ -193,11 +199,20 @@ export function encodeReleaseJobs(
 export function readReleaseJobs(reader: ByteReader): JobRelease[] {
   return readEach(reader, () => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
-    const usesRetryPolicy = decodeFlag(reader);
+    const mode = decodeChoice(reader, RELEASE_MODES);
+    const [usesRetryPolicy, isPostponed] = [mode === "policy", mode === "postpone"];
     const holdGroupMs = reader.u32();
-    if (ms > RETRY_DELAY_MS_MAX && ms !== DEAD_LETTER_NOW) reader.fail();
+    if (ms > RETRY_DELAY_MS_MAX && (isPostponed || ms !== DEAD_LETTER_NOW)) reader.fail();
     if (holdGroupMs > GROUP_HOLD_MS_MAX) reader.fail();
-    return { sequence, token, ms, usesRetryPolicy, holdGroupMs, failure: decodeShortText(reader) };
+    return {
+      sequence,
+      token,
+      ms,
+      usesRetryPolicy,
+      isPostponed,
+      holdGroupMs,
+      failure: decodeShortText(reader),
+    };
   });
 }
 

@@ -128,6 +128,8 @@ export interface GrantedOutcome {
   readonly pacing?: "limited" | "prioritized" | undefined;
   /** 1 for each message whose sender wants its result, and otherwise 0. Absent if no sender does. */
   readonly keepsResult?: Uint8Array | undefined;
+  /** 1 for each message that is dead-lettered if this attempt fails. Absent if none is, and below feature level 6. */
+  readonly isLastAttempt?: Uint8Array | undefined;
 }
 
 /** The outcome of tombstone, extend, release, undelivered and fail: one `SETTLED` value per receipt, in order. */

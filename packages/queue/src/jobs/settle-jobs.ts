@@ -1,18 +1,28 @@
 /** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options. */
+
 import { DEAD_LETTER_NOW } from "../commands/command.ts";
 import { type JobRelease, readExtendJobs, readReleaseJobs } from "../commands/job-commands.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import { type Core, STEP } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, queueOf } from "../operations/call.ts";
 import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../operations/dead-letter.ts";
-import { checkLease, completeSettle, hasLeaseEnded, settle } from "../operations/settle.ts";
+import {
+  checkLease,
+  completeSettle,
+  hasLeaseEnded,
+  settle,
+  uncountReceive,
+} from "../operations/settle.ts";
 import { STATE } from "../pages/page.ts";
 import { detach } from "../pages/state-transitions.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { holdGroup } from "./delivery-limits.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
-import { locate, recordFailedAttempt } from "./job-index.ts";
+import { type Located, locate, recordFailedAttempt } from "./job-index.ts";
+import { restartRetention } from "./retention.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 
 /** Applies `extendJobs`. */
@@ -63,13 +73,13 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
   const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
   core.touch(page);
+  if (lease.isPostponed === true) return postpone(core, found, lease);
   page.setFailure(slot, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");
     recordFailedAttempt(core, found, failure);
   }
-  const group = page.group(slot);
-  if (holdGroupMs > 0 && group > 0) holdGroup(core, queue, group, core.now + holdGroupMs);
+  holdGroupOf(core, found, holdGroupMs);
   detach(core, page, slot);
   if (ms === DEAD_LETTER_NOW && hasDeadLetterQueue(core, queue)) {
     moveToDeadLetterQueue(core, page, slot);
@@ -78,4 +88,22 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   const byPolicy = usesRetryPolicy ? policyDelayMs(page, slot) : undefined;
   retryAfter(core, page, slot, byPolicy ?? (ms === DEAD_LETTER_NOW ? 0 : ms));
   return SETTLED.ok;
+}
+
+/** Ends a lease without counting its delivery. The message keeps the failure reason of its last counted attempt. */
+function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease): number {
+  const { page, slot } = message;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  raiseLevel(core, UNIFORM_LEVEL);
+  holdGroupOf(core, message, holdGroupMs);
+  detach(core, page, slot);
+  uncountReceive(page, slot);
+  restartRetention(core, message, core.now + ms);
+  retryAfter(core, page, slot, ms);
+  return SETTLED.ok;
+}
+
+function holdGroupOf(core: Core, { page, slot }: Located, ms: number): void {
+  const group = page.group(slot);
+  if (ms > 0 && group > 0) holdGroup(core, page.queue, group, core.now + ms);
 }

@@ -7,13 +7,13 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
-import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
+import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { FLAG_ORIGIN } from "../pages/page.ts";
 import { leaseRun } from "../pages/runs.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf, reject } from "./call.ts";
-import { requeue } from "./dead-letter.ts";
+import { isExhausted, requeue } from "./dead-letter.ts";
 import { type Allowance, type Grant, takeReady, writeRuns } from "./granting.ts";
 import { chooseFairly } from "./receive-fair.ts";
 import { chooseFromGroups, recordAttempt, repeatAttempt } from "./receive-fifo.ts";
@@ -184,7 +184,24 @@ export function grantedOutcome(
     sourceQueues: origins.sourceQueues,
     failures: queue.failures.size > 0 ? failuresOf(call) : undefined,
   };
-  return queue.jobs === undefined ? outcome : withJobFields(core, outcome, call, queue);
+  const marked = withLastAttempts(core, outcome, call, queue);
+  return queue.jobs === undefined ? marked : withJobFields(core, marked, call, queue);
+}
+
+/** Marks the messages that have no further attempt after this one. */
+function withLastAttempts(
+  core: Core,
+  outcome: GrantedOutcome,
+  call: Call,
+  queue: QueueState,
+): GrantedOutcome {
+  const policy = queue.attributes.deadLetter;
+  if (policy === undefined || core.level < UNIFORM_LEVEL) return outcome;
+  if (outcome.receiveCounts.every((count) => count < policy.maximumReceives)) return outcome;
+  const isLastAttempt = Uint8Array.from(call.pages, (page, i) =>
+    Number(isExhausted(core, page, call.slots[i] ?? 0)),
+  );
+  return isLastAttempt.includes(1) ? { isLastAttempt, ...outcome } : outcome;
 }
 
 /** Adds what the worker needs to know about the job features of the queue and of the messages. */

@@ -185,14 +185,19 @@ function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
 
 /** Undoes a lease: restores the receive count and invalidates the fencing token. */
 export function undoLease(core: Core, page: QueuePage, slot: number): number {
-  const count = page.receiveCount(slot) - 1;
-  assert(count >= 0, "a leased message must have a receive count of at least 1");
   core.touch(page);
   const delayed = page.state(slot) === STATE.delayed;
   if (!delayed) detach(core, page, slot);
+  uncountReceive(page, slot);
+  if (!delayed) requeue(core, page, slot);
+  return SETTLED.ok;
+}
+
+/** Takes the last delivery out of the receive count of a detached or delayed message, and invalidates its token. */
+export function uncountReceive(page: QueuePage, slot: number): void {
+  const count = page.receiveCount(slot) - 1;
+  assert(count >= 0, "a leased message must have a receive count of at least 1");
   const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
   page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count });
   if (count === 0) page.clearFlag(slot, FLAG_LEASE);
-  if (!delayed) requeue(core, page, slot);
-  return SETTLED.ok;
 }

@@ -105,7 +105,11 @@ export class JobModel {
     const heldUntil = this.now + (command.holdGroupMs ?? 0);
     if (group !== undefined)
       this.#holds.set(group, Math.max(this.#holds.get(group) ?? 0, heldUntil));
-    if (ms === DEAD_LETTER_NOW) this.#end(message, "dead");
+    if (command.isPostponed) {
+      message.receives -= 1;
+      message.token = 0;
+      this.#retry(message, ms);
+    } else if (ms === DEAD_LETTER_NOW) this.#end(message, "dead");
     else this.#retry(message, (command.usesRetryPolicy ? this.#backoff(message) : undefined) ?? ms);
     return "ok";
   }

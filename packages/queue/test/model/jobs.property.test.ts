@@ -89,7 +89,7 @@ class Draws {
   }
 
   /** Draws a command for a standard queue whose next sequence number is `end`. */
-  command(queue: number, end: number): JobCommand {
+  command(queue: number, end: number, level: number): JobCommand {
     const jobs = () => Array.from({ length: 1 + this.below(3) }, () => this.job());
     const op = this.one("sendJobs", "sendJobs", "complete", "releaseJobs", "changeMessage");
     if (op === "sendJobs") return { op, queue, messages: jobs() };
@@ -104,6 +104,8 @@ class Draws {
     }
     const lease = this.lease(queue, this.one(0, 0, 60, DEAD_LETTER_NOW));
     const holdGroupMs = this.one(0, 0, 120);
+    if (level >= 6 && lease[2] !== DEAD_LETTER_NOW && this.below(3) === 0)
+      return { op, queue, lease, holdGroupMs, isPostponed: true };
     return { op, queue, lease, holdGroupMs, usesRetryPolicy: this.one(false, true), failure: "no" };
   }
 }
@@ -154,7 +156,7 @@ function compareWithModel(seed: number, deviation: Deviation = {}): void {
       // A receive that was not filled must leave nothing for the long polls, or they would spin.
       if (leases.length < limit) expect(driver.machine.receivable(queueId(1))).toBe(0);
     } else {
-      const command = draw.command(1, end);
+      const command = draw.command(1, end, level);
       expect(summary(driver.job(deviate(command, deviation)))).toEqual(model.apply(command));
     }
     const probed = Math.max(1, end - draw.below(10));
@@ -219,7 +221,11 @@ function otherCommand(draw: Draws, queue: number, driver: JobDriver): TestComman
 
 function anyCommand(draw: Draws, queue: number, driver: JobDriver): TestCommand | JobCommand {
   if (draw.below(3) === 0) return otherCommand(draw, queue, driver);
-  const command = draw.command(queue, driver.machine.nextSequence(queueId(queue)) ?? 1);
+  const command = draw.command(
+    queue,
+    driver.machine.nextSequence(queueId(queue)) ?? 1,
+    driver.machine.level,
+  );
   if (queue !== FIFO || command.op !== "sendJobs") return command;
   const messages = command.messages.map((job) => {
     return { ...job, group: job.group ?? "d", deduplicationId: String(draw.below(200)) };

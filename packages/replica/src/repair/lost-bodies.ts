@@ -235,5 +235,6 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     sourceQueues: grant.sourceQueues?.filter(stays),
     failures: grant.failures?.filter(stays),
     keepsResult: grant.keepsResult?.filter(stays),
+    isLastAttempt: grant.isLastAttempt?.filter(stays),
   };
 }

@@ -1,11 +1,11 @@
 /**
  * The wire format of a grant (the messages that one receive leased) and of their bodies:
  *
- *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results)
+ *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts)
  *     u48 first token · u16 messages of the whole grant · u16 count · u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
- *                  [u8 keeps its result]
+ *                  [u8 keeps its result] · [u8 has its last attempt]
  *     then the body records in order, each starting with its length
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -22,17 +22,20 @@ const FAILURES = 4;
 const LIMITED = 8;
 const PRIORITIZED = 16;
 const RESULTS = 32;
+/** Set only from feature level 6 on. */
+const LAST_ATTEMPTS = 64;
 const MESSAGES_MAX = 1_000;
 
 /** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
-  const { failures, keepsResult, pacing } = grant;
+  const { failures, keepsResult, isLastAttempt, pacing } = grant;
   const flags =
     (grant.replayed ? REPLAYED : 0) |
     (failures === undefined ? 0 : FAILURES) |
     (pacing === "limited" ? LIMITED : 0) |
     (pacing === "prioritized" ? PRIORITIZED : 0) |
-    (keepsResult === undefined ? 0 : RESULTS);
+    (keepsResult === undefined ? 0 : RESULTS) |
+    (isLastAttempt === undefined ? 0 : LAST_ATTEMPTS);
   const origins = grant.originQueues !== undefined;
   writer.u48(grant.queueId);
   writer.u8(flags | (origins ? ORIGINS : 0));
@@ -54,6 +57,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     }
     if (failures !== undefined) writer.text(failures[i] ?? "");
     if (keepsResult !== undefined) writer.u8(keepsResult[i] ?? 0);
+    if (isLastAttempt !== undefined) writer.u8(isLastAttempt[i] ?? 0);
   }
   // Grow the buffer once, because the records may total several megabytes.
   writer.reserve(records.reduce((bytes, { length }) => bytes + length, 0));
@@ -98,12 +102,14 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     ...((flags & PRIORITIZED) !== 0 && { pacing: "prioritized" }),
     ...((flags & LIMITED) !== 0 && { pacing: "limited" }),
     ...((flags & RESULTS) !== 0 && { keepsResult: new Uint8Array(count) }),
+    ...((flags & LAST_ATTEMPTS) !== 0 && { isLastAttempt: new Uint8Array(count) }),
   };
   const failures: string[] | undefined = (flags & FAILURES) === 0 ? undefined : [];
   for (let i = 0; i < count; i++) {
     readMessage(reader, grant, i);
     failures?.push(reader.text());
     if (grant.keepsResult !== undefined) grant.keepsResult[i] = reader.u8();
+    if (grant.isLastAttempt !== undefined) grant.isLastAttempt[i] = reader.u8();
   }
   const records = readRecords(reader, count);
   if (records === undefined) return undefined;

@@ -260,6 +260,8 @@ export interface LeaseRelease {
   readonly useRetryPolicy?: boolean | undefined;
   /** Suspends deliveries of the message's group for this long. */
   readonly holdGroupMs?: number | undefined;
+  /** The delivery does not count as an attempt. */
+  readonly isPostponed?: boolean | undefined;
 }
 
 /** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */
@@ -268,6 +270,8 @@ export interface Delivery {
   readonly count: number;
   /** Set if the queue's limits or priorities restrict how much a worker should prefetch. */
   readonly pacing?: Pacing | undefined;
+  /** The indexes of the messages that are dead-lettered if this attempt fails. */
+  readonly lastAttempts?: Uint32Array | undefined;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
   /**

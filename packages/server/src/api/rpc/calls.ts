@@ -255,6 +255,7 @@ export async function release(
     delayMs: entry.delayMs,
     ...(entry.failure !== "" && { failure: entry.failure }),
     ...(entry.final && { isFinal: true }),
+    ...(entry.postpone && { isPostponed: true }),
     ...(entry.useRetryPolicy && { useRetryPolicy: true }),
     ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
   }));

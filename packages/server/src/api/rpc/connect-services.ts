@@ -143,7 +143,11 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
       context.values.get(DELIVERY_TRACKER)(delivery);
       const { bodiesAsData } = request;
       const messages = delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData));
-      return { messages, pacing: delivery.pacing };
+      return {
+        messages,
+        pacing: delivery.pacing,
+        lastAttempts: [...(delivery.lastAttempts ?? [])],
+      };
     }),
   );
   router.rpc(RPC.tombstone, (request, context) =>

@@ -66,6 +66,13 @@ class GrantDelivery implements Delivery {
     return this.#granted.grant.pacing;
   }
 
+  get lastAttempts(): Uint32Array | undefined {
+    const { isLastAttempt } = this.#granted.grant;
+    return (
+      isLastAttempt && Uint32Array.from(isLastAttempt.keys()).filter((i) => isLastAttempt[i] === 1)
+    );
+  }
+
   get messages(): readonly ReceivedMessage[] {
     this.#messages ??= this.#read(readMessages);
     return this.#messages;

@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter, must } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
   encodeExtend,
@@ -30,6 +30,7 @@ import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
+import { requireLevel } from "../settings/feature-level.ts";
 import {
   type Encode,
   jobExtension,
@@ -110,11 +111,30 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
+    if (entries.some(({ isPostponed }) => isPostponed))
+      return this.#settleAtUniformLevel(
+        context,
+        queue,
+        "postponing a message",
+        jobRelease(entries, UNIFORM_LEVEL),
+      );
     if (entries.some(needsJobsLevel)) return this.#releaseIfSupported(context, queue, entries);
     // Below the level of job control no queue has a retry policy, so the request for it needs no new command.
     const usesPolicy =
       entries.some(({ useRetryPolicy }) => useRetryPolicy) && hasJobsLevel(this.#calls.engine);
     return this.#settle(context, queue, usesPolicy ? jobRelease(entries) : plainRelease(entries));
+  }
+
+  /** Rejects with UNSUPPORTED below feature level 6. `action` is the subject of the error message. */
+  async #settleAtUniformLevel(
+    context: CallContext,
+    queue: string,
+    action: string,
+    batch: ReceiptAction,
+  ): Promise<readonly ReceiptResult[]> {
+    const because = "earlier releases do not support it";
+    await requireLevel(this.#calls.engine, UNIFORM_LEVEL, { action, because, code: "UNSUPPORTED" });
+    return this.#settle(context, queue, batch);
   }
 
   /** Releases a batch of which some entries need job control. Below its feature level, only those entries fail. */

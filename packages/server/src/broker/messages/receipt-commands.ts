@@ -116,11 +116,13 @@ export function jobRelease(entries: readonly LeaseRelease[], level?: number): Re
           failure = "",
           isFinal,
           useRetryPolicy,
+          isPostponed,
           holdGroupMs = 0,
         } = entryAt(positions[i]);
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           usesRetryPolicy: useRetryPolicy === true,
+          isPostponed,
           holdGroupMs,
           failure: truncateText(failure),
           ...lease,
@@ -132,10 +134,18 @@ export function jobRelease(entries: readonly LeaseRelease[], level?: number): Re
 }
 
 function validateJobRelease(
-  { delayMs, holdGroupMs = 0 }: LeaseRelease,
+  { delayMs, holdGroupMs = 0, isPostponed, failure, isFinal, useRetryPolicy }: LeaseRelease,
   { partitions }: QueueLocation,
   level: number | undefined,
 ): KQueueyError | undefined {
+  if (
+    isPostponed === true &&
+    (failure !== undefined || isFinal === true || useRetryPolicy === true)
+  ) {
+    const text =
+      "a postponed message has not failed: omit postpone, or omit the failure reason, final and use_retry_policy";
+    return new KQueueyError("INVALID_ARGUMENT", text);
+  }
   const kind = { isFifo: false, isPartitioned: partitions !== undefined };
   const problem =
     describeOutOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??

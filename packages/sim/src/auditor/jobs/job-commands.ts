@@ -50,6 +50,7 @@ export interface JobLease {
   /** The progress report or the failure reason. */
   readonly text: string;
   readonly usesRetryPolicy: boolean;
+  readonly isPostponed: boolean;
   readonly holdGroupMs: number;
 }
 
@@ -219,10 +220,11 @@ export function readOptions(reader: ByteReader): SendOptions {
 function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {
   return Array.from({ length: reader.u16() }, () => {
     const [sequence, token, word] = [reader.u48(), reader.u48(), reader.u32()];
-    const usesRetryPolicy = isRelease && reader.u8() === 1;
+    const mode = isRelease ? reader.u8() : 0;
+    const [usesRetryPolicy, isPostponed] = [mode === 1, mode === 2];
     const holdGroupMs = isRelease ? reader.u32() : 0;
     const ms = word === DEAD_LETTER_DELAY ? undefined : word;
-    return { sequence, token, ms, usesRetryPolicy, holdGroupMs, text: reader.text() };
+    return { sequence, token, ms, usesRetryPolicy, isPostponed, holdGroupMs, text: reader.text() };
   });
 }
 

@@ -92,9 +92,15 @@ export class JobOperations {
     if (typeof message === "string") return message;
     if (isExpired(message, at)) return "not-in-flight";
     const { ms, text: failure, usesRetryPolicy, holdGroupMs } = lease;
-    message.failure = failure;
-    if (failure !== "" || usesRetryPolicy || ms === undefined)
-      recordFailedAttempt(message, failure);
+    if (lease.isPostponed) {
+      message.count -= 1;
+      message.token = 0;
+      restartRetention(message, at.now + (ms ?? 0));
+    } else {
+      message.failure = failure;
+      if (failure !== "" || usesRetryPolicy || ms === undefined)
+        recordFailedAttempt(message, failure);
+    }
     if (holdGroupMs > 0 && message.group !== "") {
       holdGroup(queue, message.group, holdGroupMs, at);
       queue.jobs.ownHolds.push({ group: message.group, ms: holdGroupMs, index: at.index });

@@ -44,6 +44,7 @@ export interface NewJob extends JobOptions {
 export interface Release {
   readonly ms: number | undefined;
   readonly usesRetryPolicy: boolean;
+  readonly isPostponed: boolean;
   readonly holdGroupMs: number;
   readonly failure: string;
 }

@@ -12,6 +12,7 @@ import { completeRequest, progressRequest, releaseJobRequest } from "./job-reque
 const WORK_MS = [0, 10, 40, 150];
 const EXTENSIONS_MS = [0, 100, 600];
 const HOLDS_MS = [50, 400, 1_200];
+const POSTPONE_EVERY = 5;
 const FAILURES = ["", "a time-out", "no such order"];
 /** A late worker finishes after this long, which exceeds every visibility timeout of the workload. */
 const LATE_MS = 700;
@@ -87,7 +88,8 @@ export class JobWorker {
       holdGroupMs: holds ? random.pick(HOLDS_MS) : 0,
       failure: random.pick(FAILURES),
     };
-    return releaseJobRequest(receipt, release, ids.next());
+    const isPostponed = release.ms !== undefined && receipt.token % POSTPONE_EVERY === 0;
+    return releaseJobRequest(receipt, { isPostponed, ...release }, ids.next());
   }
 
   #happens(rate: number): boolean {

@@ -86,7 +86,12 @@ export const MESSAGE_GENERATORS = {
     generate: (choices) =>
       choices.receivedBatch().map(({ queue, labels }) =>
         release(queue, labels, {
-          ...(choices.random.chance(1, 2) && { error: "failed" }),
+          ...choices.random.pick([
+            {},
+            { postpone: true },
+            { error: "failed" },
+            { error: "failed" },
+          ]),
           ...(choices.uses("delays") && { delayMs: choices.duration("delay") }),
           ...(choices.uses("delays") && { useRetryPolicy: true }),
           ...(choices.uses("holds") && { holdGroupMs: choices.duration("hold") }),
@@ -173,6 +178,7 @@ export function observeDelivery(caller: Caller, message: Message) {
     attributes,
     groupId: message.groupId,
     receiveCount: message.receiveCount,
+    isLastAttempt: message.isLastAttempt,
     lastError: message.lastError,
     deadLetterSource: message.deadLetterSource,
     deduplicationId: message.deduplicationId,

@@ -1,0 +1,67 @@
+/** Tests the deliveries that do not count as attempts, and the notice of the last attempt. */
+import { describe, expect, test } from "vitest";
+import { QUEUE_KINDS, sleep, startKindOfQueue } from "../../test/queue-kinds.ts";
+import { Postpone } from "../index.ts";
+
+describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
+  test("a postponed message returns after its delay, and only failures use its attempts", async () => {
+    const { kq, queue, send, deadLetters } = await startKindOfQueue(kind, 2);
+    await send("a");
+    const runs: string[] = [];
+    const errors: unknown[] = [];
+    const worker = queue.work(
+      ({ receiveCount, isLastAttempt, lastError }) => {
+        runs.push(`${receiveCount} ${isLastAttempt} ${lastError}`);
+        throw runs.length % 2 === 1 ? new Postpone({ delayMs: 1_000 }) : new Error("no");
+      },
+      { retryDelayMs: () => 0, errorText: () => "no", onError: (error) => errors.push(error) },
+    );
+    await kq.advance(900);
+    expect(runs).toHaveLength(1);
+    await kq.advance(2_000);
+    expect(runs).toEqual(["1 false undefined", "1 false undefined", "2 true no", "2 true no"]);
+    expect([errors.length, worker.stats().failed, await deadLetters()]).toEqual([2, 2, 1]);
+  });
+
+  test("a postponement with a hold suspends the group, also on the only attempt", async () => {
+    const { kq, queue, send } = await startKindOfQueue(kind, 1);
+    const runs: string[] = [];
+    queue.work(({ text }) => {
+      if (runs.push(text) === 1) throw new Postpone({ holdGroupMs: 2_000 });
+    });
+    await send("a");
+    await kq.advance(300);
+    await send("b");
+    await kq.advance(1_000);
+    expect(runs).toEqual(["a"]);
+    await kq.advance(1_500);
+    expect(runs.toSorted()).toEqual(["a", "a", "b"]);
+  });
+});
+
+test.each([
+  ["throws its own error after the abort", 920],
+  ["ignores its signal", 60_000],
+])("a shutdown does not dead-letter the message of a handler that %s", async (_what, ms) => {
+  const { kq, queue, send, deadLetters } = await startKindOfQueue("standard", 1);
+  await send("a");
+  const worker = queue.work(
+    async () => {
+      void worker.stop();
+      await sleep(kq, ms);
+      throw new Error("the query was interrupted");
+    },
+    { stopTimeoutMs: 1_000, visibilityTimeoutMs: 2_000 },
+  );
+  await kq.advance(4_000);
+  expect(await deadLetters()).toBe(0);
+  expect(await queue.receive()).toMatchObject([{ receiveCount: 1, isLastAttempt: true }]);
+});
+
+test("a postponement needs a time, and cannot also be a failure", async () => {
+  expect(() => new Postpone({})).toThrow(/delayMs/);
+  const { queue, send } = await startKindOfQueue("standard", 1);
+  await send("a");
+  const outcomes = await queue.release(await queue.receive(), { postpone: true, error: "no" });
+  expect(outcomes).toMatchObject([{ error: { code: "INVALID_ARGUMENT" } }]);
+});
