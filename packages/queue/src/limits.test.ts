@@ -67,6 +67,7 @@ it("the limits equal those of every released version", () => {
     ATTEMPTS_MAX: 10,
     ATTEMPT_HISTORIES_MAX: 100_000,
     LIMIT_COUNT_MAX: 1_000_000,
+    DUE_MS_MAX: 366 * DAY,
     RATE_PERIOD_MS_MAX: DAY,
     GROUP_OVERRIDES_MAX: 1_000,
     GROUP_HOLD_MS_MAX: DAY,

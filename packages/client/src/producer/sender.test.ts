@@ -1,9 +1,11 @@
 /** Tests `send` and `sendBatch`: batching, backpressure, timeouts, failures and FIFO order. */
-import { KQueueyError } from "@kqueuey/contract";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { KQueueyError, SendResponseSchema } from "@kqueuey/contract";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClientOptions } from "../api/client-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import { createClient } from "../client.ts";
+import { RpcClient } from "../rpc/rpc-client.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "../testing/index.ts";
 
 /** Starts a cluster. Requests are recorded, and `rules.verdict` decides what happens to each. */
@@ -35,13 +37,18 @@ describe("send", () => {
     expect(batch).toMatchObject({ sent: 2, duplicates: 1 });
   });
 
-  test("a delay that uses up the retention period causes one warning per queue", async () => {
-    const { client, queue } = await start();
+  test("the warning in a node's response is emitted once per queue", async () => {
+    const { queue } = await start();
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     onTestFinished(() => warn.mockRestore());
-    await client.setQueueAttributes("q", { retentionMs: 600_000 });
+    const warning = "a message expires 10 s after it is due";
+    const response = toBinary(SendResponseSchema, create(SendResponseSchema, { warning }));
+    const node = vi
+      .spyOn(RpcClient.prototype, "call")
+      .mockImplementation(async (call) => call.read(response, 0));
+    onTestFinished(() => node.mockRestore());
     await queue.sendBatch([{ body: "a", delayMs: 590_000 }]);
-    await queue.send({ body: "b", delayMs: 590_000 });
+    await queue.sendBatch([{ body: "b", delayMs: 590_000 }]);
     expect(warn.mock.calls).toEqual([
       [expect.stringMatching(/^queue q: .* expires 10 s after/), "KQueueySendWarning"],
     ]);

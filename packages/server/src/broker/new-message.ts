@@ -16,6 +16,11 @@ export interface NewMessage {
   readonly bodyMd5?: Uint8Array;
   /** Defaults to the queue's delay. */
   readonly delayMs?: number;
+  /**
+   * Whether the retention period starts when `delayMs` ends. The SQS API sets it to false. If it is absent, the broker
+   * sets it to true where the feature level allows that.
+   */
+  readonly retainsFromDue?: boolean;
   readonly attributes: readonly MessageAttribute[];
   readonly traceHeader?: string;
   /** 1 to 128 characters. Required for FIFO queues. */

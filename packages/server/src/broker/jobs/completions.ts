@@ -3,6 +3,7 @@
  * goes to the queue or partition that issued the receipt, and that Raft group may know nothing about the targets. The
  * broker therefore validates every follow-up message first.
  */
+
 import { ByteWriter } from "@kqueuey/base";
 import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type {
@@ -18,6 +19,7 @@ import type { CallContext, NewMessage } from "../broker.ts";
 import { queueNotFound, rejectionError } from "../engine-call.ts";
 import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
 import type { QueueCall } from "../message-finder.ts";
+import { hasRetentionFromDue, withRetentionFromDue } from "../messages/due-retention.ts";
 import { NO_LEASE } from "../messages/duplicates.ts";
 import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "../messages/receipt-holders.ts";
@@ -103,10 +105,10 @@ export class Completions {
   }
 
   /** Validates the follow-up messages and converts them for the command. */
-  async #prepare(
-    call: QueueCall,
-    messages: readonly FollowUpMessage[],
-  ): Promise<readonly FollowUp[]> {
+  async #prepare(call: QueueCall, given: readonly FollowUpMessage[]): Promise<readonly FollowUp[]> {
+    const messages = hasRetentionFromDue(this.#calls.engine)
+      ? given.map(({ queue, message }) => ({ queue, message: withRetentionFromDue(message) }))
+      : given;
     const targets = new Map<string, Promise<Target>>();
     const sentAtMs = this.#deps.wallMs();
     return Promise.all(

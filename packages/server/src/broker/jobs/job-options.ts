@@ -6,7 +6,12 @@ import {
   type QueueKind,
   whyUnsupported,
 } from "@kqueuey/contract";
-import { type Partition, PRIORITIES, type JobOptions as StoredOptions } from "@kqueuey/queue";
+import {
+  type JobMessage,
+  type Partition,
+  PRIORITIES,
+  type JobOptions as StoredOptions,
+} from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import type { JobOptions, Priority } from "../job-types.ts";
 import { PRINTABLE_ID } from "./job-attributes.ts";
@@ -36,7 +41,9 @@ export function kindOf({
 }
 
 /** Returns a message's valid job options in the state machine's form, in which a default is undefined. */
-export function storedOptionsOf(message: NewMessage | undefined): StoredOptions {
+export function storedOptionsOf(
+  message: NewMessage | undefined,
+): StoredOptions & Pick<JobMessage, "retainsFromDue"> {
   const job = message?.job ?? {};
   const priority = priorityOf(job);
   return {
@@ -45,6 +52,7 @@ export function storedOptionsOf(message: NewMessage | undefined): StoredOptions 
     slot: job.slot === "" ? undefined : job.slot,
     maxDelayMs: job.maxDelayMs,
     keepResultMs: job.keepResultMs === 0 ? undefined : job.keepResultMs,
+    retainsFromDue: message?.retainsFromDue === true || undefined,
   };
 }
 

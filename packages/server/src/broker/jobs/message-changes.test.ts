@@ -187,7 +187,7 @@ describe("changing one message", () => {
     await expect(bench.cancel("q", "nonsense")).rejects.toThrow("is not a message id");
     await expect(bench.cancel("missing", id)).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
     await expect(bench.reschedule("q", id, -1)).rejects.toThrow("delay_ms is -1");
-    await expect(bench.reschedule("q", id, 60_000)).rejects.toThrow("retention");
+    await expect(bench.reschedule("q", id, 367 * 86_400_000)).rejects.toThrow("delay_ms is");
     await expect(bySlot("q", "a b")).rejects.toThrow("printable ASCII");
     expect(await bySlot("wide", "a")).toBe("gone");
     expect(await bench.texts("q")).toEqual(["a"]);

@@ -6,6 +6,7 @@
  * gets it, and from the number of commands that the call has sent there before. A repeated call looks for these ids
  * before it acts, because the message that an earlier attempt changed is gone or somewhere else.
  */
+
 import { ByteWriter } from "@kqueuey/base";
 import {
   describeOutOfRange,
@@ -31,6 +32,8 @@ import {
   parseMessageId,
   type QueueCall,
 } from "../message-finder.ts";
+import { hasRetentionFromDue, requireRetentionFromDue } from "../messages/due-retention.ts";
+import { UPGRADE_ADVICE } from "../messages/message-limits.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { isFirstTryAt } from "../request-ids.ts";
@@ -43,6 +46,7 @@ interface MessageChange {
   readonly action: "cancel" | "reschedule" | "retry";
   readonly target: MessageTarget;
   readonly delayMs?: number;
+  readonly retainsFromDue?: true | undefined;
   readonly checkAccess?: QueueAccessCheck | undefined;
 }
 
@@ -76,12 +80,16 @@ export class MessageChanges {
     return this.#change(context, queue, { action: "cancel", target, checkAccess });
   }
 
-  rescheduleMessage(
+  async rescheduleMessage(
     context: CallContext,
     queue: string,
     { target, delayMs }: Parameters<JobApi["rescheduleMessage"]>[2],
   ): Promise<ChangeOutcome> {
-    return this.#change(context, queue, { action: "reschedule", target, delayMs });
+    const { engine } = this.#calls;
+    const isLong = delayMs > RELAXED_LIMITS.retentionMs.max;
+    if (isLong) await requireRetentionFromDue(engine);
+    const retainsFromDue = isLong || hasRetentionFromDue(engine) || undefined;
+    return this.#change(context, queue, { action: "reschedule", target, delayMs, retainsFromDue });
   }
 
   retryMessage(
@@ -219,6 +227,7 @@ export class MessageChanges {
       message,
       origin,
       delayMs,
+      retainsFromDue: change.retainsFromDue,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
     const reply = await this.#calls.callMessages(context, group, {
@@ -263,7 +272,7 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
   if (outcome !== undefined) return outcome;
   if (result === "source-gone") throw sourceGoneError();
   if (result !== "too-late") throw unexpectedResult(result);
-  const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: use a shorter delay, or set a longer retention`;
+  const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: use a shorter delay, set a longer retention, or ${UPGRADE_ADVICE}`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

@@ -151,7 +151,7 @@ describe("completing a message", () => {
     const cases: readonly [readonly FollowUpMessage[], string][] = [
       [[followUp("missing", "a")], "queue missing does not exist"],
       [[followUp("small", "x".repeat(1_025))], "the queue's maximum is 1024"],
-      [[followUp("small", "a", { delayMs: 1_000_000 })], "retains messages"],
+      [[followUp("small", "a", { delayMs: 1_000_000, retainsFromDue: false })], "retains messages"],
       [[followUp("q.fifo", "a")], "MessageGroupId"],
       [[followUp("q.fifo", "a", { groupId: "a", job: { slot: "s" } })], "do not support slots"],
       [[followUp("q", "a", KEEP)], "cannot keep a result"],

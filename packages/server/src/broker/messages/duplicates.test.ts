@@ -97,6 +97,7 @@ test("a delay that uses up most of the retention period is accepted with a warni
     body: encodeUtf8("a"),
     attributes: [],
     delayMs,
+    retainsFromDue: false,
   }));
   const results = await follower.broker.send(call, "q", messages);
   expect(results.map((result) => result.ok && result.warning)).toEqual([

@@ -1,11 +1,14 @@
 /** Validates a message's size and delay against the attributes of its queue. */
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import { formatDuration } from "../explanation.ts";
 
 /** The maximum delay in Amazon SQS. */
 const SQS_DELAY_MAX_MS = 900_000;
+
+/** Names the upgrade after which a delay no longer has to end within the retention period. */
+export const UPGRADE_ADVICE: string = `run kqueuey cluster upgrade to reach feature level ${UNIFORM_LEVEL}`;
 
 /** Returns the size of a message as the limits count it. */
 export function sizeWithAttributes(message: NewMessage): number {
@@ -31,10 +34,11 @@ export function validateMessageSize(
 }
 
 /**
- * Returns whether the delay exceeds the SQS maximum, in which case it must be validated against the retention period.
+ * Returns whether the delay exceeds the SQS maximum and uses up part of the retention period, in which case it must be
+ * validated against that period.
  */
-export function hasLongDelay({ delayMs = 0 }: NewMessage): boolean {
-  return delayMs > SQS_DELAY_MAX_MS;
+export function hasLongDelay({ delayMs = 0, retainsFromDue }: NewMessage): boolean {
+  return delayMs > SQS_DELAY_MAX_MS && retainsFromDue !== true;
 }
 
 /**
@@ -47,9 +51,10 @@ export function validateMessageDelay(
 ): KQueueyError | undefined {
   const { delayMs = 0 } = message;
   if (!hasLongDelay(message) || delayMs < attributes.retentionMs) return undefined;
+  const upgrade = message.retainsFromDue === undefined ? `, or ${UPGRADE_ADVICE}` : "";
   return new KQueueyError(
     "INVALID_ARGUMENT",
-    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,
+    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention${upgrade}`,
   );
 }
 
@@ -61,11 +66,11 @@ const AMPLE_MS = 3_600_000;
  * hour of it. Such sends have always been accepted, so they cannot be rejected.
  */
 export function delayWarning(
-  { delayMs = 0 }: NewMessage,
+  { delayMs = 0, retainsFromDue }: NewMessage,
   { retentionMs }: QueueAttributes,
 ): string | undefined {
   const leftMs = retentionMs - delayMs;
-  if (leftMs >= Math.min(delayMs, AMPLE_MS)) return undefined;
+  if (retainsFromDue === true || leftMs >= Math.min(delayMs, AMPLE_MS)) return undefined;
   const when =
     leftMs > 0 ? `${formatDuration(leftMs)} after it is due` : "before it can be received";
   return `a message with a delay of ${formatDuration(delayMs)} expires ${when}, because the retention period of ${formatDuration(retentionMs)} counts from the send: set a longer retention`;

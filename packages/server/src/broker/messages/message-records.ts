@@ -26,7 +26,7 @@ export function sendCommandOf(
 ): Uint8Array {
   const records = messages.map((message) => recordOf(message, sentAtMs, sender));
   const writer = new ByteWriter(64 + sizeOf(records));
-  if (messages.some(hasJobOptions)) {
+  if (messages.some((each) => hasJobOptions(each) || (each.retainsFromDue === true && !isFifo))) {
     const keyed = isFifo ? fifoMessage : groupedMessage;
     const jobs = records.map((record, at) =>
       Object.assign(keyed(record), storedOptionsOf(messages[at])),

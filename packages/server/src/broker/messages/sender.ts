@@ -3,6 +3,7 @@
  * If validation fails, it is repeated with the leader's attributes. If it passes, the command carries a precondition,
  * so that the leader can detect that the attributes have changed.
  */
+
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
@@ -24,6 +25,11 @@ import {
   withoutInvalidOptions,
 } from "./batch-validation.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
+import {
+  hasRetentionFromDue,
+  wantsRetentionFromDue,
+  withRetentionFromDue,
+} from "./due-retention.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
 import { sequenceNumberOf } from "./fifo-messages.ts";
 import { delayWarning, hasLongDelay } from "./message-limits.ts";
@@ -72,7 +78,10 @@ export class Sender {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfMessages(messages, crc),
       );
-      return this.#send({ context, queue, location, requestId }, messages);
+      const isDelayed =
+        messages.some(wantsRetentionFromDue) && hasRetentionFromDue(this.#calls.engine);
+      const prepared = isDelayed ? messages.map(withRetentionFromDue) : messages;
+      return this.#send({ context, queue, location, requestId }, prepared);
     });
   }
 

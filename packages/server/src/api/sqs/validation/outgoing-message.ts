@@ -69,7 +69,9 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
   // Most messages have no delay and no trace header, and spreading optional members costs as much as the digest.
   const plain = { body, bodyMd5: digestOf(bodyDigest), attributes };
   const isDelayed = delaySeconds !== undefined && !isFifoQueueName(queue);
-  const delayed = isDelayed ? { delayMs: delaySeconds * 1_000, ...plain } : plain;
+  const delayed = isDelayed
+    ? { delayMs: delaySeconds * 1_000, retainsFromDue: false, ...plain }
+    : plain;
   const grouped = grouping === undefined ? delayed : { ...delayed, ...grouping };
   const traced = traceHeader === undefined ? grouped : { traceHeader, ...grouped };
   const request = attributes.length === 0 ? undefined : readJobRequest(attributes);
