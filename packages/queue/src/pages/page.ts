@@ -189,8 +189,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   /** Returns the slot's row in the planes. */
   row(slot: number): number {
-    const { rows } = this;
-    return rows === undefined ? slot : (rows[slot] ?? 0);
+    return this.rows === undefined ? slot : (this.rows[slot] ?? 0);
   }
 
   /** The number of rows in each plane. */

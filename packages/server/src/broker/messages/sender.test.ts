@@ -99,7 +99,9 @@ test("a retried send stores its messages once, with all their fields intact", as
   expect(await sender.send(named, "q", [whole])).toEqual(first);
   const { messages } = await broker.receive(call, "q", { maxMessages: 9 });
   expect(messages).toMatchObject([{ ...whole, sender: "tester", receiveCount: 1 }]);
-  const late = [900_000, 999_999, 1_000_000].map((delayMs) => message("late", { delayMs }));
+  const late = [900_000, 999_999, 1_000_000].map((delayMs) =>
+    message("late", { delayMs, retainsFromDue: false }),
+  );
   expect(show(await sender.send(call, "q", late))).toEqual([2, 3, "INVALID_ARGUMENT"]);
 });
 
@@ -165,7 +167,7 @@ test("a follower with a stale replica validates against the leader's attributes"
   const options = { attributes: {}, extra: {}, tags: {} };
   await leader.broker.createQueue(call, "q", options);
   const { sender } = fixtureOf(cluster, follower);
-  const delayed = [message("a", { delayMs: 1_000_000 })];
+  const delayed = [message("a", { retainsFromDue: false, delayMs: 1_000_000 })];
   // The follower has not applied the queue's creation yet.
   expect(show(await sender.send(call, "q", delayed))).toEqual([1]);
   cluster.advance(1_000);
