@@ -32,7 +32,8 @@ export class FaultyCluster {
   constructor(nodes: number, seed: number) {
     this.memory = new MemoryCluster({ nodes, seed, clientUrl, requestTimeoutMs: 10_000 });
     this.ids = this.memory.nodes.map(({ id }) => id);
-    this.time = new ClusterTime(this.memory, { needsTime: () => false, hasCalls: () => true });
+    // It skips no time, because the connection checks of its clients are under test.
+    this.time = new ClusterTime(this.memory, { needsTime: () => false });
     this.memory.peerNetwork = (deliver, from, to) => this.link(from, to).carry(deliver);
     this.endpoints = new MemoryEndpoints(this.memory, {
       faults: { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 },

@@ -1,3 +1,4 @@
+/** Tests that the test cluster skips idle time, and that nothing runs late because of it. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type StartTestClusterOptions, startTestCluster } from "./start-test-cluster.ts";
 

@@ -16,8 +16,8 @@ const POLL_STEP_MS = 1_000;
 export interface CallState {
   /** Returns true if a call is blocked until the clock advances. */
   needsTime(): boolean;
-  /** Returns true if any call is in flight, even a long poll. */
-  hasCalls(): boolean;
+  /** Returns true if any call is in flight, even a long poll. Without it, the cluster never counts as idle. */
+  hasCalls?(): boolean;
 }
 
 /** Chooses the steps of the clock, and holds the clients' routine work while the cluster is idle. */
@@ -65,7 +65,7 @@ export class IdleSkipper {
     const isBusy = idleMs <= 0 || jumpMs < stepMs || this.#calls.needsTime();
     // Resumed work must reach the cluster before the clock moves.
     if (isBusy && this.wake()) return;
-    this.#isIdle = nowMs - this.#busyAtMs >= IDLE_AFTER_MS;
+    this.#isIdle = this.#calls.hasCalls !== undefined && nowMs - this.#busyAtMs >= IDLE_AFTER_MS;
     if (this.#isIdle) cluster.jump(Math.min(this.#idleStep(stepMs), idleMs, jumpMs));
     else cluster.step(untilMs, stepMs);
     // The entries of a step only advance cluster time, or do work for which the cluster was woken above.
@@ -75,7 +75,7 @@ export class IdleSkipper {
   #idleStep(stepMs: number): number {
     const { nowMs, nextMs = Number.POSITIVE_INFINITY } = this.#cluster.time;
     const pollStepMs = Math.min(POLL_STEP_MS, this.#cluster.stepMsMax);
-    if (!this.#calls.hasCalls()) return Math.max(pollStepMs, nextMs - nowMs - LEAD_MS);
+    if (this.#calls.hasCalls?.() === false) return Math.max(pollStepMs, nextMs - nowMs - LEAD_MS);
     return this.#postponed.size > 0 ? pollStepMs : stepMs;
   }
 }

@@ -1,11 +1,15 @@
 /** Tests with the real client that a queue keeps its configuration when it is recovered from a stale replica. */
-import { groupId, must } from "@kqueuey/base";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { assert, expect, onTestFinished, test, vi } from "vitest";
 import { createClient, type JobClient } from "../../src/index.ts";
 import { clientUrl, FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 
 const TICK_MS = 2_000;
 const CONFIGURED = { visibilityTimeoutMs: 77_000, schedules: ["report"], hasTicked: true };
+
+function must<T>(value: T | undefined, what: string): T {
+  assert(value !== undefined, what);
+  return value;
+}
 
 /** Starts five nodes with three replicas per data group, so that group 0 outlives the quorum of a data group. */
 function startCluster(): FaultyCluster {
@@ -27,8 +31,9 @@ async function configureAndRecover(cluster: FaultyCluster, beforeRecovery?: () =
   const { ids, memory, transport } = cluster;
   const creator = createClient({ endpoints: ids.map(clientUrl), transport });
   await cluster.finish(creator.createQueue("jobs"));
-  const group = groupId((await cluster.finish(creator.describeQueue("jobs"))).raftGroup ?? 0);
-  const placement = memory.leader.engine.layout?.groups.find(({ id }) => id === group);
+  const { raftGroup } = await cluster.finish(creator.describeQueue("jobs"));
+  const placement = memory.leader.engine.layout?.groups.find(({ id }) => id === raftGroup);
+  const group = must(placement, "a data group").id;
   const from = must(placement?.nodes.at(-1), "a replica");
   const survivor = must(memory.nodes[from - 1], "its node");
   await cluster.finish(creator.close());
@@ -73,7 +78,10 @@ test("the planted bug of a recovery that keeps the survivor's stale definitions 
   const cluster = startCluster();
   const plant = (): void => {
     for (const { engine } of cluster.memory.nodes.filter(({ isUp }) => isUp)) {
-      const { remoteQueues } = must(engine.replica(groupId(0)), "group 0").machine;
+      const { remoteQueues } = must(
+        [...engine.replicas()].find(({ group }) => group === 0),
+        "group 0",
+      ).machine;
       vi.spyOn(remoteQueues, "syncCommand").mockReturnValue(undefined);
     }
   };
