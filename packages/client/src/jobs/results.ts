@@ -13,6 +13,7 @@ import type { JobResult, JobStatus, ResultOptions } from "../api/job-queue-types
 import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions, Sent } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
+import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import {
   CALL_RULES,
@@ -62,9 +63,10 @@ export class Results {
     const { timers } = this.#rpc;
     const startedMs = timers.nowMs();
     const waitEndsMs = startedMs + waitMs;
+    const deadlineMs = timeoutMs && startedMs + timeoutMs;
+    const wait = { startedMs, endsMs: waitEndsMs, signal };
     for (;;) {
-      const leftMs = timeoutMs && Math.max(1, startedMs + timeoutMs - timers.nowMs());
-      const response = await this.#poll(messageId, waitEndsMs, { signal, timeoutMs: leftMs });
+      const response = await this.#poll(messageId, wait, deadlineMs);
       const result = resultOf<Result>(messageId, response);
       if (!isPending(result.status) || timers.nowMs() >= waitEndsMs) return result;
     }
@@ -85,9 +87,9 @@ export class Results {
       const details = { messageId, timeoutMs, mayHaveHappened: true };
       return new KQueueyError("DEADLINE_EXCEEDED", text, { details, cause });
     };
+    const wait = { startedMs: timers.nowMs(), endsMs, signal };
     while (timers.nowMs() < endsMs) {
-      const options = { signal, timeoutMs: Math.max(1, endsMs - timers.nowMs()) };
-      const response = await this.#poll(messageId, endsMs, options).catch((thrown: unknown) => {
+      const response = await this.#poll(messageId, wait, endsMs).catch((thrown: unknown) => {
         const error = KQueueyError.from(thrown);
         throw error.retryable || error.code === "DEADLINE_EXCEEDED"
           ? timedOut(error)
@@ -101,22 +103,48 @@ export class Results {
     throw timedOut();
   }
 
+  /** Makes the next request of a wait. `deadlineMs` is when the caller's own timeout ends, if it has one. */
+  #poll(
+    messageId: string,
+    wait: ResultWait,
+    deadlineMs: number | undefined,
+  ): Promise<GetResultResponse> {
+    const { timers, resultPolls } = this.#rpc;
+    const endsMs = Math.min(wait.endsMs, deadlineMs ?? wait.endsMs);
+    return resultPolls.run({ ...wait, endsMs }, (isLong) => {
+      const nowMs = timers.nowMs();
+      const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - nowMs;
+      if (timeoutMs !== undefined && timeoutMs <= 0) {
+        const text = `timed out: message ${messageId} has no result yet`;
+        throw new KQueueyError("DEADLINE_EXCEEDED", text, { details: { messageId } });
+      }
+      return this.#request(messageId, isLong ? wait.endsMs : nowMs, {
+        signal: wait.signal,
+        timeoutMs,
+      });
+    });
+  }
+
   /** Makes one call that waits until `waitEndsMs` at the latest. */
-  #poll(messageId: string, waitEndsMs: number, options: CallOptions): Promise<GetResultResponse> {
+  #request(
+    messageId: string,
+    waitEndsMs: number,
+    options: CallOptions,
+  ): Promise<GetResultResponse> {
     const { timers, timeoutMs } = this.#rpc;
     const queue = this.#queue;
     const waitLeft = (): number =>
       Math.min(JOB_LIMITS.resultWaitMs.max, Math.max(0, Math.ceil(waitEndsMs - timers.nowMs())));
+    const isLongPoll = waitLeft() > 0;
     return this.#rpc.call(
       {
         method: METHOD.getResult,
         queue,
         mutates: false,
         jobFeature: "results",
-        isLongPoll: waitLeft() > 0,
+        isLongPoll,
+        hasPermit: isLongPoll,
         permitTimeoutMs: waitLeft() + timeoutMs,
-        // Many waiting callers must not starve the receives of the worker that produces their results.
-        mayYieldPermit: () => true,
         write: (writer) => {
           const request = create(GetResultRequestSchema, { queue, messageId, waitMs: waitLeft() });
           writer.raw(toBinary(GetResultRequestSchema, request));

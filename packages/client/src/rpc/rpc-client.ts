@@ -25,6 +25,7 @@ import { Semaphore } from "../async/semaphore.ts";
 import type { Connection, ResponseSink } from "./connection.ts";
 import { type LongPoll, LongPollScheduler } from "./long-poll-scheduler.ts";
 import { type Pool, unreachableCluster } from "./pool.ts";
+import { ResultPollScheduler } from "./result-poll-scheduler.ts";
 import { type StuckCall, StuckCalls } from "./stuck-calls.ts";
 
 /** Backoff between attempts is random between 0 and a bound that doubles with each attempt. */
@@ -54,6 +55,8 @@ export interface Call<A> {
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
   readonly isLongPoll: boolean;
+  /** Whether the caller already holds a permit for this call. */
+  readonly hasPermit?: boolean;
   /** Names the job control feature that the call uses, if any. Such a call is never sent to a node without it. */
   readonly jobFeature?: string | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
@@ -87,6 +90,7 @@ export class RpcClient {
   readonly #transport: Transport;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
+  readonly resultPolls: ResultPollScheduler;
   readonly #permits: Semaphore;
   readonly #longPolls: LongPollScheduler;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();
@@ -106,6 +110,7 @@ export class RpcClient {
     this.#transport = transport;
     this.timeoutMs = limits.timeoutMs;
     this.#permits = new Semaphore(limits.maxCallsInFlight);
+    this.resultPolls = new ResultPollScheduler(transport.timers);
     this.#longPolls = new LongPollScheduler(transport.timers);
   }
 
@@ -141,11 +146,12 @@ export class RpcClient {
       if (!(timeoutMs > 0)) {
         throw new KQueueyError("INVALID_ARGUMENT", `timeoutMs is ${timeoutMs}; it must be above 0`);
       }
+      const permits = call.isLongPoll ? this.#longPolls : this.#permits;
       const running = new RunningCall<A>(call, this.#pool, this.#transport, {
         timeoutMs,
         isTimedPerPermit: options.timeoutMs === undefined && call.permitTimeoutMs !== undefined,
         signal: options.signal,
-        permits: call.isLongPoll ? this.#longPolls : this.#permits,
+        permits: call.hasPermit === true ? UNLIMITED : permits,
         stuck: this.#stuck,
         resolve,
         reject,
@@ -170,6 +176,14 @@ interface PermitSource {
   acquire(run: () => void, call: LongPoll): () => void;
   release(call: LongPoll): void;
 }
+
+const UNLIMITED: PermitSource = {
+  acquire: (run) => {
+    run();
+    return noop;
+  },
+  release: noop,
+};
 
 interface RunningOptions<A> {
   readonly timeoutMs: number;

@@ -19,7 +19,7 @@ const SEARCH_EVERY_MS = 50;
 export interface ResultWaitsDeps {
   readonly barrier: Pick<DeliveryBarrier, "reply">;
   machine(): Pick<QueueMachine, "jobs">;
-  /** Returns true if the node has as many long polls as it allows. */
+  /** Returns true if the node has as many waits for results as it allows. */
   isFull(): boolean;
 }
 

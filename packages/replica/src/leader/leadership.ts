@@ -82,7 +82,7 @@ export class Leadership {
   readonly results: ResultWaits = new ResultWaits({
     barrier: this.#barrier,
     machine: () => this.#deps.applier.machine,
-    isFull: () => this.#deps.node.budgets.pollsOfOthers() >= this.#deps.limits.waitingPollsMax,
+    isFull: () => this.#deps.node.budgets.resultWaits() >= this.#deps.limits.waitingPollsMax,
   });
   readonly admission: RequestAdmission;
   readonly #deps: LeadershipDeps;
@@ -106,7 +106,8 @@ export class Leadership {
   readonly #schedules: ScheduleTasks;
   readonly #usage: LeaderUsage = {
     proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
-    waitingPolls: () => this.waitingPolls,
+    waitingPolls: () => this.receives.waiting,
+    resultWaits: () => this.results.size,
   };
   readonly #loggedBoots = new LoggedBoots();
   /**
@@ -127,7 +128,7 @@ export class Leadership {
       propose,
       barrier: this.#barrier,
       registry: deps.receiveRegistry,
-      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage) + this.results.size,
+      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
       readResponseBodies: node.readResponseBodies,
       paused: node.paused,
       released: (records) => node.released(records),

@@ -4,7 +4,7 @@ import { Waiters } from "../receives/waiters.ts";
 import { type LeaderUsage, SharedBudgets } from "./shared-budgets.ts";
 
 function leaderOn(budgets: SharedBudgets, bytes: number, polls: number): LeaderUsage {
-  const leader = { proposedBytes: () => bytes, waitingPolls: () => polls };
+  const leader = { proposedBytes: () => bytes, waitingPolls: () => polls, resultWaits: () => 0 };
   budgets.add(leader);
   return leader;
 }

@@ -7,6 +7,7 @@
 export interface LeaderUsage {
   proposedBytes(): number;
   waitingPolls(): number;
+  resultWaits(): number;
 }
 
 /** Adds up the use of the node's budgets over its replicas. */
@@ -26,11 +27,16 @@ export class SharedBudgets {
     this.#leaders = this.#leaders.filter((each) => each !== leader);
   }
 
-  /** Returns the number of long polls that wait at this node, except for those at the leader `self`. */
+  /** Returns the number of receives that wait at this node, except for those at the leader `self`. */
   pollsOfOthers(self?: LeaderUsage): number {
     let polls = this.partitionedPolls;
     for (const leader of this.#leaders) if (leader !== self) polls += leader.waitingPolls();
     return polls;
+  }
+
+  /** Returns the number of calls that wait for a result. They have their own budget, because results need receives. */
+  resultWaits(): number {
+    return this.#leaders.reduce((waits, leader) => waits + leader.resultWaits(), 0);
   }
 
   /**

@@ -450,7 +450,7 @@ const shape = {
   waitingPollsMax: numberKey(
     { kind: "count", min: 1, max: 1_000_000 },
     "10000",
-    "The maximum number of concurrently waiting long polls. Further polls are throttled.",
+    "The maximum number of receives that wait for a message and, separately, of calls that wait for a result. Further ones are throttled.",
   ),
   proposedBytesMax: numberKey(
     { kind: "bytes", min: 8 * MIB, max: 1_024 * MIB },

@@ -376,8 +376,9 @@ export class StreamConnection {
       this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
       return;
     }
-    // Only a receive can wait for long, so only a receive gets an abort signal of its own.
-    const hangUp = method === METHOD.receive ? new CallAborter() : undefined;
+    // A cancelled long poll must end at once, because it counts against the connection's calls in flight.
+    const isLongPoll = method === METHOD.receive || method === METHOD.getResult;
+    const hangUp = isLongPoll ? new CallAborter() : undefined;
     const signal = new IdentifiedSignal(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
     const call: Call = { bytes: frame.bytes.length, hangUp };
     this.#calls.set(requestId, call);
