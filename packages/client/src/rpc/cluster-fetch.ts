@@ -60,7 +60,24 @@ async function fetchTrusting(
   for (const [name, values = []] of Object.entries(headersDistinct)) {
     for (const value of values) received.append(name, value);
   }
-  if (!BODILESS_STATUSES.has(status)) return new Response(incoming, { status, headers: received });
+  if (!BODILESS_STATUSES.has(status))
+    return new Response(bodyOf(incoming), { status, headers: received });
   incoming.resume();
   return new Response(null, { status, headers: received });
+}
+
+/**
+ * Returns a body whose cancellation closes the connection. The stream that `Response` makes from an iterable does not
+ * do that before its first read, and the open connection would keep the process alive.
+ */
+function bodyOf(incoming: IncomingMessage): ReadableStream<Uint8Array> {
+  const chunks: AsyncIterator<Uint8Array> = incoming[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const chunk = await chunks.next();
+      if (chunk.done === true) controller.close();
+      else controller.enqueue(chunk.value);
+    },
+    cancel: () => void incoming.destroy(),
+  });
 }

@@ -2,10 +2,12 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer as createHttpServer, type Server } from "node:http";
-import { createServer as createHttpsServer } from "node:https";
+import { createServer as createHttpsServer, globalAgent } from "node:https";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClientOptions } from "../api/client-types.ts";
 import { createClient } from "../client.ts";
+import { clusterFetch } from "./cluster-fetch.ts";
+import { reportedIdentity } from "./identity-check.ts";
 
 function fixture(name: string): Buffer {
   return readFileSync(new URL(`../../../server/testdata/certificates/${name}`, import.meta.url));
@@ -17,6 +19,7 @@ async function listen(certificate: string | undefined): Promise<number> {
     certificate === undefined
       ? createHttpServer()
       : createHttpsServer({ cert: fixture(certificate), key: fixture("node.key") });
+  server.keepAliveTimeout = 0;
   server.on("request", (_, response) => response.writeHead(401).end());
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -46,4 +49,12 @@ test.each<[string, string, string | undefined, string | undefined]>([
 test("a file name is rejected as tls.ca", () => {
   const options: ClientOptions = { endpoints: ["https://127.0.0.1"], tls: { ca: "ca.crt" } };
   expect(() => createClient(options)).toThrow("content of a PEM certificate file");
+});
+
+test("an identity check with a private CA leaves no connection that keeps the process alive", async () => {
+  const port = await listen("node.crt");
+  const send = clusterFetch(fixture("root.crt").toString());
+  await reportedIdentity(send, `https://127.0.0.1:${port}`, new AbortController().signal);
+  const inUse = () => Object.keys(globalAgent.sockets).filter((name) => name.includes(`:${port}:`));
+  await expect.poll(inUse, { timeout: 10_000 }).toEqual([]);
 });
