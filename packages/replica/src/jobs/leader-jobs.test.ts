@@ -262,12 +262,12 @@ describe("a long poll for a result", () => {
     expect(statusOf(replies)).toEqual(["unknown"]);
   });
 
-  test("polls for results and for messages share one limit, and a cancellation frees its place", () => {
+  test("polls for results have a limit that does not affect receives, and a cancellation frees its place", () => {
     const jobs = new JobCluster();
     jobs.call(sendJobsOf(QUEUE, { ...KEPT, delayMs: 60_000 }));
     const [first] = Array.from({ length: 10 }, () => jobs.wait());
     expect(jobs.wait().replies).toMatchObject([{ code: "THROTTLED" }]);
-    expect(jobs.call(receiveOf(QUEUE, 1_000))).toMatchObject({ code: "THROTTLED" });
+    expect(jobs.call(receiveOf(QUEUE, 1_000))).toMatchObject({ kind: "granted" });
     jobs.follower.engine.cancel(first?.handle ?? 0);
     jobs.until(100, () => jobs.waiting === 9);
     expect([jobs.wait().replies, first?.replies]).toEqual([[], []]);
