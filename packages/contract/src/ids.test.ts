@@ -7,6 +7,7 @@ import {
   QUEUE_NAME_LENGTH_MAX,
 } from "./ids.ts";
 import { RELAXED_LIMITS } from "./limits.ts";
+import { managedQueueNameOf, ownerOfManagedQueue } from "./managed-queues.ts";
 
 describe("queue names", () => {
   test.each(["a", "orders", "Orders_2026-11", "x".repeat(80), "-", "_"])(
@@ -72,3 +73,14 @@ describe("receipt handles", () => {
     expect(parseReceiptHandle(text)).toEqual({ ok: false, reason });
   });
 });
+
+test.each(["q".repeat(80), `${"q".repeat(75)}.fifo`])(
+  "a queue with the longest name has a valid managed queue (%#)",
+  (owner) => {
+    const name = managedQueueNameOf(owner);
+    expect(ownerOfManagedQueue(name)).toBe(owner);
+    expect(
+      [name, `q${name}`, "q.dead.dead", ".dead"].map((each) => parseQueueName(each).ok),
+    ).toEqual([true, false, false, false]);
+  },
+);

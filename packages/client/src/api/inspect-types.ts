@@ -12,7 +12,7 @@ export interface PeekOptions extends CallOptions {
    *
    * - `"next"` (default): the messages that receives would get now, in delivery order.
    * - `"ready"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
-   * - `"dead_letters"`: the messages in the queue's dead-letter queue.
+   * - `"dead_letters"`: the messages in the queue's dead-letter queue, except those of other queues that share it.
    */
   readonly state?: PeekState;
   /** Returns only messages after this sequence. Pass `nextAfter` of the previous page. Not allowed with `"next"`. */

@@ -64,7 +64,11 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   }
 
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
-    return searchMessages((page) => this.#peek(context, queue, page), query);
+    return searchMessages(
+      (page) => this.#peek(context, queue, page),
+      query,
+      query.state === "dead_letters" ? queue : undefined,
+    );
   }
 
   async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {

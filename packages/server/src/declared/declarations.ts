@@ -7,6 +7,7 @@ import {
   errorMessage,
   isFifoQueueName,
   KQueueyError,
+  ownerOfManagedQueue,
   parseQueueName,
 } from "@kqueuey/contract";
 import { similarName } from "../config/similar-name.ts";
@@ -91,7 +92,15 @@ function declaredQueueOf(
 ): DeclaredQueue {
   const parsedName = parseQueueName(name);
   if (!parsedName.ok) report([], `has an invalid name: ${parsedName.reason}`);
+  const owner = ownerOfManagedQueue(name);
+  if (owner !== undefined)
+    report([], `is created by the cluster: write attempts under ${owner} instead`);
   const attributes = declaredAttributesOf(name, settings, report);
+  if (attributes.deadLetter !== undefined && (attributes.jobs.attempts ?? 0) > 0)
+    report(
+      ["attempts"],
+      "means the same as deadLetter.maximumReceives: remove attempts or deadLetter",
+    );
   const { maximumMessageBytes = Number.POSITIVE_INFINITY } = attributes;
   const kind = { isFifo: isFifoQueueName(name), isPartitioned: false };
   const schedules = [...(settings.schedules ?? [])].map(([key, each]) => {

@@ -100,6 +100,32 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.deepEqual(await cancel("both"), { outcome: "cancelled" });
   },
 
+  "a managed dead-letter queue has the rights, the policy and the quota of its owner": async (
+    fixture,
+  ) => {
+    const queue = "with-attempts";
+    await fixture.makeKey("tenant", [`manage:${queue}`, `receive:${queue}`, "manage:second"], {
+      queues: 2,
+    });
+    await fixture.makeKey("stranger", ["receive:*dead"]);
+    for (const name of [queue, "second"]) {
+      const request = { queue: name, attributes: { jobs: { attempts: 1 } } };
+      assert.deepEqual(await fixture.call("CreateQueue", "tenant", request), { created: true });
+    }
+    const { messageId, receiptHandle } = await deliver(fixture, queue);
+    await fixture.call("Release", "tenant", { queue, entries: [{ receiptHandle }] });
+    assert.deepEqual(await fixture.call("RetryMessage", "tenant", { queue, messageId }), {
+      outcome: "retried",
+    });
+    const receive = sqsJson("ReceiveMessage", { QueueUrl: `${queue}.dead` });
+    assert.notEqual(await fixture.callAs(receive, "tenant"), "denied");
+    assert.equal(await fixture.callAs(receive, "stranger"), "denied");
+    await fixture.callAs(deny(queue, "ReceiveMessage"), "owner");
+    assert.equal(await fixture.callAs(receive, "tenant"), "denied");
+    for (const name of [queue, "second"])
+      await fixture.call("DeleteQueue", "tenant", { queue: name });
+  },
+
   "retrying a dead letter needs the permissions of a redrive": async (fixture) => {
     const { queue, dead, messageId } = await withDeadLetter(fixture);
     await fixture.makeKey("source", [`manage:${queue}`]);

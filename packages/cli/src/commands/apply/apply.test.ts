@@ -137,3 +137,19 @@ test("the example of the guide can be applied, and is then unchanged", async () 
   expect((await apply(example)).out).toContain("5 created, 0 updated, 0 unchanged");
   expect((await apply(example)).out).toBe("0 created, 0 updated, 5 unchanged\n");
 });
+
+test("attempts needs no second queue in the file, and a second run changes nothing", async () => {
+  const { apply } = setUpApply();
+  await apply(FILE);
+  for (const [settings, policy] of [
+    ["attempts: 4", "failed after 4"],
+    ["attempts: 4, deadLetter: off", "orders.dead after 4"],
+    ["attempts: 5", "orders.dead after 5"],
+    ["attempts: off", "none"],
+  ]) {
+    const file = `queues: { orders: { ${settings} } }`;
+    expect((await apply(file)).out).toContain(policy);
+    expect((await apply(file, "--json")).out).not.toContain(': "updated"');
+  }
+  expect((await apply("queues: { orders.dead: {} }")).err).toContain("created by the cluster");
+});

@@ -11,6 +11,7 @@ import type {
   WantedQueueAttributes,
 } from "@kqueuey/client";
 import {
+  attemptsOf,
   effectiveJobAttributes,
   excludedBy,
   FAIRNESS_DEFAULTS,
@@ -19,6 +20,7 @@ import {
   JOB_ATTRIBUTES,
   KQueueyError,
   PARTITIONS_ATTRIBUTE,
+  policyWithAttempts,
   QUEUE_ATTRIBUTE_DEFAULTS,
   type QueueFeature,
 } from "@kqueuey/contract";
@@ -178,7 +180,9 @@ function stepsOf(
   const off = Object.fromEntries(Object.keys(jobs).map((name) => [name, undefined]));
   const declared = Object.entries({ ...basic, ...off, ...effectiveJobAttributes(jobs) });
   const before = description?.attributes ?? defaultsOf(queue);
-  const after = { ...before, ...Object.fromEntries(declared) };
+  const merged = { ...before, ...Object.fromEntries(declared) };
+  const deadLetter = policyWithAttempts(queue, merged.deadLetter, jobs.attempts);
+  const after = { ...merged, deadLetter, attempts: attemptsOf(queue, deadLetter) };
   const wanted: WantedQueueAttributes = Object.fromEntries(
     declared.map(([name, value]) => [name, value ?? null]),
   );

@@ -67,7 +67,7 @@ async function listQueues(
   });
   const text =
     rows.length === 0
-      ? "no queue has a dead-letter queue; set one with `kqueuey queue set QUEUE --dead-letter-queue …`\n"
+      ? "no queue has a dead-letter queue; set one with `kqueuey queue set QUEUE --attempts 5`\n"
       : renderTable(
           [
             { title: "queue" },

@@ -34,8 +34,12 @@ export async function confirm(
   const { ask, signal } = context;
   const { verb, queue, options } = call;
   if (ask === undefined || options.yes === true || context.isTyped?.() !== true) return;
-  const { available, inFlight, delayed } = await client.describeQueue(queue, { signal });
-  const messages = formatMessages(available + inFlight + delayed);
+  const { available, inFlight, delayed, attributes } = await client.describeQueue(queue, {
+    signal,
+  });
+  const letters =
+    verb === "delete" && attributes.attempts !== undefined ? " and its dead letters" : "";
+  const messages = formatMessages(available + inFlight + delayed) + letters;
   const { context: name, endpoints } = targetOf(context, options);
   const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
   const answer = await ask(`${verb} queue ${queue} (${messages}) on ${where}? [y/N] `);

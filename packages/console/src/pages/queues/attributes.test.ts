@@ -14,7 +14,10 @@ function attributes(other: Others = {}): QueueAttributes {
 }
 
 /** Returns the form data that a browser would submit after the user entered `typed`. */
-function formOf(now: QueueAttributes, typed: Readonly<Record<string, string>> = {}): FormData {
+function formOf(
+  now: QueueAttributes | undefined,
+  typed: Readonly<Record<string, string>> = {},
+): FormData {
   return submittedForm(AttributeFields, { now }, typed);
 }
 
@@ -61,4 +64,11 @@ test("a FIFO queue gets partitions only with consent to deduplicate within each 
     partitions: 4,
     fifo: { ...fifo, deduplicationScope: "messageGroup" },
   });
+});
+
+test("a new queue gets attempts without a dead-letter queue", () => {
+  const form = formOf(undefined, { attempts: "5" });
+  expect(attributesIn(form)).toMatchObject({ jobs: { attempts: 5 } });
+  form.set("dead-queue", "dead");
+  expect(attributesIn(form)).toBe("Give either attempts or a dead-letter queue.");
 });

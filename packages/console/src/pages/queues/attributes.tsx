@@ -3,6 +3,7 @@ import {
   BASIC_SCALARS,
   type BasicScalar,
   differingAttributes,
+  JOB_SCALARS,
   type OptionalScalars,
   PARTITIONS_ATTRIBUTE,
   type QueueAttributes,
@@ -15,6 +16,7 @@ import { ScalarField, scalarChangesIn } from "../../components/scalar-attribute.
 export interface NewAttributes extends OptionalScalars<BasicScalar> {
   readonly deadLetter?: { readonly queue: string; readonly maximumReceives: number };
   readonly partitions?: number;
+  readonly jobs?: { readonly attempts: number };
   readonly fifo?: Fifo;
 }
 
@@ -27,6 +29,8 @@ interface Fifo {
 /** The scalar attributes that the form has a field for. The console only shows the maximum message size. */
 export const EDITABLE_SCALARS = BASIC_SCALARS.filter(({ name }) => name !== "maximumMessageBytes");
 
+/** A new queue can get attempts at once. An existing queue has that field among its job settings. */
+const ATTEMPTS = JOB_SCALARS.filter((row) => row.name === "attempts");
 const RECEIVES_DEFAULT = 5;
 const GROUP_SCOPE = "Deduplicate within each message group";
 
@@ -43,9 +47,11 @@ export function AttributeFields({
       {EDITABLE_SCALARS.map((row) => (
         <ScalarField key={row.name} row={row} value={now?.[row.name] ?? row.default} />
       ))}
+      {now === undefined &&
+        ATTEMPTS.map((row) => <ScalarField key={row.name} row={row} value={undefined} />)}
       <Field
         label="Dead-letter queue"
-        hint="An existing queue. If empty, messages are redelivered until their retention expires."
+        hint="An existing queue. Without one or attempts, messages are redelivered until their retention expires."
       >
         <input
           name="dead-queue"
@@ -135,6 +141,13 @@ function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttri
   const scalars = scalarChangesIn(form, EDITABLE_SCALARS, now);
   if (typeof scalars === "string") return scalars;
   const queue = deadLetterQueueIn(form);
+  const jobs = scalarChangesIn(form, ATTEMPTS, undefined);
+  if (typeof jobs === "string") return jobs;
+  const { attempts = 0 } = jobs;
+  if (attempts > 0)
+    return queue === ""
+      ? { ...scalars, jobs: { attempts } }
+      : "Give either attempts or a dead-letter queue.";
   if (queue === "") return scalars;
   const maximumReceives = numberIn(form, "dead-after");
   if (!Number.isInteger(maximumReceives) || maximumReceives < 1) {

@@ -14,15 +14,21 @@ const RESPONSE_BYTES = 1_048_576;
 
 const decoder = new TextDecoder();
 
-/** Serves a peek, with or without filters. `peek` may ignore them. */
+/** Serves a peek, with or without filters. `peek` may ignore them. `source` hides other queues' dead letters. */
 export async function searchMessages(
   peek: (query: PeekQuery) => Promise<PeekedPage>,
   query: PeekQuery,
+  source?: string,
 ): Promise<PeekedPage> {
   const { search = "", groupId = "", limit } = query;
-  if (search === "" && groupId === "") return peek(query);
+  const isOwn = ({ deadLetterSource = source }: PeekedMessage): boolean =>
+    source === undefined || deadLetterSource === source;
+  const isSearch = search !== "" || groupId !== "";
+  const unfiltered = isSearch ? undefined : await peek(query);
+  if (unfiltered?.messages.every(isOwn) === true) return unfiltered;
   const wanted = search.toLowerCase();
   const matches = (message: PeekedMessage): boolean =>
+    isOwn(message) &&
     (groupId === "" || message.groupId === groupId) &&
     (wanted === "" || textsOf(message).some((text) => text?.toLowerCase().includes(wanted)));
   const bodyBytes = Math.max(query.bodyBytes, search === "" ? 0 : SEARCHED_BODY_BYTES);
@@ -44,7 +50,7 @@ export async function searchMessages(
     }
     const isFull = messages.length >= limit || bytes >= RESPONSE_BYTES;
     if (page.nextAfter === undefined || isFull || pages === PAGES_MAX)
-      return { ...page, messages, examined };
+      return { ...page, messages, ...(isSearch && { examined }) };
     after = page.nextAfter;
   }
 }
