@@ -38,6 +38,14 @@ export class RegistryView {
     return this.#core.schedules.queues.get(queueId)?.schedules.size ?? 0;
   }
 
+  /** Returns the sorted names of the queues with schedules, or undefined while other groups may store schedules. */
+  queueNames(): readonly string[] | undefined {
+    const { level, schedules, catalogue } = this.#core;
+    if (level < UNIFORM_LEVEL || schedules.awaitedGroups.length > 0) return undefined;
+    const ids = [...schedules.queues.keys()].filter((id) => this.count(id) > 0);
+    return ids.flatMap((id) => catalogue.byId(id)?.name ?? []).sort();
+  }
+
   /** Whether a run waits for this partition. */
   hasLane(partition: QueueId): boolean {
     const { catalogue, schedules } = this.#core;

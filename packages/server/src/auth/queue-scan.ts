@@ -8,12 +8,11 @@ const SCAN_PAGE_SIZE = 1_000;
 export async function* scanQueueNames(
   broker: Pick<Broker, "listQueues">,
   context: CallContext,
-  range: { readonly prefix: string; readonly after: string } = { prefix: "", after: "" },
+  range: Omit<Parameters<Broker["listQueues"]>[1], "limit"> = { prefix: "", after: "" },
 ): AsyncGenerator<readonly string[]> {
-  const { prefix } = range;
   let after: string | undefined = range.after;
   while (after !== undefined) {
-    const names = await broker.listQueues(context, { prefix, after, limit: SCAN_PAGE_SIZE });
+    const names = await broker.listQueues(context, { ...range, after, limit: SCAN_PAGE_SIZE });
     yield names;
     after = names.length < SCAN_PAGE_SIZE ? undefined : names.at(-1);
   }

@@ -386,7 +386,13 @@ export interface Broker extends InspectApi, JobApi, HistoryApi {
   /** Returns at most `limit` queue names in byte order, starting after `after`. */
   listQueues(
     context: CallContext,
-    options: { readonly prefix: string; readonly after: string; readonly limit: number },
+    options: {
+      readonly prefix: string;
+      readonly after: string;
+      readonly limit: number;
+      /** Leaves out the queues that are known to have no schedules. */
+      readonly mayHaveSchedules?: boolean;
+    },
   ): Promise<readonly string[]>;
   /** An `extra` value of "" removes that attribute, and an undefined tag value removes that tag. */
   setQueueAttributes(

@@ -67,6 +67,10 @@ function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
     clusterStatus: (...args) => catchUp().then(() => broker.clusterStatus(...args)),
     describeQueue: (...args) => catchUp().then(() => broker.describeQueue(...args)),
     explainMessage: (...args) => catchUp().then(() => broker.explainMessage(...args)),
+    listQueues: async (context, options) => {
+      if (options.mayHaveSchedules) await catchUp();
+      return broker.listQueues(context, options);
+    },
     listQueueStats: (...args) => catchUp().then(() => broker.listQueueStats(...args)),
   };
 }

@@ -1,6 +1,9 @@
 /** Tests the reads behind the console's search, message groups and list of all schedules, through a follower. */
+import { create } from "@bufbuild/protobuf";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { ListSchedulesRequestSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { listAllSchedules } from "../../api/rpc/all-schedules.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { NewMessage, QueueAttributeChanges } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -109,4 +112,24 @@ test("the age of a queue leaves out delayed messages", async () => {
   await broker.send(call, "q", [text("now")]);
   const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
   expect((await broker.listQueueStats(call, query)).total.oldestMs).toBeLessThan(2_000);
+});
+
+test("the pages of all schedules continue within a queue and skip queues without schedules", async () => {
+  const { broker } = await setUp("b");
+  const definition = { timing: { everyMs: 60_000 }, message: text("x") };
+  for (const [queue = "", name = ""] of ["a1", "a2", "a3", "c1", "d1"]) {
+    await broker.createQueue(call, queue, { attributes: {}, extra: {}, tags: {} });
+    await broker.putSchedule(call, queue, { name, definition });
+  }
+  const list = async (after: string) => {
+    const page = await listAllSchedules(
+      broker,
+      call,
+      create(ListSchedulesRequestSchema, { after, limit: 2 }),
+    );
+    return [...page.schedules.map(({ queue, name }) => queue + name), page.nextAfter];
+  };
+  expect(await list("")).toEqual(["a1", "a2", "a/2"]);
+  expect(await list("a/2")).toEqual(["a3", "c1", "c"]);
+  expect(await list("c")).toEqual(["d1", undefined]);
 });

@@ -47,10 +47,17 @@ export class QueueOperations {
 
   async listQueues(
     context: CallContext,
-    options: { readonly prefix: string; readonly after: string; readonly limit: number },
+    { mayHaveSchedules, ...options }: Parameters<Broker["listQueues"]>[1],
   ): Promise<readonly string[]> {
     // Settings are stored as hidden queues, which must not be listed.
     if (options.prefix.startsWith(SETTING_PREFIX)) return [];
+    const scheduled = mayHaveSchedules
+      ? this.#deps.engine.replica(METADATA_GROUP)?.machine.jobs.registry.queueNames()
+      : undefined;
+    if (scheduled !== undefined) {
+      const { prefix, after, limit } = options;
+      return scheduled.filter((name) => name > after && name.startsWith(prefix)).slice(0, limit);
+    }
     const request = { kind: "list", ...options, caller: context.signal } as const;
     const reply = await callEngine(this.#deps.engine, METADATA_GROUP, request);
     if (reply.kind !== "listed") throw unexpectedReply(reply);
