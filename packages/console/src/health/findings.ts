@@ -8,6 +8,7 @@ import {
   type GroupStatus,
   groupProblems,
   type NodeStatus,
+  ownerOfManagedQueue,
   type QueueStats,
   type StatusResponse,
   showsGroups,
@@ -174,6 +175,7 @@ function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | u
   const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
   const backlog = `${waiting}, the oldest for ${duration(Number(oldestMs))}`;
   const route = (tab: QueueTab): Route => ({ page: "queue", queue, tab });
+  const owner = ownerOfManagedQueue(queue);
   switch (diagnoseBacklog(stats)) {
     case undefined:
       return undefined;
@@ -199,12 +201,12 @@ function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | u
         route: route("now"),
       };
     case "unconsumed":
-      return holdsDeadLetters
+      return holdsDeadLetters || owner !== undefined
         ? {
             severity: "warning",
-            title: `${queue} holds ${plural(available, "dead letter")}`,
+            title: `${owner ?? queue} holds ${plural(available, "dead letter")}`,
             advice: "Check why they failed, then redrive them.",
-            route: route("dead-letters"),
+            route: { page: "queue", queue: owner ?? queue, tab: "dead-letters" },
           }
         : {
             severity: "info",

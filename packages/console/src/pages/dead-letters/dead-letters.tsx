@@ -1,6 +1,6 @@
 /** The dead letters tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
-import type { DescribeQueueResponse, MoveTask } from "@kqueuey/contract";
+import { type DescribeQueueResponse, type MoveTask, ownerOfManagedQueue } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useRef, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
@@ -40,8 +40,8 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
     return (
       <Empty title="This queue has no dead-letter queue">
         <p>
-          Failed messages are redelivered until their retention expires. Set a dead-letter queue to
-          collect them instead.
+          Failed messages are redelivered until their retention expires. Set a number of attempts or
+          a dead-letter queue to collect them instead.
         </p>
         <button
           type="button"
@@ -65,7 +65,7 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
       }}
       tasks={tasks}
       where={target ?? queue}
-      isHere={target === undefined}
+      queue={queue}
     />
   );
 }
@@ -78,11 +78,12 @@ interface DeadLetterListProps {
   readonly onChange: () => void;
   readonly tasks: Live<readonly MoveTask[]>;
   readonly where: string;
-  readonly isHere: boolean;
+  /** The queue whose page this is. */
+  readonly queue: string;
 }
 
 function DeadLetterList(props: DeadLetterListProps): ReactNode {
-  const { peeking, peek, total, tasks, where, isHere, onChange } = props;
+  const { peeking, peek, total, tasks, where, queue, onChange } = props;
   const toasts = Toast.useToastManager();
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
@@ -108,8 +109,7 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
     <section className="panel" aria-label="Dead letters">
       <div className="panel__head">
         <p>
-          <strong>{plural(total, "dead letter")}</strong> {isHere ? "from other queues" : "in "}
-          {!isHere && <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>}
+          <strong>{plural(total, "dead letter")}</strong> <Location queue={queue} where={where} />
         </p>
         <div className="buttons">
           <button
@@ -144,6 +144,18 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
         <LetterBrowser peeking={peeking} peek={peek} onChange={onChange} />
       )}
     </section>
+  );
+}
+
+/** Says where the dead letters are, unless they are in the queue that `attempts` has created for them. */
+function Location({ queue, where }: Pick<DeadLetterListProps, "queue" | "where">): ReactNode {
+  const owner = ownerOfManagedQueue(where);
+  if (owner === queue) return null;
+  if (where === queue) return `from ${owner ?? "other queues"}`;
+  return (
+    <>
+      in <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>
+    </>
   );
 }
 

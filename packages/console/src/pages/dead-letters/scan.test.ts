@@ -72,3 +72,14 @@ test("a search ignores case, and finds text in the body, an attribute or an earl
   ];
   expect(searchLetters(letters, " acme (.*) ")).toEqual(letters.slice(0, 3));
 });
+
+test.each([
+  ["550 no mailbox jörg+1@mail.example.com", "550 no mailbox …"],
+  ["connect ECONNREFUSED 10.0.3.17:443", "connect ECONNREFUSED …"],
+  ["dial tcp [2001:db8::7]:443: timeout", "dial tcp …: timeout"],
+  ["POST https://acme.example/hooks?id=7: HTTP 502", "POST …: HTTP 502"],
+  ["getaddrinfo ENOTFOUND acme.example", "getaddrinfo ENOTFOUND …"],
+  ["Net::ReadTimeout in user.save", "Net::ReadTimeout in user.save"],
+])("the error %s has the reason %s", (lastFailure, reason) => {
+  expect(groupByReason([create(PeekedMessageSchema, { lastFailure })])).toMatchObject([{ reason }]);
+});

@@ -42,15 +42,36 @@ export interface ReasonGroup {
   readonly letters: readonly PeekedMessage[];
 }
 
-/** Matches UUIDs and numbers of four or more digits. Shorter numbers, such as an HTTP status, tell failures apart. */
-const VARYING = /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\d{4,}/gi;
+/** The parts of an error that vary between messages. Short numbers, such as an HTTP status, tell failures apart. */
+const VARYING_PARTS = {
+  url: /\b[a-z]+:\/\/[^\s"'<>]*[^\s"'<>.,:;)]/,
+  emailAddress: /[\p{L}\d._%+-]+@[\p{L}\d-]+(?:\.[\p{L}\d-]+)*/u,
+  timestamp: /\d{4}-\d\d-\d\d[T ][\d:.]+Z?/,
+  uuid: /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b/,
+  ipv4Address: /\b\d{1,3}(?:\.\d{1,3}){3}(?::\d+)?/,
+  ipv6Address: /(?<![\w:])\[?(?:[\da-f]{0,4}:){2,8}[\da-f]{1,5}\b(?:\](?::\d+)?)?/,
+  hostAndPort: /\b[a-z\d-]+(?:\.[a-z\d-]+)+:\d{2,5}\b/,
+  unresolvedHost: /(?<=ENOTFOUND |EAI_AGAIN )\S+/,
+  hexadecimalId: /\b0x[\da-f]{6,}\b|\b[\da-f]{12,}\b/,
+  longNumber: /\d{4,}/,
+};
+const VARYING = new RegExp(
+  Object.values(VARYING_PARTS)
+    .map(({ source }) => source)
+    .join("|"),
+  "giu",
+);
+/** A reason in an attribute can be very long, and some of the patterns take quadratic time. */
+const REASON_LENGTH_MAX = 300;
 
-/** Groups dead letters by the first line of their failure reason, ignoring ids in it. The largest group comes first. */
+/** Groups dead letters by the first line of their failure reason without ids and addresses, largest group first. */
 export function groupByReason(letters: readonly PeekedMessage[]): readonly ReasonGroup[] {
   const groups = new Map<string, PeekedMessage[]>();
   for (const letter of letters) {
     const [firstLine = ""] = (failureOf(letter) ?? "").trim().split("\n");
-    const reason = firstLine.trim().replace(VARYING, "…") || "No reason was reported";
+    const reason =
+      firstLine.slice(0, REASON_LENGTH_MAX).trim().replace(VARYING, "…") ||
+      "No reason was reported";
     const group = groups.get(reason) ?? [];
     group.push(letter);
     groups.set(reason, group);

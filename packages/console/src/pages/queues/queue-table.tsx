@@ -7,7 +7,7 @@ import { Sparkline } from "../../components/sparkline.tsx";
 import { failureRateOf } from "../../stats/failure-rate.ts";
 import { historyOf } from "../../stats/history.ts";
 import { useStore } from "../../store.ts";
-import { age, count, rate, shortCount } from "../../text/format.ts";
+import { age, count, plural, rate, shortCount } from "../../text/format.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
 import type { RowWindow } from "./row-window.ts";
 
@@ -48,7 +48,7 @@ const COLUMNS: readonly Column[] = [
     isExtra: true,
     of: (queue) => rate(queue.receivedPerSecond),
   },
-  { name: "Failed", isExtra: true, of: failureRateOf },
+  { name: "Failed", of: failureRateOf },
   {
     name: "Dead letters",
     isWide: true,
@@ -140,6 +140,9 @@ function Row({
           {queue.queue}
         </Link>
         {queue.isPaused && <span className="tag tag--warn">paused</span>}
+        {queue.deadLetters > 0 && (
+          <span className="table__dead">{plural(queue.deadLetters, "dead letter")}</span>
+        )}
       </td>
       {COLUMNS.map((column) => {
         const text = column.of(queue);
