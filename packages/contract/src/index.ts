@@ -96,7 +96,12 @@ export {
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
-export { JOB_LIMITS, JOBS_PROTOCOL_VERSION } from "./job-limits.ts";
+export {
+  isScheduleName,
+  JOB_LIMITS,
+  JOBS_PROTOCOL_VERSION,
+  SCHEDULE_NAME_FORM,
+} from "./job-limits.ts";
 export type { Limits, Range } from "./limits.ts";
 export {
   describeOutOfRange,

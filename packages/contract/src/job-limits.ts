@@ -57,3 +57,13 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   scheduleAttributes: { min: 0, max: 8 },
   scheduleListLimit: { min: 1, max: 100 },
 };
+
+/** Describes the names that `isScheduleName` accepts. */
+export const SCHEDULE_NAME_FORM: string = `1 to ${JOB_LIMITS.scheduleNameLength.max} printable characters, without a space at either end`;
+
+/** Whether a schedule can have this name. Each run sends it in a message attribute. */
+export function isScheduleName(name: string): boolean {
+  const isPrintable =
+    /^[^\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\p{Noncharacter_Code_Point}]+$/u.test(name);
+  return isPrintable && name.length <= JOB_LIMITS.scheduleNameLength.max && name === name.trim();
+}

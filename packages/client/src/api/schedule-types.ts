@@ -5,7 +5,7 @@ import type { AttributeValue, NewMessage, RawMessage } from "./new-message.ts";
 
 /** When a schedule runs. Set either `cron` or `everyMs`. */
 export interface ScheduleTiming {
-  /** A cron expression with five fields: minute, hour, day of month, month and day of week. */
+  /** A cron expression with the fields second (optional), minute, hour, day of month, month and day of week. */
   readonly cron?: string | undefined;
   /** The interval between runs, from 1,000 to 4,294,967,295 ms. */
   readonly everyMs?: number | undefined;
@@ -45,7 +45,7 @@ export interface Schedule extends ScheduleTiming {
   readonly isPaused: boolean;
   /** The next runs, at most five, as Unix timestamps in milliseconds. Empty while the schedule is paused. */
   readonly nextRunsMs: readonly number[];
-  /** The time for which the last message was scheduled, or `undefined` if there was none. */
+  /** The time for which the last message was scheduled or manually sent, or `undefined` if there was none. */
   readonly lastRunMs: number | undefined;
 }
 

@@ -80,7 +80,7 @@ describe("single messages", () => {
       [() => queue.cancel(js({ id: "x" })), "the target"],
       [() => queue.reschedule("x", js(5)), "the new time"],
       [() => queue.result(js(7)), "messageId"],
-      [() => queue.putSchedule("a b", { everyMs: 1_000, message: "a" }), "name of a schedule"],
+      [() => queue.putSchedule("a\nb", { everyMs: 1_000, message: "a" }), "name of a schedule"],
       [() => queue.putSchedule("a", { message: "a" }), "either cron or everyMs"],
       [() => queue.complete("x", js({ send: ["a"] })), "send is"],
     ];

@@ -3,8 +3,10 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
   isFifoQueueName,
   isRecord,
+  isScheduleName,
   JOB_LIMITS,
   KQueueyError,
+  SCHEDULE_NAME_FORM,
   type ScheduleDefinitionSchema,
   type Schedule as ScheduleMessage,
 } from "@kqueuey/contract";
@@ -50,7 +52,6 @@ const LIST: RulesOf<ListSchedulesOptions> = {
   after: isString,
   limit: integerInRange(JOB_LIMITS.scheduleListLimit),
 };
-const NAME_LENGTH_MAX = JOB_LIMITS.scheduleNameLength.max;
 
 /** Implements the schedule methods of `JobQueue`. */
 export class Schedules {
@@ -127,10 +128,8 @@ export function checkIsDefinition(definition: unknown): void {
 }
 
 function checkName(name: unknown): string {
-  if (typeof name === "string" && name.length <= NAME_LENGTH_MAX && /^[\w.-]+$/.test(name))
-    return name;
-  const expected = `1 to ${NAME_LENGTH_MAX} letters, digits, hyphens, underscores and dots`;
-  throw invalidValue("the name of a schedule", name, expected);
+  if (typeof name === "string" && isScheduleName(name)) return name;
+  throw invalidValue("the name of a schedule", name, SCHEDULE_NAME_FORM);
 }
 
 function definitionMessage(

@@ -136,7 +136,7 @@ describe("an invalid file", () => {
     ["schedules: { s: { cron: 0 3 * * *, timeZone: Berlin } }", "s.timeZone is invalid"],
     ['schedules: { s: { every: 1s, body: {"a": 1} } }', "put JSON in single quotes"],
     ["schedules: { s: { every: 1s, attributes: { a b: c } } }", "attribute name"],
-    ["schedules: { a b: { every: 1s } }", "the schedule name"],
+    ["schedules: { ' a': { every: 1s } }", "the schedule name"],
     ["delay: */5 * * * *", "a value that starts with * or @ must be in quotes"],
     ["delay: *short", "the alias *short has no anchor"],
     ["delay: !Ref Delay", "invalid YAML"],

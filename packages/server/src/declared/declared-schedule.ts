@@ -7,7 +7,8 @@ import type { Priority } from "../broker/job-types.ts";
 import { validateJobOptions } from "../broker/jobs/job-options.ts";
 import { checkScheduleInput } from "../broker/jobs/schedule-definitions.ts";
 import { sizeWithAttributes } from "../broker/messages/message-limits.ts";
-import { DEFAULT_TIME_ZONE, nodeCalendar } from "../host/calendar.ts";
+import { nodeCalendar } from "../host/calendar.ts";
+import { DEFAULT_TIME_ZONE } from "../host/cron/time-zone.ts";
 import type { ScheduleSettings } from "./file-schema.ts";
 import type { KeyPath } from "./yaml-file.ts";
 

@@ -1,4 +1,5 @@
 /** Tests the ticks of cron expressions, especially across daylight-saving changes, and their validation. */
+import { Cron } from "croner";
 import { describe, expect, test } from "vitest";
 import { CRON_LENGTH_MAX, CronCalendar } from "./calendar.ts";
 
@@ -82,6 +83,53 @@ describe("the ticks of a cron expression", () => {
     expect(ticks("15 2 * * *", "Australia/Lord_Howe", "10-01T00:00", 3)).toEqual(expected);
   });
 
+  test("a gap that ends at midnight skips no day", () => {
+    const expected = ["03-27T01:45", "03-28T01:00", "03-29T00:45"];
+    expect(ticks("45 23 * * *", "America/Nuuk", "03-26T12:00", 3)).toEqual(expected);
+  });
+
+  test.each([
+    ["0 0 */1 * MON", ["01-04T00:00", "01-11T00:00"]],
+    ["0 0 */2 * SAT", ["01-09T00:00", "01-23T00:00"]],
+    ["0 0 1-7 * */7", ["01-03T00:00", "02-07T00:00"]],
+    ["0 0 */31 * MON#2", ["01-11T00:00", "02-01T00:00"]],
+  ])("%s needs both day fields to match, unless they never do", (cron, expected) => {
+    expect(ticks(cron, "UTC", "01-01T00:00", 2)).toEqual(expected);
+  });
+
+  test.each([
+    ["3/20 * * * *", "3,23,43 * * * *"],
+    ["0 22-6 * * *", "0 0-6,22,23 * * *"],
+    ["0 21-6/4 * * *", "0 1,5,21 * * *"],
+    ["0 0 30-2 November-February *", "0 0 1,2,30,31 1,2,11,12 *"],
+    ["0 0 * * FRI-MON", "0 0 * * 0,1,5,6"],
+    ["0 0 * * 7-2", "0 0 * * 0-2"],
+    ["0 0 * * MONDAY#2,saturday-sunday", "0 0 * * MON#2,SAT-SUN"],
+    ["0 30 9 ? * MON", "30 9 * * 1"],
+    ["@daily\n", "@daily"],
+  ])("%j is an extended form of %j", (cron, plain) => {
+    expect(ticks(cron, "UTC", "01-01T00:00", 20)).toEqual(ticks(plain, "UTC", "01-01T00:00", 20));
+    expect([cron, plain].map((each) => new CronCalendar().isExtended(each))).toEqual([true, false]);
+  });
+
+  test.each([
+    "0 9 L * *",
+    "0 9 LW * *",
+    "0 9 1W,15W,31W * *",
+    "0 9 * * 5L,1#5",
+    "0 9 13 * +FRI",
+    "0 9 1,L * 7",
+    "0 9 29 2 +MON",
+    "5 */7 * 3 ?",
+  ])("%s has the ticks that croner computes", (cron) => {
+    const calendar = new CronCalendar();
+    let afterMs = NOW_MS;
+    for (const run of new Cron(cron, { timezone: NEW_YORK }).nextRuns(24, new Date(NOW_MS))) {
+      expect(calendar.next(cron, NEW_YORK, afterMs)).toBe(run.getTime());
+      afterMs = run.getTime();
+    }
+  });
+
   test("UTC has no daylight saving", () => {
     expect(ticks("30 2 * * *", "UTC", "03-13T12:00", 2)).toEqual(["03-14T02:30", "03-15T02:30"]);
   });
@@ -137,12 +185,17 @@ describe("the validation of a cron expression", () => {
   test.each([
     ["0 0 30 2 *", "UTC", "never matches"],
     ["0 0 31 4,6 *", NEW_YORK, "never matches"],
-    ["", "UTC", "does not have five fields"],
-    ["0 0 * * * *", "UTC", "does not have five fields"],
+    ["", "UTC", "does not have five or six fields"],
+    ["0 0 * * * * *", "UTC", "does not have five or six fields"],
+    ["0 12 * * ? *", "UTC", "seems to be a year"],
+    ["0 9 1-7 * +MON#2", "UTC", "never matches"],
+    ["0 25-3 * * *", "UTC", "25-3 is out of range"],
+    ["5/0 * * * *", "UTC", "5/0 is out of range"],
+    ["0 0 * * MONTAG", "UTC", "is invalid"],
     ["61 * * * *", "UTC", "Invalid value for minute: 61"],
     ["@reboot", "UTC", "is invalid"],
     ["2030-01-01T00:00:00", "UTC", "a character that cron does not use"],
-    ["* * * * *\n", "UTC", '"* * * * *\\n"'],
+    ["* * *\n* *", "UTC", '"* * *\\n* *"'],
     ["* * * * *".padEnd(CRON_LENGTH_MAX + 1), "UTC", "the maximum is 256"],
     ["* * * * *", "Mars/Olympus", '"Mars/Olympus" is not a time zone'],
     ["* * * * *", "+01:00", "is not a time zone"],

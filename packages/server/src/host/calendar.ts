@@ -1,14 +1,14 @@
 /**
- * Evaluates cron expressions in time zones. It uses only croner's date arithmetic, never its timers.
+ * Evaluates cron expressions in time zones.
  *
  * Daylight saving: if the hour field starts with `*`, ticks follow real time. With any other hour field, a local time
  * that does not exist runs at the end of the gap, and a local time that occurs twice runs only the first time.
  */
 import { RecentMap } from "@kqueuey/base";
-import { Cron, type CronOptions, CronPattern } from "croner";
+import { CronMatcher } from "./cron/cron-matcher.ts";
+import { type CronSyntax, parseCron } from "./cron/cron-syntax.ts";
+import { findTransition, isTimeZone, offsetAt } from "./cron/time-zone.ts";
 
-/** The time zone of a schedule that names none. */
-export const DEFAULT_TIME_ZONE = "UTC";
 /** The maximum length of a cron expression. It leaves room to list every minute and hour. */
 export const CRON_LENGTH_MAX = 256;
 
@@ -18,14 +18,18 @@ const CACHED_EXPRESSIONS_MAX = 16_384;
 const PARSED_EXPRESSIONS_MAX = 32;
 /** The number of consecutive ticks that are kept per expression. It exceeds the five that a listing shows. */
 const CACHED_TICKS_MAX = 8;
-const TIME_ZONE_NAME = /^[A-Za-z][A-Za-z0-9_+/-]{0,63}$/;
-/** It excludes the colon, with which croner would read the text as a date. */
-const CRON_CHARACTERS = /^[A-Za-z0-9*?,/#@+ \t-]*$/;
-const SYNTAX = { mode: "5-part", fixedTimeRule: "no-wildcard" } as const satisfies CronOptions;
+/** No time zone changes its offset twice in this time, or by more than this. */
+const DAY_MS = 86_400_000;
+/** Bounds the search for an expression whose matches all fall into daylight-saving gaps. Each takes three steps. */
+const SEARCH_STEPS_MAX = 32;
+
+interface Expression extends CronSyntax {
+  readonly matcher: CronMatcher;
+}
 
 /** Computes the ticks of cron expressions. Many schedules share an expression, so recent results are cached. */
 export class CronCalendar {
-  readonly #parsed = new RecentMap<string, Cron>(PARSED_EXPRESSIONS_MAX);
+  readonly #parsed = new RecentMap<string, Expression>(PARSED_EXPRESSIONS_MAX);
   /** The first element of each list is any time. The others are all the ticks after it, up to the last element. */
   readonly #times = new RecentMap<string, readonly number[]>(CACHED_EXPRESSIONS_MAX);
 
@@ -58,8 +62,19 @@ export class CronCalendar {
         /^CronPattern: |\.$/g,
         "",
       );
-      return `${subject} is invalid (${reason}): write five fields for minute, hour, day of month, month and day of week`;
+      return `${subject} is invalid (${reason}): write five fields for minute, hour, day of month, month and day of week, or six with the second first`;
     }
+  }
+
+  /** Whether a valid expression has a form that needs feature level 6. */
+  isExtended(cron: string): boolean {
+    return this.#parse(cron).isExtended;
+  }
+
+  #parse(cron: string): Expression {
+    const expression = this.#parsed.get(cron) ?? expressionOf(parseCron(cron));
+    this.#parsed.set(cron, expression);
+    return expression;
   }
 
   #next(cron: string, timeZone: string, afterMs: number): number | undefined {
@@ -68,58 +83,45 @@ export class CronCalendar {
     const isCovered = afterMs >= (times[0] ?? Number.POSITIVE_INFINITY);
     const cached = isCovered ? times.find((time) => time > afterMs) : undefined;
     if (cached !== undefined) return cached;
-    const parsed = this.#parsed.get(key) ?? parse(cron, timeZone);
-    this.#parsed.set(key, parsed);
-    const next = parsed.nextRun(new Date(afterMs))?.getTime();
-    // A result that is not later than its input would make the caller fire the same tick forever.
-    if (next === undefined || !(next > afterMs)) return undefined;
+    const next = tickAfter(this.#parse(cron), timeZone, afterMs);
+    if (next === undefined) return undefined;
     const earlier = times.at(-1) === afterMs ? times.slice(-CACHED_TICKS_MAX) : [afterMs];
     this.#times.set(key, [...earlier, next]);
     return next;
   }
 }
 
-/** The names that `isTimeZone` has accepted. The size is limited because names match in any letter case. */
-const knownZones = new RecentMap<string, true>(1_024);
+function expressionOf(syntax: CronSyntax): Expression {
+  return { matcher: new CronMatcher(syntax), ...syntax };
+}
 
-function isTimeZone(name: string): boolean {
-  if (name === DEFAULT_TIME_ZONE || knownZones.has(name)) return true;
-  // Newer versions of Node also accept offsets such as +01:00, which another node might then fail to evaluate.
-  if (!TIME_ZONE_NAME.test(name)) return false;
-  try {
-    new Intl.DateTimeFormat("en-US", { timeZone: name }).resolvedOptions();
-  } catch {
-    return false;
+/** Each step assumes that the offset at `fromMs` lasts, and moves on if it may change before the match. */
+function tickAfter(
+  { matcher, followsRealTime }: Expression,
+  timeZone: string,
+  afterMs: number,
+): number | undefined {
+  let fromMs = (Math.floor(afterMs / 1_000) + 1) * 1_000;
+  for (let step = 0; step < SEARCH_STEPS_MAX; step++) {
+    const offset = offsetAt(timeZone, fromMs);
+    const localMs = matcher.first(
+      followsRealTime ? fromMs + offset : firstNewLocalTime(timeZone, fromMs),
+    );
+    if (localMs === undefined) return undefined;
+    const tickMs = Math.max(fromMs, localMs - offset);
+    const untilMs = Math.min(tickMs, fromMs + DAY_MS);
+    const transitionMs = findTransition(timeZone, fromMs, untilMs);
+    if (transitionMs === undefined && untilMs === tickMs) return tickMs;
+    fromMs = transitionMs ?? Math.max(untilMs, tickMs - DAY_MS);
   }
-  knownZones.set(name, true);
-  return true;
+  return undefined;
 }
 
-function parse(cron: string, timeZone: string): Cron {
-  // A fixed offset needs no time zone data, whose first use blocks the thread for tens of milliseconds.
-  const zone = timeZone === DEFAULT_TIME_ZONE ? { utcOffset: 0 } : { timezone: timeZone };
-  return new Cron(expandFixedHours(cron), { ...SYNTAX, ...zone });
-}
-
-/**
- * Rewrites the minutes and hours as lists, unless the hour field starts with a wildcard. Otherwise croner would let an
- * expression such as `0-59/20 2 * * *` follow real time, which skips it in spring and repeats it in autumn. Throws if
- * the expression is malformed.
- */
-function expandFixedHours(cron: string): string {
-  if (!CRON_CHARACTERS.test(cron))
-    throw new TypeError("it contains a character that cron does not use");
-  const fields = cron.trim().split(/\s+/);
-  const isNickname = fields.length === 1 && cron.includes("@");
-  if (fields.length !== 5 && !isNickname) throw new TypeError("it does not have five fields");
-  const [minutes = "", hours = "*"] = fields;
-  if (/^[*?]/.test(hours) || !/[*?/]/.test(minutes + hours)) return fields.join(" ");
-  const { minute, hour } = new CronPattern(fields.join(" "), undefined, SYNTAX);
-  return [listOf(minute), listOf(hour), ...fields.slice(2)].join(" ");
-}
-
-function listOf(flags: readonly number[]): string {
-  return flags.flatMap((flag, value) => (flag === 0 ? [] : [value])).join(",");
+/** Returns the local time that follows all those before `timeMs`. At the end of a gap, that is the start of the gap. */
+function firstNewLocalTime(timeZone: string, timeMs: number): number {
+  const reachedAt = (ms: number): number => ms + offsetAt(timeZone, ms - 1_000);
+  const transitionMs = findTransition(timeZone, timeMs - DAY_MS, timeMs) ?? timeMs;
+  return Math.max(reachedAt(timeMs), reachedAt(transitionMs));
 }
 
 /** The calendar of this process. Its results depend only on its arguments, so all users can share its cache. */

@@ -36,9 +36,12 @@ export function addSchedulePut(parent: Command, context: CliContext): void {
         "name as a whole. A schedule whose timing is unchanged keeps its next run.",
     )
     .argument("<queue>", "queue name")
-    .argument("<name>", "1 to 80 letters, digits, hyphens, underscores and dots")
+    .argument("<name>", "1 to 80 printable characters")
     .argument("[message]", "the message body (default: the schedule's name)")
-    .option("--cron <expression>", "five fields in quotes: minute, hour, day, month and weekday")
+    .option(
+      "--cron <expression>",
+      "in quotes: second (optional), minute, hour, day, month and weekday",
+    )
     .addOption(
       new Option("--every <time>", "the interval between runs: 1s to 49d")
         .argParser(durationParser(JOB_LIMITS.scheduleEveryMs))

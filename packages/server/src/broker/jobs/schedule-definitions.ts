@@ -1,20 +1,28 @@
 /** Validates the parts of a schedule that do not depend on its queue, and fills in their defaults. */
-import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
-import { DEFAULT_TIME_ZONE, nodeCalendar } from "../../host/calendar.ts";
+import {
+  describeOutOfRange,
+  isScheduleName,
+  JOB_LIMITS,
+  KQueueyError,
+  SCHEDULE_NAME_FORM,
+} from "@kqueuey/contract";
+import { nodeCalendar } from "../../host/calendar.ts";
+import { DEFAULT_TIME_ZONE } from "../../host/cron/time-zone.ts";
 import type { NewMessage } from "../broker.ts";
 import type { ScheduleDefinition, ScheduleInput } from "../job-api.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import { validateJobOptions } from "./job-options.ts";
 
-const SCHEDULE_NAME = /^[A-Za-z0-9_.-]{1,80}$/;
+/** The names that nodes without feature level 6 accept. */
+const PLAIN_NAME = /^[\w.-]+$/;
 /** The message attributes that each run adds. */
 const ADDED_ATTRIBUTES: readonly string[] = ["kqueuey.schedule", "kqueuey.tick"];
 
 /** Throws INVALID_ARGUMENT unless `name` can be the name of a schedule. */
 export function checkScheduleName(name: string): void {
-  if (SCHEDULE_NAME.test(name)) return;
+  if (isScheduleName(name)) return;
   throw invalid(
-    `the schedule name ${JSON.stringify(name.slice(0, 100))} must have 1 to ${JOB_LIMITS.scheduleNameLength.max} letters, digits, hyphens, underscores and dots`,
+    `the schedule name ${JSON.stringify(name.slice(0, 100))} must have ${SCHEDULE_NAME_FORM}`,
   );
 }
 
@@ -34,6 +42,15 @@ export function checkScheduleInput(
   };
 }
 
+/** Names the part of a valid schedule that needs feature level 6, if there is one. */
+export function findExtendedForm(name: string, { timing }: ScheduleDefinition): string | undefined {
+  if (!PLAIN_NAME.test(name))
+    return "a schedule name with characters other than letters, digits, hyphens, underscores and dots";
+  if ("cron" in timing && nodeCalendar.isExtended(timing.cron))
+    return `the cron expression ${JSON.stringify(timing.cron)}`;
+  return undefined;
+}
+
 function checkMessage(message: NewMessage): void {
   const { attributes, delayMs = 0, deduplicationId } = message;
   if (delayMs !== 0)
@@ -42,7 +59,7 @@ function checkMessage(message: NewMessage): void {
     );
   if (deduplicationId !== undefined) {
     throw invalid(
-      "the message of a schedule cannot have a deduplication id, because every run sends a new message: remove it",
+      "the message of a schedule cannot have a deduplication id, because every run sends a new message: to keep runs from piling up, set overlap to skip",
     );
   }
   const { max } = JOB_LIMITS.scheduleAttributes;

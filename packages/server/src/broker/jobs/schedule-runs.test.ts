@@ -200,6 +200,10 @@ test("the schedules of feature level 5 continue with their next ticks after the 
   for (const queue of ["q", "many", "single"]) await bench.create(queue);
   await bench.create("wide", { partitions: 2 });
   await expect(bench.put("wide", "s")).rejects.toThrow("kqueuey cluster upgrade");
+  await expect(bench.put("q", "a:b")).rejects.toThrow("feature level 6");
+  await expect(bench.put("q", "s", { timing: { cron: "0/5 * * * *" } })).rejects.toThrow(
+    "feature level 6",
+  );
   const firstTicks = new Map<string, number | undefined>();
   for (const queue of ["in-group-0", "q"])
     firstTicks.set(queue, (await bench.put(queue, "s", EVERY_SECOND)).schedule?.nextRunsMs[0]);

@@ -1,10 +1,15 @@
 /** Tests schedules from the broker's calls to the messages that their ticks send. */
-import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { crc32 } from "node:zlib";
+import { ByteWriter, decodeUtf8, encodeUtf8, must, wallTime } from "@kqueuey/base";
+import { encodePutSchedule, NO_REQUEST_ID } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import type { ReceivedMessage } from "../broker.ts";
+import { callEngine } from "../engine-call.ts";
 import type { ScheduleInput, ScheduleQuery } from "../job-api.ts";
+import { toJobMessage } from "./job-messages.ts";
 
 async function started(startMs?: number): Promise<JobBench> {
   const bench = new JobBench(startMs === undefined ? {} : { startMs });
@@ -172,6 +177,62 @@ describe("a schedule", () => {
     expect((await bench.schedules("q"))[0]?.definition).toEqual({ ...definition, timeZone: "UTC" });
   });
 
+  test("a name may be any printable text, and a cron expression may have seconds", async () => {
+    const bench = await started();
+    await bench.put("q", "report:Müller AG", { timing: { cron: "0/2 * * * * *" } });
+    bench.cluster.advance(2_500);
+    expect(attributeOf(await bench.receiveOne("q"), "kqueuey.schedule")).toBe("report:Müller AG");
+  });
+
+  test("an ambiguous time zone is accepted only for a schedule that already has it", async () => {
+    const bench = await started();
+    const { engine } = bench.cluster.leader;
+    const { queueId } = must(engine.replica(METADATA_GROUP)?.machine.findQueue("q"), "the queue");
+    const [cron, timeZone] = ["0 9 * * *", "BST"];
+    const definition = {
+      cron,
+      timeZone,
+      everyMs: 0,
+      missed: "once",
+      overlap: "allow",
+      message: toJobMessage(message("before"), wallTime(0), ""),
+    } as const;
+    const writer = new ByteWriter();
+    encodePutSchedule(
+      writer,
+      { requestId: NO_REQUEST_ID, queueId, name: "old", onlyIfMissing: false, definition },
+      crc32,
+    );
+    await bench.finish(
+      callEngine(engine, METADATA_GROUP, {
+        kind: "command",
+        command: writer.take(),
+        caller: undefined,
+      }),
+    );
+    const { schedule } = await bench.put("q", "old", { timing: { cron }, timeZone });
+    expect(new Date(schedule?.nextRunsMs[0] ?? 0).getUTCHours()).toBe(3);
+    await expect(bench.put("q", "new", { timing: { cron }, timeZone })).rejects.toThrow(
+      "BST is ambiguous",
+    );
+    await expect(bench.put("q", "old", { timing: { cron }, timeZone: "ist" })).rejects.toThrow(
+      "ist is ambiguous",
+    );
+  });
+
+  test("a put only if missing succeeds although the queue would now refuse its message", async () => {
+    const bench = await started();
+    const definition = { timing: { everyMs: 60_000 }, message: message("x".repeat(2_000)) };
+    const put = (name: string) =>
+      bench.run((broker) =>
+        broker.putSchedule(context(), "q", { name, definition, onlyIfMissing: true }),
+      );
+    await put("s");
+    await bench.set("q", { maximumMessageBytes: 1_024 });
+    expect(await put("s")).toMatchObject({ outcome: "unchanged" });
+    await expect(put("other")).rejects.toMatchObject({ code: "MESSAGE_TOO_LARGE" });
+  });
+
   test("an invalid definition is rejected with the reason", async () => {
     const bench = await started();
     await bench.set("q", { maximumMessageBytes: 1_024 });
@@ -199,7 +260,7 @@ describe("a schedule", () => {
     ];
     for (const [fields, reason] of cases)
       await expect(bench.put("q", "s", fields)).rejects.toThrow(reason);
-    await expect(bench.put("q", "a b")).rejects.toThrow("schedule name");
+    await expect(bench.put("q", "a\nb")).rejects.toThrow("schedule name");
     expect(await bench.schedules("q")).toEqual([]);
   });
 });

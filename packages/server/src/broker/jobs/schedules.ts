@@ -8,8 +8,10 @@ import {
   encodeFireSchedule,
   encodePutSchedule,
   messageId,
+  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { findZoneAmbiguity } from "../../host/cron/time-zone.ts";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, OutdatedLocationError, rejectionError } from "../engine-call.ts";
 import type {
@@ -26,16 +28,24 @@ import type { SenderDeps } from "../messages/sender.ts";
 import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { contentOfMessages, contentOfValues } from "../request-ids.ts";
+import { requireLevel } from "../settings/feature-level.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 import { kindOf } from "./job-options.ts";
-import { checkScheduleInput, checkScheduleName } from "./schedule-definitions.ts";
+import { checkScheduleInput, checkScheduleName, findExtendedForm } from "./schedule-definitions.ts";
 import { readSchedules, scheduleHolderOf, toSchedules } from "./schedule-views.ts";
 
 /** How often `runSchedule` reads a schedule. Each repeat means that the schedule has changed during the call. */
 const READS_MAX = 4;
 const ACTION = "managing schedules";
+
+/** A put whose definition has its defaults filled in. */
+interface CheckedPut {
+  readonly name: string;
+  readonly onlyIfMissing: boolean;
+  readonly definition: ScheduleDefinition;
+}
 
 /** Serves the broker's calls on schedules. */
 export class Schedules {
@@ -55,6 +65,15 @@ export class Schedules {
     await requireJobsLevel(this.#calls.engine, ACTION);
     const { name, onlyIfMissing = false } = put;
     const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
+    const action = findExtendedForm(name, definition);
+    if (action !== undefined) {
+      const because = "earlier releases cannot read it";
+      await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
+        action,
+        because,
+        code: "UNSUPPORTED",
+      });
+    }
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const call = { context, queue, location };
       const level = featureLevelOf(this.#calls.engine);
@@ -69,25 +88,37 @@ export class Schedules {
         context.signal,
       );
       const error = validateSingleMessage(definition.message, attributes, location, level);
-      if (error !== undefined) throw error;
-      const outcome = await this.#store(call, { name, onlyIfMissing, definition });
+      const checked = { name, onlyIfMissing, definition };
+      const outcome = (await this.#needsStoring(call, checked, error))
+        ? await this.#store(call, checked)
+        : "unchanged";
       const { schedules } = await readSchedules(this.#calls, call, { name });
       const [schedule] = await toSchedules(schedules, this.#deps.wallMs());
       return { outcome, schedule };
     });
   }
 
+  /**
+   * Throws `error`, which is the queue's objection to the message, or refuses a newly set ambiguous time zone. Neither
+   * applies to a put that leaves an existing schedule as it is, for which it returns false.
+   */
+  async #needsStoring(
+    call: QueueCall,
+    { name, onlyIfMissing, definition: { timeZone } }: CheckedPut,
+    error: KQueueyError | undefined,
+  ): Promise<boolean> {
+    if (error === undefined && findZoneAmbiguity(timeZone) === undefined) return true;
+    const [stored] = (await readSchedules(this.#calls, call, { name })).schedules;
+    if (onlyIfMissing && stored !== undefined) return false;
+    if (error !== undefined) throw error;
+    const ambiguity = findZoneAmbiguity(timeZone, stored?.definition.timeZone);
+    if (ambiguity !== undefined) throw new KQueueyError("INVALID_ARGUMENT", ambiguity);
+    return true;
+  }
+
   async #store(
     { context, queue, location }: QueueCall,
-    {
-      name,
-      onlyIfMissing,
-      definition,
-    }: {
-      readonly name: string;
-      readonly onlyIfMissing: boolean;
-      readonly definition: ScheduleDefinition;
-    },
+    { name, onlyIfMissing, definition }: CheckedPut,
   ): Promise<SchedulePutResult["outcome"]> {
     const { group, queueId } = scheduleHolderOf(this.#calls, location) ?? location;
     const { timing, message, ...rules } = definition;
