@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "fc73e67bb12ec30c",
+    schemas: "84875aad4707790f",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -12,7 +12,11 @@
  */
 
 export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
-export { MANAGED_QUEUE_ID, managedQueueAttributes } from "./catalogue/managed-queues.ts";
+export {
+  isManagedQueue,
+  MANAGED_QUEUE_ID,
+  managedQueueAttributes,
+} from "./catalogue/managed-queues.ts";
 export { SETTING_PREFIX } from "./catalogue/setting-prefix.ts";
 export {
   PAUSE_SETTING_PREFIX,

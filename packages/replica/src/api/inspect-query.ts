@@ -21,6 +21,21 @@ interface PeekFields {
   readonly bodyBytes: number;
 }
 
+/** Selects one page of queue statistics. */
+interface StatsFields {
+  /** A case-insensitive substring of the queue name. */
+  readonly search: string;
+  /** The exact names of the queues to include. An empty list includes all queues. */
+  readonly names: readonly string[];
+  readonly sort: QueueStatsSortKey;
+  readonly descending: boolean;
+  readonly offset: number;
+  readonly limit: number;
+}
+
+/** A query for queue statistics. */
+export type StatsQuery = Extract<InspectQuery, StatsFields>;
+
 /** The queries about message groups, which need feature level 6. A key is the 16-byte hash of a group id. */
 type MessageGroupQuery =
   | ({ readonly kind: "peekGroup"; readonly groupKey: Uint8Array } & PeekFields)
@@ -41,17 +56,9 @@ export type InspectQuery =
       /** The 16-byte message id. */
       readonly id: Uint8Array;
     }
-  | {
-      readonly kind: "stats";
-      /** A case-insensitive substring of the queue name. */
-      readonly search: string;
-      /** The exact names of the queues to include. An empty list includes all queues. */
-      readonly names: readonly string[];
-      readonly sort: QueueStatsSortKey;
-      readonly descending: boolean;
-      readonly offset: number;
-      readonly limit: number;
-    }
+  | ({ readonly kind: "stats" } & StatsFields)
+  /** Like `stats`, but leaves the managed dead-letter queues out of the page. Needs feature level 6. */
+  | ({ readonly kind: "ownerStats" } & StatsFields)
   | {
       /** Needs feature level 5. */
       readonly kind: "history";

@@ -13,7 +13,7 @@ import {
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
-import { RESULT_IDS_MAX } from "../api/inspect-query.ts";
+import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
 import type { QueueHistory } from "./queue-history.ts";
@@ -73,6 +73,7 @@ export class Inspector {
         this.#explain(query, respond, reply);
         return;
       case "stats":
+      case "ownerStats":
         respond(this.#queueStats(query));
         return;
       case "fates":
@@ -162,7 +163,7 @@ export class Inspector {
     );
   }
 
-  #queueStats(query: Extract<InspectQuery, { kind: "stats" }>): InspectResult {
+  #queueStats(query: StatsQuery): InspectResult {
     const machine = this.#deps.machine();
     const { receives } = this.#deps;
     const sources: QueueStatsSources = {

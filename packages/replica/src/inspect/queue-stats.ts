@@ -2,14 +2,14 @@
  * Lists the statistics of all queues. There may be thousands of queues, so the leader filters, sorts and paginates
  * them, and builds the full statistics only for the requested page.
  */
-import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
+import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type {
   GroupDetails,
-  InspectQuery,
   InspectResult,
   PartitionStatsRow,
   QueueStatsRow,
   QueueStatsSortKey,
+  StatsQuery,
 } from "../api/inspect-query.ts";
 import { sortedPage } from "./partial-sort.ts";
 import type { Rates } from "./queue-rates.ts";
@@ -26,7 +26,7 @@ export interface QueueStatsSources {
 /** Returns one page of queue statistics and the totals of all queues. */
 export function listQueueStats(
   sources: QueueStatsSources,
-  query: Extract<InspectQuery, { kind: "stats" }>,
+  query: StatsQuery,
 ): Extract<InspectResult, { kind: "stats" }> {
   const all = sources.all.filter(({ parent }) => parent === undefined);
   const { sort, descending, offset, limit } = query;
@@ -49,7 +49,7 @@ export function listQueueStats(
 /** Returns the statistics of all partitions that match the query's filter. */
 export function listPartitionStats(
   sources: QueueStatsSources,
-  query: Extract<InspectQuery, { kind: "stats" }>,
+  query: StatsQuery,
 ): readonly PartitionStatsRow[] {
   const matches = filterOf(query);
   return sources.all.flatMap((queue) => {
@@ -58,10 +58,13 @@ export function listPartitionStats(
   });
 }
 
-function filterOf(query: Extract<InspectQuery, { kind: "stats" }>): (queue: QueueStats) => boolean {
+function filterOf(query: StatsQuery): (queue: QueueStats) => boolean {
   const target = query.search.toLowerCase();
   const names = new Set(query.names);
-  return ({ name }) => name.toLowerCase().includes(target) && (names.size === 0 || names.has(name));
+  return ({ name }) =>
+    name.toLowerCase().includes(target) &&
+    (names.size === 0 || names.has(name)) &&
+    (query.kind === "stats" || !isManagedQueue(name));
 }
 
 /** Returns the details that accompany a page of statistics in a cluster with data groups. */

@@ -53,6 +53,14 @@ const PEEK_FIELDS = {
   limit: u16,
   bodyBytes: u32,
 };
+const STATS_FIELDS = {
+  search: text,
+  names: list(u16, text),
+  sort: oneOf(QUEUE_STATS_SORTS),
+  descending: bool,
+  offset: u32,
+  limit: u16,
+};
 const GROUP_KEY = copied(raw(16));
 const GROUP_BACKLOG = struct<GroupBacklog>({
   messages: u32,
@@ -65,23 +73,14 @@ const GROUP_SIZE = struct<{ groupId: string; messages: number }>({ groupId: text
 export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   peek: [1, PEEK_FIELDS],
   explain: [2, { queueId: QUEUE_ID, id: MESSAGE_ID }],
-  stats: [
-    3,
-    {
-      search: text,
-      names: list(u16, text),
-      sort: oneOf(QUEUE_STATS_SORTS),
-      descending: bool,
-      offset: u32,
-      limit: u16,
-    },
-  ],
+  stats: [3, STATS_FIELDS],
   // This query needs feature level 5.
   history: [16, { queueId: zeroAs(0, u48, queueId) }],
   // These queries need feature level 6.
   largestGroups: [30, { queueId: QUEUE_ID }],
   groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
+  ownerStats: [33, STATS_FIELDS],
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
 });

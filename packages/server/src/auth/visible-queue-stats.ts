@@ -2,6 +2,7 @@
  * Lists queue statistics for a caller whose access key may see only some queues. Pages and totals cover only those
  * queues.
  */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { QueueStats, QueueStatsPage, QueueStatsQuery } from "../broker/inspect-api.ts";
 import { checkStatsQuery } from "../broker/inspector.ts";
@@ -41,7 +42,10 @@ export async function listVisibleQueueStats(
       : { ...stats, deadLetters: 0 };
   const wanted = new Set(query.queues);
   const found = all.filter(
-    ({ queue }) => queue.toLowerCase().includes(search) && (wanted.size === 0 || wanted.has(queue)),
+    ({ queue }) =>
+      queue.toLowerCase().includes(search) &&
+      (wanted.size === 0 || wanted.has(queue)) &&
+      !(query.omitManaged && ownerOfManagedQueue(queue) !== undefined),
   );
   const sortValue = SORT_VALUES[sort];
   // `found` is in name order, and sorting is stable.

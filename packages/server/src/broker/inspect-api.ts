@@ -98,6 +98,8 @@ export interface QueueStatsQuery {
   readonly search: string;
   /** Restricts the result to these queues. Empty means all queues. */
   readonly queues: readonly string[];
+  /** Leaves the managed dead-letter queues out of the page. */
+  readonly omitManaged?: boolean;
   readonly sort: string;
   readonly descending: boolean;
   readonly offset: number;

@@ -152,7 +152,9 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const sort = checkStatsQuery(query);
     const search = query.search.slice(0, UNMATCHABLE_LENGTH);
     const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
-    const statsQuery = { ...query, kind: "stats", sort, search, names } as const;
+    const mayHaveManaged = query.omitManaged && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
+    const kind = mayHaveManaged ? "ownerStats" : "stats";
+    const statsQuery = { ...query, kind, sort, search, names } as const;
     const deps: QueueStatsDeps = {
       calls: this.#calls,
       isPaused: (queue) => this.#pauses.pausedAtMs(queue) !== undefined,

@@ -37,7 +37,8 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   const cache = useRef({ order, rows: new Map<number, QueueStats>() });
   const watch = useCallback(
     (signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> => {
-      const request = { ...order, offset: first, limit: count };
+      // The row of a queue with `attempts` shows its dead letters. A search also finds the queue that stores them.
+      const request = { ...order, omitManaged: order.search === "", offset: first, limit: count };
       return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
     },
     [order, first, count],

@@ -29,8 +29,9 @@ export function Queues(): ReactNode {
         <Search />
         <p className="toolbar__count" role="status">
           {list !== undefined &&
-            (shown.search === "" ? "" : `${count(list.found)} of `) +
-              plural(list.queueCount, "queue")}
+            (shown.search === ""
+              ? plural(list.found, "queue")
+              : `${count(list.found)} of ${plural(list.queueCount, "queue")}`)}
         </p>
       </div>
       <div ref={body}>

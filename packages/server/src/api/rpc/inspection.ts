@@ -102,13 +102,13 @@ export const INSPECTION_HANDLERS: Handlers<
 export async function listQueueStats(
   broker: Broker,
   caller: Caller,
-  request: Fields<ListQueueStatsRequest>,
+  request: Omit<Fields<ListQueueStatsRequest>, "omitManaged"> & { readonly omitManaged?: boolean },
 ): Promise<StatsPage> {
-  const { search, descending, offset } = request;
+  const { search, descending, offset, omitManaged = false } = request;
   const sort = request.sort === "" ? "name" : request.sort;
   const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
   checkRange("limit", limit, RELAXED_LIMITS.listLimit);
-  const query = { search, queues: request.queues, sort, descending, offset, limit };
+  const query = { search, queues: request.queues, sort, descending, offset, limit, omitManaged };
   const page = await broker.listQueueStats(caller, query);
   const { found, queueCount } = page;
   const queues = page.queues.map(toQueueStats);

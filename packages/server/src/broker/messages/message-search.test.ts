@@ -133,3 +133,13 @@ test("the pages of all schedules continue within a queue and skip queues without
   expect(await list("a/2")).toEqual(["a3", "c1", "c"]);
   expect(await list("c")).toEqual(["d1", undefined]);
 });
+
+test("the statistics can leave out the dead-letter queue that attempts has created", async () => {
+  const { broker } = await setUp("q", { jobs: { attempts: 2 } });
+  const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 9 };
+  expect(await broker.listQueueStats(call, { omitManaged: true, ...query })).toMatchObject({
+    queues: [{ queue: "q", deadLetterQueue: "q.dead" }],
+    found: 1,
+    queueCount: 2,
+  });
+});

@@ -23,7 +23,7 @@ import { holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
-type StatsQuery = Extract<InspectQuery, { kind: "stats" }>;
+type StatsQuery = Extract<InspectQuery, { kind: "stats" | "ownerStats" }>;
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
 
 /** The page of one group. Its total leaves out the workers of partitions. */
