@@ -142,6 +142,6 @@ test("a message with the at option is delivered no earlier than that time", asyn
     "at or delayMs",
   );
   await expect(later.send({ data: 1, at: new Date("2999-01-01") })).rejects.toThrow(
-    "within 49 days",
+    "within 366 days",
   );
 });

@@ -56,6 +56,7 @@ export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { decodeMessage } from "./decode-message.ts";
+export { fromDelayFields, toDelayFields } from "./delay-fields.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
@@ -164,6 +165,7 @@ export {
   STREAM_PATH,
 } from "./stream.ts";
 export { decodeText } from "./text-file.ts";
+export { isTextId, TEXT_ID_FORM } from "./text-ids.ts";
 export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";

@@ -49,7 +49,7 @@ export interface Limits {
 }
 
 /** The largest value of a 32-bit field: 49.7 days. */
-const LONG_MS = 4_294_967_295;
+export const LONG_MS = 4_294_967_295;
 
 /** The native API's limits. */
 export const RELAXED_LIMITS: Limits = {
@@ -59,8 +59,8 @@ export const RELAXED_LIMITS: Limits = {
   receiveBytes: { min: 1, max: 4_194_304 },
   visibilityTimeoutMs: { min: 0, max: 43_200_000 },
   delayMs: { min: 0, max: 900_000 },
-  messageDelayMs: { min: 0, max: LONG_MS },
-  // Retention counts from the send, even for a delayed message, so a long delay needs a longer retention.
+  // The maximum is 366 days, so that the same date of the next year is always within reach.
+  messageDelayMs: { min: 0, max: 31_622_400_000 },
   retentionMs: { min: 60_000, max: LONG_MS },
   receiveWaitMs: { min: 0, max: 20_000 },
   maximumMessageBytes: { min: 1_024, max: 1_048_576 },

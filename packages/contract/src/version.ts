@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "84875aad4707790f",
+    schemas: "6f0df9e8a6a91512",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -85,7 +85,7 @@ export interface JobQueue<
   messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It never interrupts a handler. */
   cancel(target: MessageTarget, options?: CallOptions): Promise<CancelOutcome>;
-  /** Changes when a waiting message becomes available. The new time must be within its retention period. */
+  /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
   reschedule(target: MessageTarget, to: DueTime, options?: CallOptions): Promise<RescheduleOutcome>;
   /**
    * Returns one dead letter to the queue that it came from, with its receive count reset. Call it on that queue or on

@@ -10,8 +10,8 @@ export type AttributeValue =
 /** The properties of a new message other than its body. */
 export interface MessageOptions extends JobOptions {
   /**
-   * How long the message waits before it can be received. The delay may be up to 4,294,967,295 ms (49.7 days) and must
-   * be shorter than the queue's `retentionMs`. Default: the queue's `delayMs`.
+   * How long the message waits before it can be received. The delay may be up to 366 days, and the queue's retention
+   * period starts when it ends. Default: the queue's `delayMs`.
    */
   readonly delayMs?: number | undefined;
   /** The earliest delivery time, by this machine's clock. Use either this option or `delayMs`. */
@@ -21,12 +21,12 @@ export interface MessageOptions extends JobOptions {
   /** A tracing header of up to 1,024 characters that is delivered with the message. */
   readonly traceHeader?: string | undefined;
   /**
-   * The message group, as 1 to 128 printable ASCII characters without spaces. FIFO queues require it and deliver the
+   * The message group, as 1 to 128 characters without control characters. FIFO queues require it and deliver the
    * messages of a group in order.
    */
   readonly groupId?: string | undefined;
   /**
-   * A deduplication key of 1 to 128 printable ASCII characters without spaces. For 24 hours, another send with the same
+   * A deduplication key of 1 to 128 characters without control characters. For 24 hours, another send with the same
    * key stores nothing and returns the id of the first message, even if that message has since been acknowledged or
    * purged. Each key uses 30 bytes of memory on every node that stores the queue. On a FIFO queue the key is the SQS
    * deduplication id, which lasts five minutes.

@@ -47,7 +47,7 @@ test("invalid job attributes are rejected with an error that names them", async 
     [{ limit: { inflight: 5 } }, '"inflight"'],
     [{ limit: 5 }, "limit is 5"],
     [{ groupLimit: { rate: { count: 0 } } }, "groupLimit.rate.count"],
-    [{ groupOverrides: { "a b": {} } }, '"a b"'],
+    [{ groupOverrides: { "": {} } }, 'is ""'],
     [{ groupOverrides: tooMany }, "at most 1000"],
     [{ maxMessages: -1 }, "maxMessages"],
   ];

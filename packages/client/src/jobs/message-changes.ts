@@ -1,5 +1,5 @@
 /** Cancels, reschedules and retries single messages. */
-import { isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import type {
   CancelOutcome,
   DueTime,
@@ -40,7 +40,7 @@ export async function rescheduleMessage(
   given: CallOptions,
 ): Promise<RescheduleOutcome> {
   const options = checkOptions("reschedule", given, CALL_RULES);
-  const request = { target: targetOf(target), delayMs: delayUntil(to), ...calls.head() };
+  const request = { target: targetOf(target), ...toDelayFields(delayUntil(to)), ...calls.head() };
   const response = await calls.execute(
     "rescheduleMessage",
 

@@ -1,9 +1,11 @@
 /** Converts messages to and from the generated protobuf type, for the calls that do not use the codec of sends. */
+
 import { create } from "@bufbuild/protobuf";
 import {
   type JobOptions as JobOptionsMessage,
   NewMessageSchema,
   type NewMessage as ProtobufMessage,
+  toDelayFields,
 } from "@kqueuey/contract";
 import type { JobOptions } from "../api/job-types.ts";
 import type { AttributeValue } from "../api/new-message.ts";
@@ -24,7 +26,7 @@ export function toProtobufMessage(message: OutgoingMessage): ProtobufMessage {
       type,
       value: textOrData(type.startsWith("Binary") ? value : utf8.decode(value)),
     })),
-    delayMs,
+    ...(delayMs !== undefined && toDelayFields(delayMs)),
     traceHeader,
     groupId,
     deduplicationId,

@@ -67,7 +67,7 @@ const MESSAGE: RulesOf<BodyMessage> = {
 const IGNORED_BECAUSE = {
   data: "a message has either data or a body, and this one has a body",
   at: "it must be a valid Date, on a message without delayMs",
-  key: "it must be 1 to 128 printable ASCII characters without spaces, on a message without deduplicationId",
+  key: "it must be 1 to 128 characters without control characters, on a message without deduplicationId",
 };
 
 /** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
@@ -150,7 +150,7 @@ export function delayOf({ delayMs, at }: MessageOptions): number | undefined {
   if (at === undefined) return delayMs;
   const untilMs = Math.max(0, at.getTime() - Date.now());
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
-  const text = `at is ${at.toISOString()}; it must be within 49 days from now`;
+  const text = `at is ${at.toISOString()}; it must be within 366 days from now`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

@@ -1,6 +1,8 @@
 /** Hand-written codecs for SendRequest and SendResponse. */
+
 import { decodeErrorPayload, encodeErrorPayload } from "../error-detail.ts";
 import type { KQueueyError } from "../errors.ts";
+import { LONG_MS } from "../limits.ts";
 import {
   decodeAttribute,
   encodeAttribute,
@@ -79,7 +81,7 @@ export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput
   const mark = writer.begin(2, body.length + 8);
   if (typeof body === "string") writer.textField(2, body);
   else writer.bytesField(2, body);
-  if (delayMs !== undefined) writer.uintField(3, delayMs);
+  if (delayMs !== undefined) writer.uintField(3, Math.min(delayMs, LONG_MS));
   if (attributes !== undefined) {
     for (const attribute of attributes) encodeAttribute(writer, 4, attribute);
   }
@@ -87,6 +89,7 @@ export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput
   if (groupId !== undefined) writer.textField(6, groupId);
   if (deduplicationId !== undefined) writer.textField(7, deduplicationId);
   if (job !== undefined) encodeJobOptions(writer, 8, job);
+  if (delayMs !== undefined && delayMs > LONG_MS) writer.uintField(9, delayMs);
   writer.end(mark);
 }
 
@@ -270,6 +273,7 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
   const outer = reader.enter();
   let body = EMPTY;
   let delayMs: number | undefined;
+  let longDelayMs: number | undefined;
   let attributes: HotAttribute[] | undefined;
   let traceHeader: string | undefined;
   let groupId: string | undefined;
@@ -302,11 +306,15 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
       case 8:
         job = decodeJobOptions(reader, job);
         break;
+      case 9:
+        longDelayMs = reader.uint53();
+        break;
       default:
         reader.skip();
     }
   }
   reader.leave(outer);
+  delayMs = longDelayMs ?? delayMs;
   const message =
     job === undefined
       ? { body, attributes: attributes ?? NO_ATTRIBUTES }

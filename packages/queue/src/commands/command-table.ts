@@ -42,6 +42,7 @@ import {
 import type { CommandRow, EarlyAdmission } from "./command-row.ts";
 import {
   changeMessageVersion,
+  completeVersion,
   createVersion,
   deliverVersion,
   extendVersion,
@@ -51,6 +52,7 @@ import {
   receiveVersion,
   releaseJobsVersion,
   reserveVersion,
+  sendJobsVersion,
   settleShipmentVersion,
   startMoveVersion,
   syncVersion,
@@ -83,6 +85,8 @@ import {
 
 /** A data group admits job control before it has followed group 0 to level 5, because the caller checks group 0. */
 const JOBS_IN_DATA_GROUPS: EarlyAdmission = { version: 6, fromLevel: GROUPS_LEVEL, groups: "data" };
+/** The same for a command whose form with entry version 7 has the same effect at every feature level. */
+const BOTH_FORMS_IN_DATA_GROUPS = [JOBS_IN_DATA_GROUPS, { ...JOBS_IN_DATA_GROUPS, version: 7 }];
 /** A data group that has admitted a job command early raises its own level when it applies the command. */
 const RAISES_TO_JOBS = { admittedEarly: [JOBS_IN_DATA_GROUPS], raisesLevel: JOBS_LEVEL };
 
@@ -285,7 +289,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     walk: (reader) => readDeliver(reader).messages.length,
     bodies: DELIVERED_BODIES,
     replay: "none",
-    admittedEarly: [JOBS_IN_DATA_GROUPS],
+    admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
   },
   settleShipment: {
     version: settleShipmentVersion,
@@ -312,14 +316,15 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
 
   // Job control
   sendJobs: {
-    version: 6,
+    version: sendJobsVersion,
     target: "queue",
     walk: (reader) => readSendJobs(reader, false).length,
     bodies: JOB_BODIES,
     replay: "sent",
     recordedAs: "send",
     partitionBy: "route",
-    ...RAISES_TO_JOBS,
+    admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
+    raisesLevel: JOBS_LEVEL,
   },
   sendFifoJobs: {
     version: 6,
@@ -351,12 +356,13 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     admittedEarly: [JOBS_IN_DATA_GROUPS, { version: 7, fromLevel: JOBS_LEVEL, groups: "data" }],
   },
   complete: {
-    version: 6,
+    version: completeVersion,
     target: "queue",
     walk: (reader) => 1 + readComplete(reader).messages.length,
     bodies: FOLLOW_UP_BODIES,
     replay: "job",
-    ...RAISES_TO_JOBS,
+    admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
+    raisesLevel: JOBS_LEVEL,
   },
   changeMessage: {
     version: changeMessageVersion,

@@ -7,7 +7,13 @@ import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
 import { needsUniformLevel } from "./job-attributes.ts";
-import { readChangeMessage, readReleaseJobs } from "./job-commands.ts";
+import {
+  type LocatedJob,
+  readChangeMessage,
+  readComplete,
+  readReleaseJobs,
+  readSendJobs,
+} from "./job-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
 
@@ -70,15 +76,30 @@ export function partitionVersion(command: Uint8Array, fields: number): number {
   return [isByGroup, keepsCount, removesLimit, removesMaxMessages].includes(true) ? 7 : 5;
 }
 
-/** A `changeMessage` needs version 7 if it has the id of its message. */
+/** A `changeMessage` needs version 7 if it has the id of its message, or restarts its retention period. */
 export function changeMessageVersion(command: Uint8Array, fields: number): number {
-  return readChangeMessage(new ByteReader(command, fields)).origin === undefined ? 6 : 7;
+  const { origin, retainsFromDue } = readChangeMessage(new ByteReader(command, fields));
+  return origin !== undefined || retainsFromDue ? 7 : 6;
 }
 
 /** A `releaseJobs` needs version 7 if it postpones a message. */
 export function releaseJobsVersion(command: Uint8Array, fields: number): number {
   const leases = readReleaseJobs(new ByteReader(command, fields));
   return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
+}
+
+/** A `sendJobs` needs version 7 if the retention period of a message counts from its due time. */
+export function sendJobsVersion(command: Uint8Array, fields: number): number {
+  return readSendJobs(new ByteReader(command, fields), false).some(isRetainedFromDue) ? 7 : 6;
+}
+
+/** A `complete` needs version 7 if the retention period of a follow-up message counts from its due time. */
+export function completeVersion(command: Uint8Array, fields: number): number {
+  return readComplete(new ByteReader(command, fields)).messages.some(isRetainedFromDue) ? 7 : 6;
+}
+
+function isRetainedFromDue(message: Pick<LocatedJob, "options"> | undefined): boolean {
+  return message?.options.retainsFromDue === true;
 }
 
 /** A `purgeQueue` needs version 2 if it has a minimum interval. */
@@ -96,9 +117,10 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
   return (command[fields] ?? 0) + 1;
 }
 
-/** A `deliver` needs version 6 if one of its messages uses job control. */
+/** A `deliver` needs version 6 if one of its messages uses job control, and version 7 as a `complete` does. */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages } = readDeliver(new ByteReader(command, fields));
+  if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
   return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
 }
 

@@ -8,7 +8,6 @@ import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
 import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
-import { FLAG_ORIGIN } from "../pages/page.ts";
 import { leaseRun } from "../pages/runs.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
@@ -160,7 +159,7 @@ export function grantedOutcome(
     deadlines[i] = page.visibleAt(slot);
     receiveCounts[i] = page.receiveCount(slot);
     firstReceived[i] = page.firstReceived(slot);
-    if ((page.flags(slot) & FLAG_ORIGIN) !== 0) moved = true;
+    if (page.originQueue(slot) !== 0) moved = true;
   }
   const origins = moved ? originColumns(call) : NO_ORIGINS;
   const outcome: GrantedOutcome = {

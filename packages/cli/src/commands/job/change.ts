@@ -62,7 +62,7 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
     .command("reschedule")
     .summary("change when a waiting message is delivered")
     .description(
-      `Changes when a waiting message becomes available, within its retention period. ${EXITS}`,
+      `Changes when a waiting message becomes available, up to 366 days in the future. ${EXITS}`,
     )
     .argument("<queue>", "queue name")
     .argument("[id]", ID)

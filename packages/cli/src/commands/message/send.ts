@@ -54,7 +54,7 @@ export function addSend(parent: Command, context: CliContext): void {
       "start at this line of standard input",
       countParser(1, Number.MAX_SAFE_INTEGER),
     )
-    .option("--delay <time>", "delivery delay: up to 49d", parseDuration)
+    .option("--delay <time>", "delivery delay: up to 366d", parseDuration)
     .option("--attribute <name=value>", "a message attribute; may be repeated", collectPair)
     .option("--group <id>", "message group id; required for FIFO queues")
     .option(

@@ -1,5 +1,7 @@
 /** The buttons of the message page, which cancel, reschedule or retry the message. */
+
 import { Toast } from "@base-ui/react/toast";
+import { RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { errorToast, errorToastOf } from "../../api/problem.ts";
@@ -62,18 +64,20 @@ function Retry({ id, choices, source, onChange }: ActionProps & { source: string
   );
 }
 
-/** The delay of a request has 32 bits. The cluster also checks it against the retention period. */
-const DELAY_MS = { min: 0, max: 4_294_967_295 };
-
 function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
   const close = (): void => setOpen(false);
   const reschedule = async (form: FormData): Promise<string | undefined> => {
-    const delayMs = optionalDurationIn(form, "delay", "Delay", DELAY_MS) ?? "Enter a delay.";
+    const delayMs =
+      optionalDurationIn(form, "delay", "Delay", RELAXED_LIMITS.messageDelayMs) ?? "Enter a delay.";
     if (typeof delayMs === "string") return delayMs;
     const target = { case: "messageId", value: id } as const;
-    const { outcome } = await jobApi.rescheduleMessage({ queue: choices.queue, target, delayMs });
+    const { outcome } = await jobApi.rescheduleMessage({
+      queue: choices.queue,
+      target,
+      ...toDelayFields(delayMs),
+    });
     onChange();
     const reason = whyUnchanged(outcome);
     if (reason !== undefined) return reason;

@@ -1,5 +1,5 @@
 /** Sends the message of the send form, and deduplicates repeated submissions. */
-import { isFifoQueueName } from "@kqueuey/contract";
+import { isFifoQueueName, toDelayFields } from "@kqueuey/contract";
 import { queueApi } from "../../api/clients.ts";
 import { durationIn, textIn } from "../../components/form.tsx";
 import { jobOptionsIn, type NewJobOptions } from "../../jobs/job-options.tsx";
@@ -10,6 +10,7 @@ interface NewMessage {
   readonly body: { readonly case: "text"; readonly value: string };
   readonly attributes: TextAttribute[];
   readonly delayMs?: number;
+  readonly longDelayMs?: bigint;
   readonly groupId?: string;
   readonly job?: NewJobOptions;
 }
@@ -48,5 +49,7 @@ function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
   if (isFifo) return message;
   const delayMs = durationIn(form, "delay");
   // Always send the delay: otherwise the queue's default would apply even if the user typed 0.
-  return delayMs >= 0 ? { ...message, delayMs } : "Delay must be a number, such as 0.";
+  return delayMs >= 0
+    ? { ...message, ...toDelayFields(delayMs) }
+    : "Delay must be a number, such as 0.";
 }

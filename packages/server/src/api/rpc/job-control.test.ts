@@ -189,7 +189,10 @@ describe.each([
       const poll = call("getResult", { ...id, waitMs: 20_000 });
       const messages = [{ queue: "other", message: { text: "next", job: { priority: "high" } } }];
       const complete = { ...receipt, ...result, messages };
-      expect(await call("complete", complete)).toEqual({ outcome: "effective" });
+      expect(await call("complete", complete)).toEqual({
+        outcome: "effective",
+        messageIds: [expect.any(String)],
+      });
       expect(await call("complete", complete)).toEqual({ outcome: "gone" });
       const { progress: _, ...ended } = await poll;
       expect(ended).toEqual({ status: "done", ...result });

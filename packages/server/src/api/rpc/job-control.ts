@@ -2,6 +2,7 @@
  * The native API's JobService, on the generated protobuf messages. Both transports share it. The broker validates the
  * job control parameters. This file checks what the API also checks in a send: queue names and new messages.
  */
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
@@ -12,7 +13,7 @@ import type {
   ScheduleDefinition as ScheduleDefinitionRequest,
   ScheduleSchema,
 } from "@kqueuey/contract";
-import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { fromDelayFields, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "../../broker/broker.ts";
 import type {
   FollowUpMessage,
@@ -32,9 +33,9 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
     const context = contextFor(caller, queue, requestId);
     return { outcome: await broker.cancelMessage(context, queue, fromTarget(target)) };
   },
-  async rescheduleMessage(broker, caller, { queue, target, delayMs, requestId }) {
+  async rescheduleMessage(broker, caller, { queue, target, requestId, ...delay }) {
     const context = contextFor(caller, queue, requestId);
-    const change = { target: fromTarget(target), delayMs };
+    const change = { target: fromTarget(target), delayMs: fromDelayFields(delay) ?? 0 };
     return { outcome: await broker.rescheduleMessage(context, queue, change) };
   },
   async retryMessage(broker, caller, { queue, messageId, requestId }) {
@@ -43,12 +44,12 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
   },
   async complete(broker, caller, { queue, receiptHandle, result, messages, requestId }) {
     const context = contextFor(caller, queue, requestId);
-    const { outcome } = await broker.complete(context, queue, {
+    const { outcome, messageIds } = await broker.complete(context, queue, {
       receiptHandle,
       result: result.case === undefined ? undefined : bytesOf(result),
       messages: fromFollowUps(messages),
     });
-    return { outcome };
+    return { outcome, messageIds: [...messageIds] };
   },
   async getResult(broker, caller, { queue, messageId, waitMs }) {
     const context = contextFor(caller, queue, "");

@@ -1,6 +1,7 @@
 /** Validates a single message of a native API send. The broker checks the queue's own maximum message size. */
+
 import type { Limits } from "@kqueuey/contract";
-import { describeOutOfRange, KQueueyError } from "@kqueuey/contract";
+import { describeOutOfRange, isTextId, KQueueyError, TEXT_ID_FORM } from "@kqueuey/contract";
 import type { MessageAttribute, NewMessage } from "../../broker/broker.ts";
 
 const ATTRIBUTE_NAME = /^[A-Za-z0-9_.-]{1,256}$/;
@@ -31,11 +32,8 @@ export function validateMessage(message: NewMessage, limits: Limits): KQueueyErr
 
 /** Validates a group id, deduplication id or receive attempt id. Returns undefined if the id is valid or absent. */
 export function validateId(name: string, id: string | undefined): KQueueyError | undefined {
-  if (id === undefined || /^[!-~]{1,128}$/.test(id)) return undefined;
-  return new KQueueyError(
-    "INVALID_ARGUMENT",
-    `${name} must have 1 to 128 printable ASCII characters (! to ~)`,
-  );
+  if (id === undefined || isTextId(id)) return undefined;
+  return new KQueueyError("INVALID_ARGUMENT", `${name} must have ${TEXT_ID_FORM}`);
 }
 
 function validateAttributes(

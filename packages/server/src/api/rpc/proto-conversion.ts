@@ -3,6 +3,7 @@
  * receive and tombstone) use these conversions only on the Connect transport. On the WebSocket stream, hand-written
  * codecs decode them directly into plain objects.
  */
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type {
@@ -34,6 +35,7 @@ import {
   BASIC_SCALARS,
   checkReceiptParts,
   errorToDetail,
+  fromDelayFields,
   jobOptionsOf,
   KQueueyError,
   mapScalars,
@@ -72,10 +74,11 @@ export function fromSendRequest(request: SendRequest): HotSendRequest {
 /** Converts one message to send. */
 export function fromNewMessage(message: NewMessageMessage): HotNewMessage {
   const job = message.job && jobOptionsOf(message.job);
+  const delayMs = fromDelayFields(message);
   return {
     body: bytesOf(message.body),
     attributes: message.attributes.map(fromAttribute),
-    ...(message.delayMs === undefined ? {} : { delayMs: message.delayMs }),
+    ...(delayMs === undefined ? {} : { delayMs }),
     ...(message.traceHeader === undefined ? {} : { traceHeader: message.traceHeader }),
     ...(message.groupId === undefined ? {} : { groupId: message.groupId }),
     ...(message.deduplicationId === undefined ? {} : { deduplicationId: message.deduplicationId }),

@@ -63,9 +63,9 @@ describe("the validation of job attributes", () => {
     [{ limit: { inFlight: 1_000_001 } }, "limit.in_flight is 1000001"],
     [{ limit: { rate: { count: 0, perMs: 5 } } }, "limit.rate.count is 0"],
     [{ groupLimit: { rate: { count: 101, perMs: 1 } } }, "the maximum is 100000 per second"],
-    [{ limit: { rate: { count: 1, perMs: 86_400_001 } } }, "limit.rate.per_ms is 86400001"],
+    [{ limit: { rate: { count: 1, perMs: 2_678_400_001 } } }, "limit.rate.per_ms is 2678400001"],
     [{ limit: { rate: { count: 1, perMs: 86_400_000, burst: 366 } } }, "from 1 to 365"],
-    [{ groupOverrides: groupsOf([["a b", {}]]) }, "printable ASCII"],
+    [{ groupOverrides: groupsOf([["a\nb", {}]]) }, "control characters"],
     [
       { groupOverrides: groupsOf([["a", { inFlight: -1 }]]) },
       'group_overrides["a"].in_flight is -1',

@@ -1,6 +1,7 @@
 /** Validates the job attributes of a create or update request, and converts them to the state machine's form. */
 import {
   describeOutOfRange,
+  isTextId,
   JOB_LIMITS,
   JOB_SCALARS,
   type JobFields,
@@ -13,12 +14,10 @@ import {
   type RetryFields,
   rateWithDefaults,
   retryWithDefaults,
+  TEXT_ID_FORM,
 } from "@kqueuey/contract";
 import type { GroupOverride, JobAttributes, Limit, Rate, RetryPolicy } from "@kqueuey/queue";
 import { keyOf } from "../messages/fifo-messages.ts";
-
-/** The message group ids and slot names that every API accepts. */
-export const PRINTABLE_ID: RegExp = /^[!-~]{1,128}$/;
 
 const YEAR_MS = 365 * 86_400_000;
 const NO_RETRY_POLICY: RetryPolicy = { initialMs: 0, maxMs: 0, factorPercent: 0, jitterPercent: 0 };
@@ -96,12 +95,12 @@ function checkOverrides(groups: Readonly<Record<string, LimitFields>>): readonly
   }
   const checked = overrides.map(([group, limit]): GroupOverride => {
     const shown = JSON.stringify(group.slice(0, 128));
-    if (PRINTABLE_ID.test(group)) {
+    if (isTextId(group)) {
       return { group, key: keyOf(group), limit: checkLimit(`group_overrides[${shown}]`, limit) };
     }
     throw invalid(
       "group_overrides",
-      `the group id ${shown} in group_overrides must have 1 to 128 printable ASCII characters (! to ~)`,
+      `the group id ${shown} in group_overrides must have ${TEXT_ID_FORM}`,
     );
   });
   return checked.sort((one, other) => (one.group < other.group ? -1 : 1));

@@ -1,9 +1,11 @@
 /** Validates the job options of a message against its queue. */
 import {
   describeOutOfRange,
+  isTextId,
   JOB_LIMITS,
   KQueueyError,
   type QueueKind,
+  TEXT_ID_FORM,
   whyUnsupported,
 } from "@kqueuey/contract";
 import {
@@ -14,7 +16,6 @@ import {
 } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import type { JobOptions, Priority } from "../job-types.ts";
-import { PRINTABLE_ID } from "./job-attributes.ts";
 
 /** Returns whether a message has a job option with a value other than its default. */
 export function hasJobOptions({ job }: NewMessage): boolean {
@@ -73,8 +74,8 @@ export function validateJobOptions(
 
 /** Returns why a text is not a slot name, or undefined if it is one. */
 export function describeInvalidSlot(slot: string): string | undefined {
-  if (PRINTABLE_ID.test(slot)) return undefined;
-  return `slot must have 1 to ${JOB_LIMITS.slotLength.max} printable ASCII characters (! to ~)`;
+  if (isTextId(slot)) return undefined;
+  return `slot must have ${TEXT_ID_FORM}`;
 }
 
 function describeInvalidOption(job: JobOptions): string | undefined {

@@ -188,7 +188,7 @@ describe("changing one message", () => {
     await expect(bench.cancel("missing", id)).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
     await expect(bench.reschedule("q", id, -1)).rejects.toThrow("delay_ms is -1");
     await expect(bench.reschedule("q", id, 367 * 86_400_000)).rejects.toThrow("delay_ms is");
-    await expect(bySlot("q", "a b")).rejects.toThrow("printable ASCII");
+    await expect(bySlot("q", "a\nb")).rejects.toThrow("control characters");
     expect(await bySlot("wide", "a")).toBe("gone");
     expect(await bench.texts("q")).toEqual(["a"]);
   });

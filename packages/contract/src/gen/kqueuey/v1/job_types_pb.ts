@@ -134,7 +134,7 @@ export type Rate = Message<"kqueuey.v1.Rate"> & {
   count: number;
 
   /**
-   * 1 to 86,400,000. Defaults to 1,000 if 0.
+   * 1 to 2,678,400,000 (31 days). Defaults to 1,000 if 0.
    */
   perMs: number;
 
@@ -186,7 +186,7 @@ export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
   ttlMs: number;
 
   /**
-   * 1 to 128 characters from ! to ~. The message replaces the waiting message of this slot, and is not delivered while
+   * Any text, as for a group id. The message replaces the waiting message of this slot, and is not delivered while
    * another message of the slot is in flight. Standard queues only.
    */
   slot: string;
