@@ -8,6 +8,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
     "auth.open",
     "certificate.ends",
     "clock.set",
+    "declare.incomplete",
     "log.blocked",
     "messages.stuck",
     "node.unready",

@@ -54,6 +54,12 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "rejects clients because it has reached its connection limit",
     advice: "raise connectionsMax, or find the client that opens too many connections",
   },
+  "declare.incomplete": {
+    severity: "warning",
+    summary: "cannot create a queue or schedule of its --declare file",
+    advice:
+      "see declare.failed in its log output: remove the cause, or correct the file and restart the node",
+  },
   "descriptors.short": {
     severity: "critical",
     summary: "ran out of file descriptors, which stalls its disk I/O",

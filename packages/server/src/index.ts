@@ -42,8 +42,8 @@ export {
   declarationsError,
   readDeclarations,
 } from "./declared/declarations.ts";
-export { DECLARATION_REJECTED } from "./declared/declarer.ts";
 export { runEdge } from "./edge/process/run-edge.ts";
+export { findZoneAmbiguity } from "./host/cron/time-zone.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";

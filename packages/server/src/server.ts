@@ -369,6 +369,8 @@ class ServerNode implements RunningServer {
     return new Declarer(declarations, {
       broker: this.#clients.internalBroker,
       logger: this.#logger,
+      conditions: this.#conditions,
+      monotonicMs: () => nodeClock.monotonicMs(),
       canCall: () => this.#engine.unreadyReason() === undefined,
     });
   }

@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dataGroupsOf, errorMessage, KQueueyError } from "@kqueuey/contract";
-import { DECLARATION_REJECTED, type Declarations, findLockHolder } from "@kqueuey/server";
+import { type Declarations, findLockHolder } from "@kqueuey/server";
 import { CommandExit } from "../cluster/cluster-command.ts";
 import type { CliContext } from "../environment.ts";
 import { EXIT_CODE } from "../errors/exit-code.ts";
@@ -16,7 +16,7 @@ import { isRemoved, joinedNodes } from "./members.ts";
 import type { NodeProcess } from "./node-process.ts";
 import type { DevPlan } from "./plan.ts";
 import { checkPorts } from "./ports.ts";
-import { unreadyReasonOf } from "./readiness.ts";
+import { readinessOf } from "./readiness.ts";
 import { DEV_STATE, runningLauncher } from "./state-file.ts";
 import { Supervisor } from "./supervisor.ts";
 import { type WelcomeFacts, welcomeText } from "./welcome.ts";
@@ -135,9 +135,10 @@ async function whenReady(
   const untilMs = performance.now() + READY_TIMEOUT_MS;
   while (performance.now() < untilMs && !signal.aborted) {
     const running = processes.filter((child) => child.running);
-    const reasons = await Promise.all(running.map(({ node }) => unreadyReasonOf(node.clientUrl)));
-    if (reasons.length > 0 && reasons.every((reason) => reason === undefined)) return "ready";
-    const rejected = running[reasons.indexOf(DECLARATION_REJECTED)];
+    const states = await Promise.all(running.map(({ node }) => readinessOf(node.clientUrl)));
+    const rejected = running.find((_, at) => states[at]?.conditions.includes("declare.incomplete"));
+    if (rejected === undefined && states.length > 0 && states.every(({ isReady }) => isReady))
+      return "ready";
     const logged = rejected && lastLineWith(rejected.node.logFile, " declare.failed ");
     if (logged !== undefined) {
       const text = `a queue or schedule of --declare cannot be created. Correct the file, or start without it to change the cluster:\n  ${logged}`;

@@ -14,7 +14,7 @@ import { LOG_LINES_SHOWN, logTail } from "./log-tail.ts";
 import { portOf } from "./members.ts";
 import { DEV_HOST, PORT_STEP } from "./plan.ts";
 import { isPortFree } from "./ports.ts";
-import { unreadyReasonOf } from "./readiness.ts";
+import { readinessOf } from "./readiness.ts";
 import { DEV_STATE, type ListedNode, listedNodes, runningLauncher } from "./state-file.ts";
 
 const POLL_MS = 100;
@@ -51,7 +51,7 @@ export async function addNode(context: CliContext, dataDir: string): Promise<Lis
   while (context.nowMs() < untilMs) {
     const node = listedNodes(statePath).find((each) => each.id === id);
     if (node?.pid === null) break;
-    if (node !== undefined && (await unreadyReasonOf(node.clientUrl)) === undefined) return node;
+    if (node !== undefined && (await readinessOf(node.clientUrl)).isReady) return node;
     await sleep(POLL_MS);
     signal.throwIfAborted();
   }

@@ -84,10 +84,39 @@ describe("a valid file", () => {
     ]);
   });
 
-  test("hundreds of queues can merge the settings of an anchor", () => {
-    const others = Array.from({ length: 300 }, (_, at) => `  q${at}: { <<: *base, delay: 2s }\n`);
-    const queues = read(`queues:\n  base: &base { delay: 1s, retention: 1h }\n${others.join("")}`);
-    expect(queues[300]?.attributes).toMatchObject({ delayMs: 2_000, retentionMs: 3_600_000 });
+  test("hundreds of queues can merge two levels of anchors from x- keys", () => {
+    const queues = Array.from(
+      { length: 700 },
+      (_, at) => `  q${at}: { delay: 2s, <<: [*work, *base] }\n`,
+    );
+    const base = "x-base: &base { delay: 1s, retention: 1h, receiveWait: 1s }";
+    const file = `${base}\nx-work: &work { <<: *base, receiveWait: 3s }\nqueues:\n${queues.join("")}`;
+    expect(read(file)[699]?.attributes).toEqual(
+      read("queues:\n  q: { delay: 2s, retention: 1h, receiveWait: 3s }")[0]?.attributes,
+    );
+  });
+
+  test.each(["null", "~", "off", "False"])("an unquoted %s turns a message option off", (word) => {
+    const messageOf = (queue: string, options: string): unknown =>
+      read(`queues:\n  ${queue}: { schedules: { s: { every: 1s, ${options} } } }`)[0]?.schedules[0]
+        ?.definition.message;
+    const options = `slot: ${word}, group: ${word}, ttl: ${word}, body: ${word}`;
+    expect(messageOf("a", options)).toEqual({ body: word, attributes: {} });
+    expect(messageOf("a.fifo", options)).toMatchObject({ groupId: word });
+    expect(messageOf("a", `slot: "${word}"`)).toMatchObject({ slot: word });
+  });
+
+  test("an override keeps the parts of the group limit that it neither sets nor turns off", () => {
+    const [queue] = read(`queues:
+  q:
+    groupLimit: { rate: 5/s, burst: 1, inFlight: 2 }
+    groupOverrides: { a: { rate: 50/s }, b: { inFlight: off }, c: off, d: {} }`);
+    expect(effectiveJobAttributes(queue?.attributes.jobs).groupOverrides).toEqual({
+      a: { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 50 } },
+      b: { rate: { count: 5, perMs: 1_000, burst: 1 } },
+      c: {},
+      d: {},
+    });
   });
 
   test.each<[string, string | Uint8Array]>([
@@ -139,6 +168,8 @@ describe("an invalid file", () => {
     ["schedules: { ' a': { every: 1s } }", "the schedule name"],
     ["delay: */5 * * * *", "a value that starts with * or @ must be in quotes"],
     ["delay: *short", "the alias *short has no anchor"],
+    ["limit: &own { <<: *own }", "the alias *own is inside the value"],
+    ["<<: defaults", "<< must be followed by a mapping"],
     ["delay: !Ref Delay", "invalid YAML"],
     ["delay: {{ .Values.delay }}", "a key must be plain text"],
     ["receiveWait: 2s", "receiveWait appears twice; the first is on line 4"],
@@ -189,6 +220,17 @@ describe("an invalid file", () => {
       "q.yaml:2:",
       "and 3 more",
     ]);
+  });
+
+  test("aliases may stand for at most 64 MiB", () => {
+    const levels = Array.from(
+      { length: 19 },
+      (_, at) => `x-${at + 1}: &a${at + 1} [*a${at}, *a${at}]`,
+    );
+    const fileOf = (count: number): string =>
+      ["queues:", "x-0: &a0 a", ...levels.slice(0, count)].join("\n");
+    expect(read(fileOf(18))).toEqual([]);
+    expect(errorOf(fileOf(19))).toContain("q.yaml:21: the aliases up to here stand for more than");
   });
 
   test("control characters of a key do not reach the terminal", () => {

@@ -105,7 +105,7 @@ function declaredQueueOf(
   const kind = { isFifo: isFifoQueueName(name), isPartitioned: false };
   const schedules = [...(settings.schedules ?? [])].map(([key, each]) => {
     const at = ["schedules", key];
-    const schedule = declaredScheduleOf(key, yaml.lineOf(["queues", name, ...at]), each);
+    const schedule = declaredScheduleOf(key, yaml.lineOf(["queues", name, ...at]), each, kind);
     const problem = findScheduleProblem(schedule, kind, Date.now());
     if (problem !== undefined) report([...at, ...problem[0]], problem[1]);
     if (schedule.messageBytes > maximumMessageBytes) {

@@ -88,7 +88,8 @@ function jobAttributesOf(settings: QueueSettings, report: Report): JobFields {
     return {};
   }
   const overrides = [...(groupOverrides === OFF ? [] : (groupOverrides ?? []))].map(
-    ([group, each]) => [group, limitOf(each, ["groupOverrides", group], report)] as const,
+    ([group, each]) =>
+      [group, limitOf(withInherited(each, groupLimit), ["groupOverrides", group], report)] as const,
   );
   const compounds: JobFields = {
     retry:
@@ -114,9 +115,25 @@ function jobAttributesOf(settings: QueueSettings, report: Report): JobFields {
   };
 }
 
+/** An override keeps the parts of the group limit that it leaves out, as in `kqueuey queue set`, unless it is empty. */
+function withInherited(
+  override: LimitSettings | typeof OFF,
+  groupLimit: LimitSettings | typeof OFF = OFF,
+): LimitSettings | typeof OFF {
+  if (override === OFF || groupLimit === OFF || Object.keys(override).length === 0) return override;
+  // The burst belongs to the rate.
+  return {
+    ...(override.rate === undefined ? groupLimit : { inFlight: groupLimit.inFlight }),
+    ...override,
+  };
+}
+
 function limitOf(settings: LimitSettings | typeof OFF, path: KeyPath, report: Report): LimitFields {
   if (settings === OFF) return {};
-  const { rate, burst, inFlight } = settings;
-  if (burst !== undefined && rate === undefined) report([...path, "burst"], "requires a rate");
-  return { inFlight, rate: rate && { burst, ...rate } };
+  const { rate = OFF, burst, inFlight } = settings;
+  if (burst !== undefined && rate === OFF) report([...path, "burst"], "requires a rate");
+  return {
+    inFlight: inFlight === OFF ? 0 : inFlight,
+    rate: rate === OFF ? undefined : { burst, ...rate },
+  };
 }

@@ -11,6 +11,7 @@ import { nodeCalendar } from "../host/calendar.ts";
 import { DEFAULT_TIME_ZONE } from "../host/cron/time-zone.ts";
 import type { ScheduleSettings } from "./file-schema.ts";
 import type { KeyPath } from "./yaml-file.ts";
+import { asText, NoValueWord } from "./yaml-values.ts";
 
 /** A schedule's timing and message, in the form that the client's `putSchedule` takes. */
 export interface DeclaredDefinition
@@ -41,12 +42,14 @@ export function declaredScheduleOf(
   name: string,
   line: number,
   settings: ScheduleSettings,
+  { isFifo }: QueueKind,
 ): DeclaredSchedule {
   const { cron, every: everyMs, timeZone, missed, overlap, priority, slot } = settings;
   const message = {
     body: settings.body ?? name,
     attributes: Object.fromEntries(settings.attributes ?? []),
-    groupId: settings.group,
+    // A FIFO queue requires a group, so any word is its id.
+    groupId: settings.group instanceof NoValueWord && !isFifo ? undefined : asText(settings.group),
     priority,
     ttlMs: settings.ttl,
     slot,

@@ -3,6 +3,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Broker } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
+import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { readDeclarations } from "./declarations.ts";
@@ -24,9 +25,12 @@ function declarerOf(
   broker: Broker,
   changes: Partial<DeclarerDeps["broker"]> = {},
   canCall = (): boolean => true,
-): { readonly declarer: Declarer; readonly log: unknown[] } {
+): { readonly declarer: Declarer; readonly log: unknown[]; readonly clock: { ms: number } } {
   const log: unknown[] = [];
   const write = (line: string): void => void log.push(JSON.parse(line));
+  const logger = createLogger({ level: "info", format: "json", fields: {}, write });
+  const clock = { ms: 0 };
+  const monotonicMs = (): number => clock.ms;
   const declarer = new Declarer(
     readDeclarations("q.yaml", () => Buffer.from(FILE)),
     {
@@ -34,14 +38,17 @@ function declarerOf(
         listQueues: (...args) => broker.listQueues(...args),
         createQueue: (...args) => broker.createQueue(...args),
         putSchedule: (...args) => broker.putSchedule(...args),
+        listSchedules: (...args) => broker.listSchedules(...args),
         ...changes,
       },
-      logger: createLogger({ level: "info", format: "json", fields: {}, write }),
+      logger,
+      monotonicMs,
+      conditions: new Conditions(logger, monotonicMs),
       canCall,
     },
   );
   onTestFinished(() => declarer.stop());
-  return { declarer, log };
+  return { declarer, log, clock };
 }
 
 test("a node creates the queues and schedules, logs each one, and is ready only afterwards", async () => {
@@ -93,7 +100,7 @@ test("a queue that someone else creates with other attributes at the same moment
   expect((await broker.describeQueue(call, "orders")).attributes.delayMs).toBe(0);
 });
 
-test("a rejection is logged once with its line, and keeps the node unready until it ends", async () => {
+test("a rejection is logged once with its line, and is a condition of a ready node until it ends", async () => {
   const { broker } = new MemoryCluster();
   const reasons: unknown[] = [];
   const { declarer, log } = declarerOf(broker, {
@@ -104,10 +111,12 @@ test("a rejection is logged once with its line, and keeps the node unready until
     },
   });
   await declarer.run();
-  expect(reasons[2]).toContain("see declare.failed in the log output");
-  expect(log.slice(3, 5)).toMatchObject([
+  expect(reasons).toEqual(["creating the declared queues", undefined, undefined]);
+  expect(log.slice(3, 7)).toMatchObject([
     { level: "error", event: "declare.failed", at: "q.yaml:7", why: "run kqueuey cluster upgrade" },
+    { event: "declare.incomplete", missing: 1 },
     { event: "declare.created", schedule: "nightly" },
+    { event: "declare.incomplete.over" },
   ]);
   expect(declarer.unreadyReason()).toBeUndefined();
 });
@@ -121,4 +130,21 @@ test("a node without a leader makes no calls, and stopping it ends the wait", as
   await running;
   expect([listQueues.mock.calls, log]).toEqual([[], []]);
   expect(declarer.unreadyReason()).toBeDefined();
+});
+
+test("an unavailable queue keeps the node unready for a minute, and the others are then created", async () => {
+  const { broker } = new MemoryCluster();
+  const reasons: unknown[] = [];
+  const { declarer, log, clock } = declarerOf(broker, {
+    createQueue: async (context, name, options) => {
+      if (name !== "events.fifo") return broker.createQueue(context, name, options);
+      reasons.push(declarer.unreadyReason());
+      clock.ms += 30_000;
+      throw new KQueueyError("UNAVAILABLE", "no leader");
+    },
+  });
+  void declarer.run();
+  await vi.waitUntil(() => declarer.unreadyReason() === undefined, 30_000);
+  expect(reasons.filter((reason) => reason !== undefined)).toHaveLength(3);
+  expect(log.at(-1)).toMatchObject({ event: "declare.incomplete", missing: 1 });
 });

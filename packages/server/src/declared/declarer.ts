@@ -4,21 +4,27 @@
  * It never changes what exists, so a node with an old file cannot undo a change, and any number of nodes may run it at
  * once. It calls the broker without authorization, because the operator of the node supplied the file. It retries after
  * every error, since even a rejection can end, for example when the feature level is raised.
+ *
+ * One queue must not keep the node from serving all others. A step that is rejected, or that fails for too long, is
+ * therefore put aside: the node becomes ready with a condition, and retries the step in the background.
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
 import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
 
 /** The collaborators of `Declarer`. */
 export interface DeclarerDeps {
-  readonly broker: Pick<Broker, "listQueues" | "createQueue" | "putSchedule">;
+  readonly broker: Pick<Broker, "listQueues" | "createQueue" | "listSchedules" | "putSchedule">;
+  readonly conditions: Pick<Conditions, "set">;
   readonly logger: Logger;
   /** Whether the node has a leader and is up to date. Calls would otherwise only time out. */
   canCall(): boolean;
+  monotonicMs(): number;
 }
 
 /** The creation of one queue or schedule. */
@@ -29,18 +35,16 @@ interface Step {
   run(): Promise<boolean>;
 }
 
-/** Why a node is not ready while the cluster rejects something that it declares. */
-export const DECLARATION_REJECTED =
-  "a declared queue or schedule cannot be created: see declare.failed in the log output";
-
 /** Creating a queue takes several commits, so a file with many queues would be slow one at a time. */
 const CONCURRENT_STEPS_MAX = 8;
 const POLL_MS = 20;
 /** The wait before a retry doubles from the first of these to the second. */
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;
+/** How long after the first retryable error the node still waits for its steps before it becomes ready. */
+const UNREADY_MS_MAX = 60_000;
 
-/** Runs once per process, and keeps the node unready until it has finished. */
+/** Runs once per process, and keeps the node unready until every step has succeeded or has been put aside. */
 export class Declarer {
   readonly #declarations: Declarations;
   readonly #deps: DeclarerDeps;
@@ -48,7 +52,9 @@ export class Declarer {
   readonly #context: CallContext = { principal: "cluster", signal: this.#stopping.signal };
   /** The last error of each step that is being retried. */
   readonly #failures = new Map<Step, KQueueyError>();
-  #isDone = false;
+  readonly #totals = { created: 0, existing: 0 };
+  #waitsUntilMs = Number.POSITIVE_INFINITY;
+  #isReady = false;
 
   constructor(declarations: Declarations, deps: DeclarerDeps) {
     this.#declarations = declarations;
@@ -60,30 +66,28 @@ export class Declarer {
   /** Resolves when everything exists, or after `stop`. It never rejects. */
   async run(): Promise<void> {
     const { file, queues } = this.#declarations;
-    const waves = this.#wavesOf(queues);
-    const totals = { created: 0, existing: 0 };
-    for (const wave of waves) {
-      const remaining = wave.values();
-      const work = async (): Promise<void> => {
-        for (const step of remaining) {
-          const isCreated = await this.#runUntilDone(step);
-          if (isCreated === undefined) return;
-          totals[isCreated ? "created" : "existing"] += 1;
-          this.#deps.logger.info(isCreated ? "declare.created" : "declare.exists", step.fields);
-        }
-      };
-      await Promise.all(Array.from({ length: CONCURRENT_STEPS_MAX }, work));
+    const { conditions, logger } = this.#deps;
+    let waves = await this.#runWaves(this.#wavesOf(queues));
+    for (
+      let waitMs = RETRY_FIRST_MS;
+      waves.length > 0;
+      waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)
+    ) {
       if (this.#isStopping()) return;
+      this.#isReady ||= !this.#mustWait(waves.flat());
+      if (this.#isReady)
+        conditions.set("declare.incomplete", true, { file, missing: waves.flat().length });
+      await this.#pause(waitMs);
+      waves = await this.#runWaves(waves);
     }
-    this.#isDone = true;
-    this.#deps.logger.info("declare.done", { file, ...totals });
+    this.#isReady = true;
+    conditions.set("declare.incomplete", false);
+    logger.info("declare.done", { file, ...this.#totals });
   }
 
   /** Returns why the node is not ready yet, if it is not. The text is public, so it names no queue. */
   unreadyReason(): string | undefined {
-    if (this.#isDone) return undefined;
-    const isRejected = [...this.#failures.values()].some(({ retryable }) => !retryable);
-    return isRejected ? DECLARATION_REJECTED : "creating the declared queues";
+    return this.#isReady ? undefined : "creating the declared queues";
   }
 
   stop(): void {
@@ -115,34 +119,59 @@ export class Declarer {
     return [...waves, ofSchedules];
   }
 
-  /** Resolves with whether the step created something, or with undefined if the node stops first. */
-  async #runUntilDone(step: Step): Promise<boolean | undefined> {
-    let waitMs = RETRY_FIRST_MS;
-    while (!this.#isStopping()) {
-      if (!this.#deps.canCall()) {
-        await this.#pause(POLL_MS);
-        continue;
-      }
-      try {
-        const isCreated = await step.run();
-        this.#failures.delete(step);
-        return isCreated;
-      } catch (error) {
-        this.#onFailure(step, KQueueyError.from(error));
-      }
-      await this.#pause(waitMs);
-      waitMs = Math.min(2 * waitMs, RETRY_MAX_MS);
+  /** Tries each step once, and returns those that remain. */
+  async #runWaves(waves: readonly (readonly Step[])[]): Promise<readonly (readonly Step[])[]> {
+    const left: Step[][] = [];
+    for (const wave of waves) {
+      // A queue that is about to be created would make the steps that depend on it look rejected.
+      const isBlocked = !this.#isReady && this.#mustWait(left.flat());
+      const failed = isBlocked ? [...wave] : await this.#runWave(wave);
+      if (failed.length > 0) left.push(failed);
     }
-    return undefined;
+    return left;
+  }
+
+  async #runWave(wave: readonly Step[]): Promise<Step[]> {
+    const remaining = wave.values();
+    const failed: Step[] = [];
+    const work = async (): Promise<void> => {
+      for (const step of remaining) if (!(await this.#attempt(step))) failed.push(step);
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_STEPS_MAX }, work));
+    return failed;
+  }
+
+  /** Whether one of these steps may still succeed in time for the node's start. */
+  #mustWait(steps: readonly Step[]): boolean {
+    const isRetryable = steps.some((step) => this.#failures.get(step)?.retryable !== false);
+    return isRetryable && this.#deps.monotonicMs() < this.#waitsUntilMs;
+  }
+
+  /** Resolves with whether the step succeeded. */
+  async #attempt(step: Step): Promise<boolean> {
+    while (!this.#isStopping() && !this.#deps.canCall()) await this.#pause(POLL_MS);
+    if (this.#isStopping()) return false;
+    try {
+      const isCreated = await step.run();
+      this.#failures.delete(step);
+      this.#totals[isCreated ? "created" : "existing"] += 1;
+      this.#deps.logger.info(isCreated ? "declare.created" : "declare.exists", step.fields);
+      return true;
+    } catch (error) {
+      this.#onFailure(step, KQueueyError.from(error));
+      return false;
+    }
   }
 
   #onFailure(step: Step, error: KQueueyError): void {
     const { code, message: why, retryable } = error;
     if (this.#isStopping() || this.#failures.get(step)?.message === why) return;
     this.#failures.set(step, error);
+    if (retryable)
+      this.#waitsUntilMs = Math.min(this.#waitsUntilMs, this.#deps.monotonicMs() + UNREADY_MS_MAX);
     const advice = retryable
-      ? "the node keeps trying, and is not ready until it succeeds"
-      : "the node is not ready until it succeeds: remove the cause, or correct the file and restart the node";
+      ? "the node keeps trying"
+      : "the node keeps trying: remove the cause, or correct the file and restart the node";
     const level = retryable ? "warn" : "error";
     this.#deps.logger[level]("declare.failed", { ...step.fields, code, why, advice });
   }
@@ -164,6 +193,9 @@ export class Declarer {
   }
 
   async #createSchedule(queue: string, { name, definition }: DeclaredSchedule): Promise<boolean> {
+    // Unlike a put, a listing does not depend on the queue's own Raft group.
+    const { schedules } = await this.#deps.broker.listSchedules(this.#context, queue, { name });
+    if (schedules.length > 0) return false;
     const put = { name, definition: scheduleInputOf(definition), onlyIfMissing: true };
     const { outcome } = await this.#deps.broker.putSchedule(this.#context, queue, put);
     return outcome === "created";

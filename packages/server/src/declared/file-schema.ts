@@ -22,18 +22,26 @@ import {
   flag,
   named,
   type OFF,
+  orNone,
   orOff,
   scalar,
   settings,
   size,
   text,
+  textOrWord,
+  withExtensions,
 } from "./value-schemas.ts";
+import type { NoValueWord } from "./yaml-values.ts";
 
 /** Every key of `T` may be left out. */
 type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
 /** A limit as the file states it. */
-export type LimitSettings = Optional<{ rate: RateFields; burst: number; inFlight: number }>;
+export type LimitSettings = Optional<{
+  rate: RateFields | typeof OFF;
+  burst: number;
+  inFlight: number | typeof OFF;
+}>;
 
 /** A retry policy as the file states it. */
 export type RetrySettings = { readonly delay: number } & Optional<{
@@ -51,7 +59,7 @@ export type ScheduleSettings = Optional<{
   overlap: "allow" | "skip";
   body: string;
   attributes: ReadonlyMap<string, string>;
-  group: string;
+  group: string | NoValueWord;
   priority: Priority;
   ttl: number;
   slot: JobOptions["slot"];
@@ -77,9 +85,9 @@ export type QueueSettings = CompoundSettings & {
 
 const limit = orOff(
   settings({
-    rate: scalar(parseRateText).optional(),
+    rate: orOff(scalar(parseRateText)).optional(),
     burst: count(JOB_LIMITS.rateBurst).optional(),
-    inFlight: count(rangeWhenOn(JOB_LIMITS.inFlight)).optional(),
+    inFlight: orOff(count(rangeWhenOn(JOB_LIMITS.inFlight))).optional(),
   }),
 );
 
@@ -91,18 +99,18 @@ const retry = settings({
 });
 
 const schedule = settings({
-  cron: text.optional(),
-  every: duration(JOB_LIMITS.scheduleEveryMs).optional(),
-  timeZone: text.optional(),
+  cron: orNone(text),
+  every: orNone(duration(JOB_LIMITS.scheduleEveryMs)),
+  timeZone: orNone(text),
   missed: choice("once", "skip").optional(),
   overlap: choice("allow", "skip").optional(),
   body: text.optional(),
   attributes: named(text).optional(),
-  group: text.optional(),
-  priority: choice("high", "normal", "low").optional(),
-  ttl: duration(JOB_LIMITS.ttlMs).optional(),
-  slot: text.optional(),
-  keepResult: duration(JOB_LIMITS.keepResultMs).optional(),
+  group: textOrWord.optional(),
+  priority: orNone(choice("high", "normal", "low")),
+  ttl: orNone(duration(JOB_LIMITS.ttlMs)),
+  slot: orNone(text),
+  keepResult: orNone(duration(JOB_LIMITS.keepResultMs)),
 });
 
 const COMPOUNDS: { readonly [K in keyof CompoundSettings]-?: z.ZodType<CompoundSettings[K]> } = {
@@ -135,4 +143,4 @@ const queue = settings({
 
 /** The schema of the whole file. */
 export const FILE_SCHEMA: z.ZodType<{ readonly queues: ReadonlyMap<string, QueueSettings> }> =
-  settings({ queues: named(queue) });
+  withExtensions(settings({ queues: named(queue) }));

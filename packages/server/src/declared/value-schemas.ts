@@ -1,5 +1,5 @@
 /**
- * The schemas of the values in a file of declared queues. Each reads the text or `Map` that `yaml-file.ts` produces.
+ * The schemas of the values in a file of declared queues. Each reads a value that `yaml-values.ts` produces.
  * The text of a problem continues a sentence whose subject is the key.
  */
 import {
@@ -12,6 +12,7 @@ import {
 } from "@kqueuey/contract";
 import * as z from "zod";
 import { similarName } from "../config/similar-name.ts";
+import { asText, NoValueWord } from "./yaml-values.ts";
 
 /** The value that turns a feature off. */
 export const OFF = "off";
@@ -23,7 +24,8 @@ const NOTHING: ReadonlySet<unknown> = new Set([null, "", "~", "null"]);
 
 /** A single value that `parse` reads. The reason for a failure must start with "must". */
 export function scalar<T>(parse: (text: string) => Parsed<T>): z.ZodType<T> {
-  return z.unknown().transform((value, context) => {
+  return z.unknown().transform((given, context) => {
+    const value = asText(given);
     if (typeof value !== "string") return reject(context, describeNonScalar(value));
     if (value === "") return reject(context, "has no value");
     const parsed = parse(value);
@@ -81,9 +83,35 @@ export function size(range: Range): z.ZodType<number> {
 /** Either `off` or a value of `schema`. */
 export function orOff<T>(schema: z.ZodType<T>): z.ZodType<T | typeof OFF> {
   return z.unknown().transform((value, context) => {
-    if (value === OFF) return OFF;
-    if (NOTHING.has(value)) return reject(context, "has no value; write off to turn it off");
+    if (asText(value) === OFF) return OFF;
+    if (NOTHING.has(asText(value)))
+      return reject(context, "has no value; write off to turn it off");
     return parseNested(schema, value, context, []);
+  });
+}
+
+/** A value of `schema`, or undefined if the key is left out or has an unquoted word such as `null` or `off`. */
+export function orNone<T>(schema: z.ZodType<T>): z.ZodOptional<z.ZodType<T | undefined>> {
+  return z
+    .unknown()
+    .transform((value, context) =>
+      value instanceof NoValueWord ? undefined : parseNested(schema, value, context, []),
+    )
+    .optional();
+}
+
+/** Like `text`, but an unquoted word such as `null` stays a `NoValueWord`. */
+export const textOrWord: z.ZodType<string | NoValueWord> = z
+  .unknown()
+  .transform((value, context) =>
+    value instanceof NoValueWord ? value : parseNested(text, value, context, []),
+  );
+
+/** Ignores the keys of a mapping that start with `x-`, which hold anchors as in Docker Compose. */
+export function withExtensions<T>(schema: z.ZodType<T>): z.ZodType<T> {
+  return z.unknown().transform((value, context) => {
+    const entries = entriesOf(value)?.filter(([key]) => !key.startsWith("x-"));
+    return parseNested(schema, entries === undefined ? value : new Map(entries), context, []);
   });
 }
 
@@ -139,7 +167,7 @@ function parseNested<T>(
 }
 
 function entriesOf(value: unknown): readonly (readonly [string, unknown])[] | undefined {
-  if (NOTHING.has(value)) return [];
+  if (NOTHING.has(asText(value))) return [];
   if (!(value instanceof Map)) return undefined;
   return [...value].map(([key, each]: [unknown, unknown]) => [String(key), each]);
 }
@@ -165,7 +193,8 @@ function describeUnknown(key: string, names: readonly string[]): string {
   return `is an unknown key; the keys here are ${names.join(", ")}`;
 }
 
-function describe(value: unknown): string {
+function describe(given: unknown): string {
+  const value = asText(given);
   if (typeof value === "string") return quote(value);
   return Array.isArray(value) ? "a list" : "a mapping";
 }

@@ -4,10 +4,8 @@
  * Every scalar is read as text, and every mapping as a `Map`. YAML's own typing would turn a queue named `007` into the
  * number 7 and a body of `1.10` into 1.1, and a plain object could not hold a queue named `__proto__`.
  */
-import { errorMessage } from "@kqueuey/contract";
 import {
   type Document,
-  isAlias,
   isMap,
   isScalar,
   LineCounter,
@@ -17,6 +15,7 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
+import { YamlValues } from "./yaml-values.ts";
 
 /** The keys that lead from the top of a file to a value. */
 export type KeyPath = readonly PropertyKey[];
@@ -36,9 +35,6 @@ export interface YamlFile {
   /** Returns the line of the last key of `path` that the file has. */
   lineOf(path: KeyPath): number;
 }
-
-/** Bounds the expansion of aliases, while every queue of a large file may still merge the same settings. */
-const ALIAS_COUNT_MAX = 100_000;
 
 /** Parses the text, or returns its first syntax error. Later errors are usually consequences of the first. */
 export function parseYamlFile(text: string): YamlFile | FileProblem {
@@ -63,12 +59,12 @@ export function parseYamlFile(text: string): YamlFile | FileProblem {
   const keys = new KeyIndex(document, lineAt);
   if (keys.problem !== undefined) return keys.problem;
   if (hasTabs) restoreTabs(document);
-  try {
-    const content: unknown = document.toJS({ mapAsMap: true, maxAliasCount: ALIAS_COUNT_MAX });
-    return { content, lineOf: (path) => keys.lineOf(path) };
-  } catch (failure) {
-    return { line: keys.firstMergeLine ?? 1, text: `invalid YAML: ${errorMessage(failure)}` };
-  }
+  const values = new YamlValues();
+  const content = values.convert(document.contents);
+  const { problem } = values;
+  if (problem === undefined) return { content, lineOf: (path) => keys.lineOf(path) };
+  const line = lineAt(problem.offset);
+  return { line, text: problem.text };
 }
 
 function describeSyntaxError({ code, message }: YAMLError, line: string): string {
@@ -94,10 +90,9 @@ function restoreTabs(document: Document): void {
   });
 }
 
-/** The keys of every mapping of a document. Building it finds repeated keys and undefined aliases. */
+/** The keys of every mapping of a document. Building it finds repeated keys. */
 class KeyIndex {
   problem: FileProblem | undefined;
-  firstMergeLine: number | undefined;
   readonly #document: Document;
   readonly #lineAt: (offset?: number) => number;
   readonly #pairs = new Map<YAMLMap, Map<unknown, Pair>>();
@@ -105,17 +100,7 @@ class KeyIndex {
   constructor(document: Document, lineAt: (offset?: number) => number) {
     this.#document = document;
     this.#lineAt = lineAt;
-    const anchors = new Set<string>();
-    visit(document, {
-      Node: (_, node) => {
-        if (isAlias(node) && !anchors.has(node.source)) {
-          const text = `the alias *${node.source} has no anchor &${node.source} above it; put the value in quotes if it is text`;
-          this.problem ??= { line: lineAt(node.range?.[0]), text };
-        }
-        if (node.anchor !== undefined) anchors.add(node.anchor);
-        if (isMap(node)) this.#add(node);
-      },
-    });
+    visit(document, { Map: (_, map) => this.#add(map) });
   }
 
   lineOf(path: KeyPath): number {
@@ -137,8 +122,8 @@ class KeyIndex {
       const line = this.#lineOfPair(pair);
       const key = isScalar(pair.key) ? pair.key.value : undefined;
       const earlier = pairs.get(key);
-      if (typeof key === "symbol") this.firstMergeLine ??= line;
-      else if (typeof key !== "string") {
+      if (typeof key === "symbol") continue;
+      if (typeof key !== "string") {
         const text = "a key must be plain text; put a value that starts with { in quotes";
         this.problem ??= { line: this.#lineAt(map.range?.[0]), text };
       } else if (earlier !== undefined) {

@@ -14,6 +14,7 @@ export const CONDITION_NAMES = [
   "clock.set",
   "clock.wrong",
   "connections.refused",
+  "declare.incomplete",
   "descriptors.short",
   "disk.full",
   "disk.tight",

@@ -88,6 +88,10 @@ test("apply keeps the queues, schedules and attributes that the file leaves out,
 test.each([
   ["b: { delay: 5 }", "q.yaml:3: queues.b.delay must have a unit"],
   ["f.fifo: { fifo: { deduplicationScope: messageGroup } }", "q.yaml:3: queues.f.fifo exists with"],
+  [
+    "b: { schedules: { s: { cron: 0 9 * * *, timeZone: BST } } }",
+    "q.yaml:3: queues.b.schedules.s is invalid: the time zone BST",
+  ],
   ["split: { maxMessages: 5 }", "q.yaml:3: queues.split is partitioned"],
   ["capped: { partitions: 2 }", "q.yaml:3: queues.capped cannot be partitioned while"],
   [
@@ -152,4 +156,28 @@ test("attempts needs no second queue in the file, and a second run changes nothi
     expect((await apply(file, "--json")).out).not.toContain(': "updated"');
   }
   expect((await apply("queues: { orders.dead: {} }")).err).toContain("created by the cluster");
+});
+
+test("apply warns of a renamed or removed schedule, and of an override that lifts a limit", async () => {
+  const { apply } = setUpApply();
+  await apply(FILE);
+  expect((await apply(FILE.replace("nightly", "daily"), "--dry-run")).err).toContain(
+    "keeps 1 schedule that is not in the file (nightly)",
+  );
+  expect((await apply("queues:\n  orders:", "--json")).out).toContain("keeps 1 schedule");
+  await apply("queues:\n  q: { groupLimit: { inFlight: 2 } }");
+  expect(
+    (await apply("queues:\n  q: { groupOverrides: { a: { rate: 5/s }, b: off } }")).err,
+  ).toContain("lift the inFlight of its group limit for a;");
+});
+
+test("apply asks before it shortens the retention of a queue that has messages", async () => {
+  const readFile = (): Buffer => Buffer.from("queues:\n  first:\n  q: { retention: 1m }");
+  const { run, client } = setUp({ readFile, isTyped: () => true, ask: async () => "n" });
+  const own = await client("q");
+  await own.queue("q").sendBatch(["a", "b"]);
+  const err = expect.stringContaining("warning: queue q has 2 messages");
+  expect(await run("apply", "q.yaml")).toEqual({ code: 130, out: "", err });
+  expect((await own.listQueues()).queues).toEqual(["q"]);
+  expect(await run("apply", "q.yaml", "--yes")).toMatchObject({ code: 0, err });
 });

@@ -2,17 +2,13 @@
 import { DECLARATIONS_BYTES_MAX, readDeclarations } from "@kqueuey/server";
 import type { Command } from "commander";
 import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
-import {
-  addClusterOptions,
-  type ClusterOptions,
-  print,
-  withClient,
-} from "../../cluster/cluster-command.ts";
+import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls, formatCount } from "../../render/table.ts";
+import { addYesOption, type ConfirmOptions, confirmAction } from "../queue/confirm.ts";
 import { type Change, namingLine, type Outcome, planApply, type Step } from "./plan.ts";
 
-interface Options extends ClusterOptions {
+interface Options extends ConfirmOptions {
   readonly dryRun?: boolean;
 }
 
@@ -26,8 +22,8 @@ export function addApply(parent: Command, context: CliContext): void {
     .summary("create and update the queues and schedules of a YAML file")
     .description(
       "Creates the queues and schedules of a YAML file, and updates those that differ. The whole file " +
-        "is checked before anything changes. Nothing is deleted, and a queue keeps the attributes that " +
-        "the file leaves out.",
+        "is checked before anything changes. No queue or schedule is deleted, and a queue keeps the attributes that " +
+        "the file leaves out. It asks before it shortens the retention of a queue that has messages.",
     )
     .argument("<path>", "the file; - reads standard input")
     .option("--dry-run", "only print what would change")
@@ -45,7 +41,7 @@ File format:
         nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin, body: reconcile }
     orders-failed:`,
     );
-  addClusterOptions(command, [
+  addClusterOptions(addYesOption(command), [
     "kqueuey apply queues.yaml --dry-run",
     "kqueuey apply queues.yaml",
   ]).action((path: string, options: Options) => apply(context, path, options));
@@ -58,7 +54,12 @@ async function apply(context: CliContext, path: string, options: Options): Promi
   const declarations = readDeclarations(file, () => bytes);
   const done: Step[] = [];
   await withClient(context, options, async (client) => {
-    for (const planned of await planApply(client, declarations, context.signal)) {
+    const steps = await planApply(client, declarations, context.signal);
+    const warnings = steps.flatMap((step) => step.warnings ?? []);
+    for (const { text } of warnings) context.err(`warning: ${escapeControls(text)}\n`);
+    if (!dryRun && warnings.some(({ isDestructive }) => isDestructive))
+      await confirmAction(context, options, `apply ${file}`);
+    for (const planned of steps) {
       const isSkipped = dryRun || planned.outcome === "unchanged";
       const outcome = isSkipped
         ? planned.outcome
@@ -69,11 +70,12 @@ async function apply(context: CliContext, path: string, options: Options): Promi
       if (options.json !== true) context.out(renderStep(step, dryRun));
     }
   });
-  const results = done.map(({ queue, schedule, outcome, changes }) => ({
+  const results = done.map(({ queue, schedule, outcome, changes, warnings = [] }) => ({
     queue,
     schedule,
     outcome,
     changes,
+    ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
   }));
   print(context, options, { json: { dryRun, results }, text: renderTotals(done, dryRun) });
 }

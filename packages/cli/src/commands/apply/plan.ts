@@ -24,11 +24,17 @@ import {
   QUEUE_ATTRIBUTE_DEFAULTS,
   type QueueFeature,
 } from "@kqueuey/contract";
-import { type Declarations, type DeclaredQueue, declarationsError } from "@kqueuey/server";
+import {
+  type Declarations,
+  type DeclaredQueue,
+  declarationsError,
+  findZoneAmbiguity,
+} from "@kqueuey/server";
 import type { Pair } from "../../render/jobs.ts";
 import { attributePairs } from "../queue/attributes.ts";
 import { definitionPairs } from "../schedule/format.ts";
 import { listSchedules } from "../schedule/list.ts";
+import { type Warning, warningsOf } from "./warnings.ts";
 
 /** One setting that a step changes. A value is null while the setting is off. */
 export interface Change {
@@ -48,6 +54,7 @@ export interface Step {
   readonly outcome: Outcome;
   /** For a new queue, these are the differences from the defaults. */
   readonly changes: readonly Change[];
+  readonly warnings?: readonly Warning[] | undefined;
   /** Makes the change. The outcome differs from the planned one if another client made a change in the meantime. */
   run(): Promise<Outcome>;
 }
@@ -83,6 +90,7 @@ export async function planApply(
       for (const text of conflicts ?? []) {
         problems.push({ line: queue.line, text: `queues.${queue.name} ${text}` });
       }
+      problems.push(...ambiguousZonesOf(queue, current));
       steps.push(stepsOf(queue, current, { client, signal }));
     }
   }
@@ -154,6 +162,18 @@ function conflictsOf(queue: DeclaredQueue, description: QueueDescription): reado
   return conflicts;
 }
 
+/** The reader of the file accepts these zones, because a schedule that has one may keep it. */
+function* ambiguousZonesOf(
+  queue: DeclaredQueue,
+  { schedules }: Current,
+): Iterable<{ readonly line: number; readonly text: string }> {
+  for (const { name, line, definition } of queue.schedules) {
+    const problem = findZoneAmbiguity(definition.timeZone ?? "", schedules.get(name)?.timeZone);
+    if (problem !== undefined)
+      yield { line, text: `queues.${queue.name}.schedules.${name} is invalid: ${problem}` };
+  }
+}
+
 function conflictsWithPartitions(feature: QueueFeature): boolean {
   return [false, true].some(
     (isFifo) => excludedBy(feature, { isFifo, isPartitioned: true }) === "partitioned",
@@ -171,10 +191,11 @@ function listUnpartitioned(): string {
 }
 
 function stepsOf(
-  { name: queue, line, attributes, schedules }: DeclaredQueue,
+  declaration: DeclaredQueue,
   { description, schedules: existing }: Current,
   { client, signal }: { readonly client: JobClient; readonly signal: AbortSignal },
 ): readonly Step[] {
+  const { name: queue, line, attributes, schedules } = declaration;
   const { jobs, ...basic } = attributes;
   // An attribute that the file turns off stays in the list, with the value undefined.
   const off = Object.fromEntries(Object.keys(jobs).map((name) => [name, undefined]));
@@ -189,6 +210,7 @@ function stepsOf(
   const own: Step = {
     queue,
     line,
+    warnings: description && warningsOf(declaration, description, [...existing.keys()]),
     ...compare(description !== undefined, settingsOf(before), settingsOf(after)),
     run: async () => {
       const { created, changed } = await client.ensureQueue(queue, { attributes: wanted, signal });

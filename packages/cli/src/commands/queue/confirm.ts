@@ -31,9 +31,9 @@ export async function confirm(
     readonly options: ConfirmOptions;
   },
 ): Promise<void> {
-  const { ask, signal } = context;
+  const { signal } = context;
   const { verb, queue, options } = call;
-  if (ask === undefined || options.yes === true || context.isTyped?.() !== true) return;
+  if (!isPrompted(context, options)) return;
   const { available, inFlight, delayed, attributes } = await client.describeQueue(queue, {
     signal,
   });
@@ -42,8 +42,22 @@ export async function confirm(
   const messages = formatMessages(available + inFlight + delayed) + letters;
   const { context: name, endpoints } = targetOf(context, options);
   const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
-  const answer = await ask(`${verb} queue ${queue} (${messages}) on ${where}? [y/N] `);
+  await confirmAction(context, options, `${verb} queue ${queue} (${messages}) on ${where}`);
+}
+
+/** Like `confirm`, for an action that the caller describes. */
+export async function confirmAction(
+  context: CliContext,
+  options: ConfirmOptions,
+  action: string,
+): Promise<void> {
+  if (!isPrompted(context, options)) return;
+  const answer = (await context.ask?.(`${action}? [y/N] `)) ?? "";
   if (/^\s*y(es)?\s*$/i.test(answer)) return;
   context.err(`${answer === "\n" ? answer : ""}nothing was changed\n`);
   throw new CommandExit(EXIT_CODE.interrupted);
+}
+
+function isPrompted(context: CliContext, { yes }: ConfirmOptions): boolean {
+  return context.ask !== undefined && yes !== true && context.isTyped?.() === true;
 }

@@ -1,0 +1,78 @@
+/** Finds the effects of `kqueuey apply` on an existing queue that its list of changes would not make obvious. */
+import type { QueueDescription } from "@kqueuey/client";
+import type { DeclaredQueue } from "@kqueuey/server";
+import { formatCount, formatDuration, formatMessages } from "../../render/table.ts";
+
+/** Something that the user should know before the changes are made. */
+export interface Warning {
+  readonly text: string;
+  /** Whether the change can delete messages, so that an interactive user is asked first. */
+  readonly isDestructive?: true;
+}
+
+/** The number of schedules or groups that a warning names. */
+const NAMES_MAX = 5;
+
+/** Returns the warnings for one queue. `scheduleNames` is empty if its schedules were not listed. */
+export function warningsOf(
+  queue: DeclaredQueue,
+  description: QueueDescription,
+  scheduleNames: readonly string[],
+): readonly Warning[] {
+  return [
+    ...shorterRetention(queue, description),
+    ...undeclaredSchedules(queue, description, scheduleNames),
+    ...liftedGroupLimits(queue, description),
+  ];
+}
+
+function* shorterRetention(
+  { name, attributes: { retentionMs } }: DeclaredQueue,
+  { attributes, available, inFlight, delayed }: QueueDescription,
+): Iterable<Warning> {
+  const messages = available + inFlight + delayed;
+  if (retentionMs === undefined || retentionMs >= attributes.retentionMs || messages === 0) return;
+  const text = `queue ${name} has ${formatMessages(messages)}, and its shorter retention deletes those that have waited for more than ${formatDuration(retentionMs)}`;
+  yield { text, isDestructive: true };
+}
+
+function* undeclaredSchedules(
+  { name, schedules }: DeclaredQueue,
+  { jobs }: QueueDescription,
+  stored: readonly string[],
+): Iterable<Warning> {
+  const declared = new Set(schedules.map((schedule) => schedule.name));
+  const others = stored.filter((each) => !declared.has(each));
+  const count = stored.length === 0 ? (jobs?.schedules ?? 0) : others.length;
+  if (count === 0) return;
+  const which = others.length === 0 ? `see kqueuey schedule list ${name}` : listed(others);
+  const subject = count === 1 ? "1 schedule that is" : `${formatCount(count)} schedules that are`;
+  yield {
+    text: `queue ${name} keeps ${subject} not in the file (${which}); to stop one, run kqueuey schedule delete ${name} NAME`,
+  };
+}
+
+/** An override inherits only from a group limit in the same file. */
+function* liftedGroupLimits(
+  { name, attributes: { jobs } }: DeclaredQueue,
+  { attributes: { groupLimit } }: QueueDescription,
+): Iterable<Warning> {
+  if (jobs.groupLimit !== undefined) return;
+  const overrides = Object.entries(jobs.groupOverrides?.groups ?? {});
+  for (const part of ["inFlight", "rate"] as const) {
+    const groups = overrides
+      .filter(
+        ([, limit]) => limit[part] === undefined && (limit.rate ?? limit.inFlight) !== undefined,
+      )
+      .map(([group]) => group);
+    if (groupLimit?.[part] === undefined || groups.length === 0) continue;
+    yield {
+      text: `the overrides of queue ${name} lift the ${part} of its group limit for ${listed(groups)}; to keep it, add groupLimit to the file`,
+    };
+  }
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length - NAMES_MAX;
+  return `${names.slice(0, NAMES_MAX).join(", ")}${more > 0 ? ` and ${formatCount(more)} more` : ""}`;
+}
