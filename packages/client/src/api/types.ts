@@ -5,6 +5,7 @@
 
 import type { KQueueyError } from "@kqueuey/contract";
 import type { CallOptions } from "./call-options.ts";
+import type { RetryPolicy } from "./job-types.ts";
 
 export type { CallOptions };
 
@@ -191,9 +192,9 @@ export interface WorkOptions {
   /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
   /**
-   * How many messages the worker fetches before a handler is free for them, from 0 to 10,000. By default the worker
-   * prefetches as many messages as its handlers finish in 50 ms, but at least `concurrency` and at most 1,000. It
-   * never prefetches from a queue with limits, and prefetches at most `concurrency` from a queue with priorities.
+   * The most messages that the worker fetches before a handler is free for them, from 0 to 10,000. By default it is
+   * tuned to the speed of the handlers, up to 1,000. A message that has not started within a second returns to the
+   * queue. The worker prefetches nothing for slow handlers, or from a queue with limits.
    */
   readonly prefetch?: number;
   /**
@@ -258,20 +259,17 @@ export interface WorkOptions {
 }
 
 /**
- * Exponential backoff for retries. The first delay is `first`, and each later one is `factor` times as long, up to
- * `max`.
+ * The backoff of a worker, in the shape of a queue's {@link RetryPolicy} and with the same defaults. If `initialMs` is
+ * omitted, the defaults are 1 s at first, at most 5 minutes, and no jitter.
  */
-export interface RetryDelays {
-  /** The first delay, from 0 to 2,592,000,000 ms (30 days). Default: 1,000. */
-  readonly first?: number;
+export interface RetryDelays extends Partial<RetryPolicy> {
   /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
-  readonly factor?: number;
-  /** The longest delay, from `first` to 2,592,000,000 ms. Default: 300,000, or `first` if that is larger. */
+  readonly factor?: number | undefined;
+  /** @deprecated Use `initialMs`. */
+  readonly first?: number;
+  /** @deprecated Use `maxMs`. */
   readonly max?: number;
-  /**
-   * The largest fraction by which a delay is randomly shortened, from 0 to 1, so that messages that failed together are
-   * not retried together. Default: 0.
-   */
+  /** @deprecated Use `jitterPercent`, which is 100 times this fraction. */
   readonly jitter?: number;
 }
 

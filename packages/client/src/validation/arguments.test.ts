@@ -201,6 +201,6 @@ test("each unknown option causes one warning, with a suggestion if a known optio
     ),
     "receive has no option max: did you mean maxMessages?",
     "work has no option concurency: did you mean concurrency?",
-    "retry has no option initial: valid options are first, factor, max, jitter",
+    "retry has no option initial: did you mean initialMs?",
   ]);
 });
