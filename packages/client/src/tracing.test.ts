@@ -1,4 +1,5 @@
 /** Tests the OpenTelemetry spans of sends and handlers, and the propagation of their context. */
+
 import * as openTelemetry from "@opentelemetry/api";
 import {
   InMemorySpanExporter,
@@ -7,6 +8,7 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { Postpone } from "./index.ts";
 import { startTestCluster } from "./testing/index.ts";
 
 const exporter = new InMemorySpanExporter();
@@ -122,4 +124,22 @@ test("a traced handler keeps its result, and its follow-up message continues its
   expect(spansCalled("process second").map((span) => span.parentSpanContext?.spanId)).toEqual([
     parent?.spanContext().spanId,
   ]);
+});
+
+test("a refused follow-up message fails the handler's span, and a postponement does not", async () => {
+  const kq = await startTestCluster();
+  onTestFinished(() => kq.stop());
+  const client = kq.client({ openTelemetry });
+  await client.createQueue("first");
+  await client.queue("first").sendBatch(["postponed", "refused"]);
+  const worker = client.queue("first").work(
+    ({ text }, { send }) => {
+      if (text === "postponed") throw new Postpone({ delayMs: 60_000 });
+      send("missing", "next");
+    },
+    { onError: () => undefined },
+  );
+  await kq.until(() => worker.stats().failed === 1);
+  const types = spansCalled("process first").map(({ attributes }) => attributes["error.type"]);
+  expect(types).toEqual([undefined, "QUEUE_NOT_FOUND"]);
 });

@@ -3,6 +3,7 @@
  * context is propagated in message attributes named after the W3C Trace Context headers, as in the instrumentation of
  * the AWS SDKs.
  */
+
 import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { JobContext } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
@@ -11,6 +12,7 @@ import { isAbort } from "./async/is-abort.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
 import { failureText } from "./worker/failure-text.ts";
+import { Postpone } from "./worker/postpone.ts";
 
 /** The methods of an OpenTelemetry span that the client uses. */
 export interface TelemetrySpan {
@@ -50,6 +52,12 @@ export interface OpenTelemetry {
     setSpan(context: object, span: TelemetrySpan): object;
     getSpanContext?(context: object): object | undefined;
   };
+}
+
+/** The span of a handler. The worker ends it, because storing the handler's outputs can still fail the attempt. */
+export interface HandlerSpan {
+  fail(error: unknown): void;
+  end(): void;
 }
 
 /** A collection of messages to send. */
@@ -113,7 +121,7 @@ export class Tracing {
   /** Wraps a handler in a span that continues the sender's trace. */
   handler<Context extends JobContext>(
     handler: (message: Message, context: Context) => unknown,
-  ): (message: Message, context: Context) => Promise<unknown> {
+  ): (message: Message, context: Context & { span: HandlerSpan | undefined }) => Promise<unknown> {
     const { context, propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
       const { queue, id, receiveCount } = message;
@@ -127,16 +135,18 @@ export class Tracing {
       const links = sender === undefined ? [] : [{ context: sender }];
       const options = { kind: SpanKind.CONSUMER, attributes, links };
       const span = trace.getTracer(TRACER).startSpan(`process ${queue}`, options, sent);
+      const fail = (error: unknown): void => {
+        const { aborted, reason } = running.signal;
+        // A handler that is aborted by a graceful shutdown or a cancellation has not failed.
+        if (!aborted || !isAbort(reason, undefined)) this.#fail(span, error);
+      };
+      running.span = { fail, end: () => span.end() };
       return context.with(trace.setSpan(sent, span), async () => {
         try {
           return await handler(message, running);
         } catch (error) {
-          const { aborted, reason } = running.signal;
-          // A handler that is aborted by a graceful shutdown has not failed.
-          if (!aborted || !isAbort(reason, undefined)) this.#fail(span, error);
+          if (!Postpone.is(error)) fail(error);
           throw error;
-        } finally {
-          span.end();
         }
       });
     };

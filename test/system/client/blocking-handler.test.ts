@@ -13,37 +13,34 @@ test.each([
   { leaseMs: 3_000, computeMs: 4_500 },
   // The worker shortens longer leases to 10 s soon after it receives the message.
   { leaseMs: 600_000, computeMs: 11_000 },
-])(
-  "a handler that blocks the event loop keeps its lease of $leaseMs ms and those of prefetched messages",
-  async (times) => {
-    const { leaseMs, computeMs } = times;
-    const { endpoints } = await startCluster({ nodes: 1 });
-    const client = createClient({ endpoints });
-    const other = createClient({ endpoints });
-    onTestFinished(async () => {
-      await Promise.all([client.close(), other.close()]);
-    });
-    await client.createQueue("jobs", { attributes: { visibilityTimeoutMs: leaseMs } });
-    const queue = client.queue("jobs");
-    await queue.sendBatch(["a", "b"]);
-    const counts: number[] = [];
-    let stolen: Promise<unknown[]> | undefined;
-    const worker = queue.work(
-      async (message, context) => {
-        counts.push(message.receiveCount);
-        if (stolen !== undefined) return;
-        // This receive waits on the node while the thread is blocked, and would get any message whose lease expired.
-        stolen = other.queue("jobs").receive({ maxMessages: 2, waitMs: computeMs + 1_500 });
-        await other.describeQueue("jobs");
-        await until(() => message.remainingMs() <= 10_000, { what: "the lease to be shortened" });
-        const startedMs = performance.now();
-        while (performance.now() - startedMs < computeMs && !context.signal.aborted) compute(50);
-      },
-      { concurrency: 1, prefetch: 1 },
-    );
-    await until(() => worker.stats().completed === 2, { what: "both jobs to complete" });
-    expect(await stolen).toEqual([]);
-    expect(counts).toEqual([1, 1]);
-    expect(worker.stats()).toMatchObject({ completed: 2, failed: 0, lost: 0 });
-  },
-);
+])("a handler that blocks the event loop keeps its lease of $leaseMs ms", async (times) => {
+  const { leaseMs, computeMs } = times;
+  const { endpoints } = await startCluster({ nodes: 1 });
+  const client = createClient({ endpoints });
+  const other = createClient({ endpoints });
+  onTestFinished(async () => {
+    await Promise.all([client.close(), other.close()]);
+  });
+  await client.createQueue("jobs", { attributes: { visibilityTimeoutMs: leaseMs } });
+  const queue = client.queue("jobs");
+  await queue.sendBatch(["a", "b"]);
+  const counts: number[] = [];
+  let stolen: Promise<unknown[]> | undefined;
+  const worker = queue.work(
+    async (message, context) => {
+      counts.push(message.receiveCount);
+      if (stolen !== undefined) return;
+      // This receive waits on the node while the thread is blocked, and would get any message whose lease expired.
+      stolen = other.queue("jobs").receive({ maxMessages: 2, waitMs: computeMs + 1_500 });
+      await other.describeQueue("jobs");
+      await until(() => message.remainingMs() <= 10_000, { what: "the lease to be shortened" });
+      const startedMs = performance.now();
+      while (performance.now() - startedMs < computeMs && !context.signal.aborted) compute(50);
+    },
+    { concurrency: 2 },
+  );
+  await until(() => worker.stats().completed === 2, { what: "both jobs to complete" });
+  expect(await stolen).toEqual([]);
+  expect(counts).toEqual([1, 1]);
+  expect(worker.stats()).toMatchObject({ completed: 2, failed: 0, lost: 0 });
+});

@@ -65,6 +65,8 @@ export class DeliveredMessage implements Message, Leased {
   #batch: LeaseBatch | undefined;
   batchIndex = 0;
   isStarted = false;
+  /** The monotonic time from which a prefetched message must be released instead of started. */
+  staleAtMs: number | undefined;
   handlerIndex = 0;
   /** Private, so that cloning a message does not try to clone this callback. */
   #onSettled: (isDeleted: boolean) => void = noop;

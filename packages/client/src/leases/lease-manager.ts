@@ -126,9 +126,9 @@ export class LeaseManager {
   }
 
   /** Whether enough of the lease is left to start processing the message. */
-  isSafe(message: DeliveredMessage): boolean {
+  isSafe(message: DeliveredMessage, nowMs?: number): boolean {
     if (message.batch === undefined) return false;
-    if (!this.#isLost(message)) return true;
+    if (!this.#isLost(message, nowMs)) return true;
     this.#renewalThread?.collect();
     return !this.#isLost(message);
   }
@@ -184,8 +184,8 @@ export class LeaseManager {
     };
   }
 
-  #isLost({ batch, deadlineMs }: Leased): boolean {
-    return batch === undefined || this.#timers.nowMs() >= deadlineMs - batch.policy.marginMs;
+  #isLost({ batch, deadlineMs }: Leased, nowMs = this.#timers.nowMs()): boolean {
+    return batch === undefined || nowMs >= deadlineMs - batch.policy.marginMs;
   }
 
   /**

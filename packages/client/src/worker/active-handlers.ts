@@ -1,20 +1,23 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
+
 import type { KQueueyError } from "@kqueuey/contract";
 import type { JobContext } from "../api/job-queue-types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { FollowUps } from "../jobs/completion.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
+import type { HandlerSpan } from "../tracing.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
 export class ActiveHandler implements JobContext {
   readonly message: DeliveredMessage;
-  /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
+  /** When the handler started, in monotonic milliseconds. */
   readonly startedMs: number;
   readonly #leases: LeaseManager;
   readonly #outputs: HandlerOutputs;
   followUps: FollowUps | undefined;
+  span: HandlerSpan | undefined;
   /** Whether the handler has returned or thrown. */
   hasEnded = false;
   /** Cancels the timer for the timeout or, after the timeout, for abandoning the handler. */
@@ -27,7 +30,7 @@ export class ActiveHandler implements JobContext {
     message: DeliveredMessage,
     leases: LeaseManager,
     outputs: HandlerOutputs,
-    startedMs = 0,
+    startedMs: number,
   ) {
     this.message = message;
     this.startedMs = startedMs;

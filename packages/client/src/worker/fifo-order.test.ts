@@ -172,7 +172,7 @@ test("a stopping worker releases blocked messages in order, without counting the
   const given = left.map(({ text, receiveCount }) => `${text} ${receiveCount}`);
   const expected = Array.from({ length: 30 }, (_, i) => `a${i} 1`).slice(started.length);
   expect(given).toEqual(expected);
-  expect(expected.length).toBeGreaterThan(prefetched);
+  expect(expected.length).toBeGreaterThanOrEqual(prefetched);
   await kq.stop();
 });
 
@@ -183,7 +183,7 @@ test("when handlers become slow, blocked messages are released for other workers
   await kq.until(() => worker.stats().waiting > 7);
   ms = 2_000;
   await kq.advance("5s");
-  expect(worker.stats()).toMatchObject({ running: 1, waiting: 1 });
+  expect(worker.stats()).toMatchObject({ running: 1, waiting: 0 });
   ms = 1;
   await kq.until(() => worker.stats().completed === 120);
   await kq.stop();

@@ -22,6 +22,8 @@ const BLOCKED_MAX = 1_000;
  * the group's next message.
  */
 const SLOW_MS = 100;
+/** The most work that is prefetched for one group, so that its last message starts before it becomes stale. */
+const GROUP_WORK_MAX_MS = 250;
 /** The weight of the newest sample in the moving average. */
 const SMOOTHING = 1 / 8;
 
@@ -63,7 +65,7 @@ export class GroupPrefetch {
     // A full response from a single group suggests that the group has more messages.
     const isTruncated = groups === 1 && messages === requested;
     const depth = isTruncated ? Math.max(this.#depth, 2 * messages) : messages / groups;
-    this.#depth = Math.min(DEPTH_MAX, depth);
+    this.#depth = Math.min(DEPTH_MAX, depth, Math.max(1, GROUP_WORK_MAX_MS / this.#meanMs));
   }
 
   /** Returns how many messages the next poll should request, or 0 if no poll is needed now. */

@@ -69,6 +69,13 @@ export class GroupSequencer {
     return this.#truncate(group, at).slice(1);
   }
 
+  /** Returns all messages that are not heads. */
+  listBlocked(): readonly DeliveredMessage[] {
+    return [...this.#groups.values()]
+      .flatMap(({ messages, head }) => messages.slice(head + 1))
+      .filter((message) => message !== undefined);
+  }
+
   /** Removes and returns all messages that are not heads. */
   removeBlocked(): readonly DeliveredMessage[] {
     if (this.blocked === 0) return [];

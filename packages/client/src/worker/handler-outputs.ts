@@ -118,3 +118,10 @@ export function discardedOutputsError({ id: messageId }: DeliveredMessage): KQue
     "discarded: let the handler return instead";
   return new KQueueyError("INVALID_ARGUMENT", text, { details: { messageId } });
 }
+
+/** Creates the error for outputs that the cluster did not store, because the acknowledgement was not effective. */
+export function lostOutputsError({ id: messageId }: DeliveredMessage): KQueueyError {
+  const text =
+    "the result and follow-up messages were not stored, because the worker no longer held the message";
+  return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });
+}

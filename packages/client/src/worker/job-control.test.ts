@@ -275,7 +275,11 @@ describe("pacing", () => {
       await queue.sendBatch(
         Array.from({ length: 100 }, () => ({ body: "x", priority: "low" as const })),
       );
-      const worker = queue.work(() => sleep(kq, 1_000), { concurrency: 3, ...options });
+      let runs = 0;
+      const worker = queue.work(() => sleep(kq, runs++ === 0 ? 1 : 1_000), {
+        concurrency: 3,
+        ...options,
+      });
       await kq.advance(100);
       expect(worker.stats()).toMatchObject({ running: 3, waiting: 3 });
     },

@@ -9,6 +9,8 @@ import { LeaseManager } from "../leases/lease-manager.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { pauseAfterEmpty } from "./poll-backoff.ts";
+import { PrefetchTuner } from "./prefetch.ts";
+import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { WorkerDeps } from "./worker.ts";
 
 /** An active iteration, as its queue handle sees it. */
@@ -56,8 +58,11 @@ class Fetcher implements Iteration {
   readonly #deps: WorkerDeps;
   readonly #settings: FetcherSettings;
   readonly #leases: LeaseManager;
-  readonly #abort = new AbortController();
-  #prefetched: DeliveredMessage[] = [];
+  #abort = new AbortController();
+  readonly #prefetched: PrefetchBuffer;
+  readonly #tuner: PrefetchTuner;
+  /** When the current message was yielded. */
+  #yieldedMs = 0;
   #poll: Promise<void> | undefined;
   #error: unknown;
   #closed = false;
@@ -67,6 +72,13 @@ class Fetcher implements Iteration {
     this.#deps = deps;
     this.#settings = settings;
     this.#leases = new LeaseManager(deps, noop);
+    const { timers } = deps;
+    this.#prefetched = new PrefetchBuffer({
+      timers,
+      release: (message) => this.#release(message),
+      stalled: () => this.#stopPrefetching(),
+    });
+    this.#tuner = new PrefetchTuner(settings.prefetch, settings.prefetch, timers.nowMs());
     if (settings.signal?.aborted === true) this.#onSignal();
     else this.#endSignal = whenAborted(settings.signal, this.#onSignal);
   }
@@ -80,13 +92,15 @@ class Fetcher implements Iteration {
   async next(): Promise<DeliveredMessage | undefined> {
     for (;;) {
       if (this.#closed) return undefined;
-      const message = this.#takeSafe();
-      const needsMore = this.#mayPrefetch
-        ? this.#prefetched.length <= this.#settings.prefetch / 2
-        : message === undefined;
+      const nowMs = this.#deps.timers.nowMs();
+      const message = this.#takeSafe(nowMs);
+      const allowance = this.#allowance;
+      const needsMore =
+        allowance > 0 ? this.#prefetched.length <= allowance / 2 : message === undefined;
       if (needsMore && this.#error === undefined) this.#poll ??= this.#startPoll();
       if (message !== undefined) {
         message.isStarted = true;
+        this.#yieldedMs = nowMs;
         return message;
       }
       if (this.#error !== undefined) throw this.#error;
@@ -96,13 +110,14 @@ class Fetcher implements Iteration {
 
   /** Stops renewing a message's lease, because the loop has moved on to the next one. */
   moveOn(message: DeliveredMessage): void {
+    this.#tuner.recordHandler(this.#yieldedMs, this.#deps.timers.nowMs());
     this.#leases.drop(message);
   }
 
   shutDown(): void {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
     this.#abort.abort();
-    this.#releaseBeyond(0);
+    for (const message of this.#prefetched.clear()) this.#release(message);
   }
 
   /** Stops polling and releases the messages that were not yielded. */
@@ -112,55 +127,57 @@ class Fetcher implements Iteration {
     this.#abort.abort();
     await this.#poll;
     this.#leases.close();
-    const entries = this.#prefetched.map(({ receipt }) => ({ receipt, ms: 0 }));
-    this.#prefetched = [];
+    const entries = this.#prefetched.clear().map(({ receipt }) => ({ receipt, ms: 0 }));
     if (entries.length === 0) return;
     // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
     await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(noop);
   }
 
-  /** A prefetched message of a queue with limits would be processed later than the limits planned. */
-  get #mayPrefetch(): boolean {
-    return this.#deps.pacing() !== "limited";
+  get #allowance(): number {
+    return this.#tuner.allowance(this.#deps.pacing());
   }
 
-  /** Keeps the first `count` prefetched messages, and releases the others without counting the receive. */
-  #releaseBeyond(count: number): void {
-    for (const message of this.#prefetched.splice(count)) {
-      this.#leases.drop(message);
-      const { receipt } = message;
-      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
-    }
+  #stopPrefetching(): void {
+    this.#tuner.reset();
+    this.#abort.abort();
+    this.#abort = new AbortController();
   }
 
-  #takeSafe(): DeliveredMessage | undefined {
+  #release(message: DeliveredMessage): void {
+    message.settled = true;
+    this.#leases.drop(message);
+    const { receipt } = message;
+    this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
+  }
+
+  #takeSafe(nowMs: number): DeliveredMessage | undefined {
     for (;;) {
-      const message = this.#prefetched.shift();
-      if (message === undefined || this.#leases.isSafe(message)) return message;
+      const message = this.#prefetched.take(nowMs);
+      if (message === undefined || this.#leases.isSafe(message, nowMs)) return message;
       this.#leases.drop(message);
     }
   }
 
   async #startPoll(): Promise<void> {
-    const { prefetch, visibilityTimeoutMs: configuredMs, waitMs } = this.#settings;
+    const { visibilityTimeoutMs: configuredMs, waitMs } = this.#settings;
     const visibilityTimeoutMs = configuredMs ?? this.#leases.firstLeaseMs;
     const { timers, isFifo } = this.#deps;
-    const maxMessages =
-      isFifo || !this.#mayPrefetch ? 1 : Math.max(1, prefetch - this.#prefetched.length);
+    const maxMessages = isFifo ? 1 : Math.max(1, this.#allowance - this.#prefetched.length);
     const signal = this.#abort.signal;
     const startedMs = timers.nowMs();
     try {
       const options = { maxMessages, visibilityTimeoutMs, waitMs, signal };
       const messages = await this.#deps.receiver.receive(options);
-      this.#prefetched.push(...messages);
+      const nowMs = timers.nowMs();
+      this.#tuner.update(nowMs);
+      for (const message of messages) this.#prefetched.push(message);
+      this.#prefetched.limitWait(messages, nowMs);
       this.#leases.track(messages, configuredMs);
-      // This response may be the first to show that the queue has limits.
-      if (!this.#mayPrefetch) this.#releaseBeyond(1);
-      const pauseMs = pauseAfterEmpty(startedMs, timers.nowMs());
+      const pauseMs = pauseAfterEmpty(startedMs, nowMs);
       if (messages.length > 0 || pauseMs <= 0) return;
       await withDeadline(timers, { signal, timeoutMs: pauseMs }, noop).catch(noop);
     } catch (error) {
-      if (!this.#closed) this.#error ??= error;
+      if (!signal.aborted) this.#error ??= error;
     } finally {
       this.#poll = undefined;
     }

@@ -43,8 +43,6 @@ interface PollTarget {
   /** Whether every slot is occupied by a handler that ignored its timeout. */
   isStuck(): boolean;
   waiting(): number;
-  /** Returns the total number of handlers that have finished, successfully or not. */
-  done(): number;
   hasLastAttempt(): boolean;
   firstLeaseMs(): number | undefined;
   deliver(messages: readonly DeliveredMessage[], requested: number): void;
@@ -56,7 +54,7 @@ export class Poller {
   readonly #settings: WorkerSettings;
   readonly #deps: PollerDeps;
   readonly #worker: PollTarget;
-  readonly #abort = new AbortController();
+  #abort = newController();
   readonly #arrivals = new ArrivalRate();
   readonly #backoff = new PollBackoff();
   /** The number of polls in flight, and the total number of messages that they requested. */
@@ -72,9 +70,6 @@ export class Poller {
     this.#settings = settings;
     this.#deps = deps;
     this.#worker = worker;
-    // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each
-    // time.
-    whenAborted(this.#abort.signal, noop);
   }
 
   /** Starts polls for the worker's free capacity. */
@@ -93,6 +88,13 @@ export class Poller {
     return shouldReport;
   }
 
+  /** Stops prefetching, and cancels the polls in flight, which have requested more than the worker can start. */
+  stopPrefetching(): void {
+    this.#worker.prefetchTuner.reset();
+    this.#abort.abort();
+    this.#abort = newController();
+  }
+
   /** Cancels the polls in flight and starts no more. */
   stop(): void {
     this.#isStopped = true;
@@ -102,8 +104,7 @@ export class Poller {
 
   /** The number of messages that the worker may hold beyond its concurrency. */
   get #prefetch(): number {
-    const tuner = this.#worker.prefetchTuner;
-    return Math.min(tuner.count, tuner.cap(this.#deps.pacing()));
+    return this.#worker.prefetchTuner.allowance(this.#deps.pacing());
   }
 
   /** The number of polls that may run concurrently right now. */
@@ -180,14 +181,15 @@ export class Poller {
         this.#backoff.reset();
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        worker.prefetchTuner.update(worker.done(), nowMs);
+        worker.prefetchTuner.update(nowMs);
         if (received.length === 0) this.#afterEmptyPoll(pauseAfterEmpty(startedMs, nowMs));
         worker.deliver(received, maxMessages);
         this.fill();
       },
       (error: unknown) => {
         ended();
-        worker.failed(error);
+        if (options.signal.aborted && !this.#isStopped) this.fill();
+        else worker.failed(error);
       },
     );
     return true;
@@ -214,4 +216,11 @@ export class Poller {
     this.#isPausing = false;
     this.fill();
   };
+}
+
+function newController(): AbortController {
+  const controller = new AbortController();
+  // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each time.
+  whenAborted(controller.signal, noop);
+  return controller;
 }

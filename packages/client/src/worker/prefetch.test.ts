@@ -34,9 +34,9 @@ test("fast handlers raise the prefetch count, and the surplus is released when t
   expect(mostWaiting).toBeLessThanOrEqual(500);
 
   await kq.advance("2s");
-  expect(worker.stats()).toMatchObject({ running: 10, waiting: 10 });
+  expect(worker.stats()).toMatchObject({ running: 10, waiting: 0 });
   const { available } = await client.describeQueue("jobs");
-  expect(available).toBe(MESSAGES - worker.stats().completed - 20);
+  expect(available).toBe(MESSAGES - worker.stats().completed - 10);
   const [other] = await jobs.receive({ maxMessages: 1 });
   expect(other?.receiveCount).toBe(1);
   const stopped = worker.stop();
@@ -46,14 +46,16 @@ test("fast handlers raise the prefetch count, and the surplus is released when t
   await kq.stop();
 });
 
-test("a configured prefetch count stays fixed, however fast or slow the handlers are", async () => {
+test("a configured prefetch count is an upper bound, and does not apply to slow handlers", async () => {
   const kq = await startTestCluster();
   const { worker, pass, ends } = await start(kq, { concurrency: 10, prefetch: 30 });
-  expect(await pass(100)).toBe(30);
+  const mostWaiting = await pass(100);
+  expect(mostWaiting).toBeGreaterThan(20);
+  expect(mostWaiting).toBeLessThanOrEqual(30);
   const { waiting } = worker.stats();
-  expect(waiting).toBeGreaterThan(10);
+  expect(waiting).toBeGreaterThan(0);
   await kq.advance("2s");
-  expect(worker.stats()).toMatchObject({ running: 10, waiting });
+  expect(worker.stats()).toMatchObject({ running: 10, waiting: 0 });
   const stopped = worker.stop();
   for (const end of ends) end();
   await kq.advance("1s");

@@ -1,14 +1,17 @@
 /**
- * Tunes how many messages a worker prefetches when `prefetch` is not set. With too few, fast handlers wait for polls.
- * With too many, messages wait behind slow handlers although another worker could process them.
+ * Decides how many messages a consumer prefetches. With too few, fast handlers wait for polls. With too many, messages
+ * wait behind slow handlers although another worker could process them.
+ *
+ * A consumer prefetches no more than its fast handlers have recently finished. A new, idle or slow worker therefore
+ * requests only what it can start, and spends no tokens of a rate limit that it has not heard of.
  */
 import type { Pacing } from "../consumer/receiver.ts";
 
 /** The worker prefetches as many messages as its handlers finish in this time, which covers a few polls. */
 const PREFETCH_WINDOW_MS = 50;
 const PREFETCH_MAX = 1_000;
-/** Prefetched messages beyond what the handlers finish in this time are released. */
-export const SURPLUS_MS = 500;
+/** A handler is fast if it ends within this time. Fast handlers are counted in periods of the same length. */
+const FAST_MS = 500;
 
 /** Derives one worker's prefetch count from the throughput of its handlers. */
 export class PrefetchTuner {
@@ -18,8 +21,13 @@ export class PrefetchTuner {
   #count: number;
   #done = 0;
   #sinceMs: number;
+  /** The numbers of fast handlers that ended in the current and the previous period. */
+  #fast = 0;
+  #fastBefore = 0;
+  #periodEndsMs = Number.NEGATIVE_INFINITY;
+  #isFirstHandler = true;
 
-  /** If `configured` is set, the count is fixed. Otherwise it is tuned and never falls below `concurrency`. */
+  /** If `configured` is set, it is the upper bound. Otherwise that bound is tuned, and is at least `concurrency`. */
   constructor(configured: number | undefined, concurrency: number, nowMs: number) {
     this.#concurrency = concurrency;
     this.#isFixed = configured !== undefined;
@@ -28,32 +36,53 @@ export class PrefetchTuner {
     this.#sinceMs = nowMs;
   }
 
-  get count(): number {
-    return this.#count;
+  /** Whether any handler has recently ended fast. */
+  get isFast(): boolean {
+    return this.#fast + this.#fastBefore > 0;
   }
 
   /**
-   * Returns the most messages that the queue's features allow the worker to prefetch. A tuned count needs no cap for
-   * priorities, because it already limits how long an urgent message waits behind prefetched ones.
+   * Returns how many messages may be prefetched now. A tuned count needs no cap for priorities, because it already
+   * limits how long an urgent message waits behind prefetched ones.
    */
-  cap(pacing: Pacing): number {
+  allowance(pacing: Pacing): number {
     if (pacing === "limited") return 0;
-    return pacing === "prioritized" && this.#isFixed ? this.#concurrency : Number.POSITIVE_INFINITY;
+    const count = Math.min(this.#count, Math.max(this.#fast, this.#fastBefore));
+    return pacing === "prioritized" && this.#isFixed ? Math.min(count, this.#concurrency) : count;
   }
 
-  /** Updates the count. `done` is the total number of handlers that have finished since the worker started. */
-  update(done: number, nowMs: number): void {
+  /** Records the end of a handler. */
+  recordHandler(startedMs: number, nowMs: number): void {
+    this.#advance(nowMs);
+    this.#done += 1;
+    // If the first handler is fast, the initial count applies at once.
+    if (nowMs - startedMs < FAST_MS) this.#fast += this.#isFirstHandler ? this.#minimum : 1;
+    this.#isFirstHandler = false;
+  }
+
+  /** Stops prefetching until another handler is fast, because prefetched messages have waited too long. */
+  reset(): void {
+    this.#fast = 0;
+    this.#fastBefore = 0;
+  }
+
+  /** Forgets the handlers that did not end recently. */
+  #advance(nowMs: number): void {
+    if (nowMs < this.#periodEndsMs) return;
+    this.#fastBefore = nowMs < this.#periodEndsMs + FAST_MS ? this.#fast : 0;
+    this.#fast = 0;
+    this.#periodEndsMs = nowMs + FAST_MS;
+  }
+
+  /** Updates the count after a response. */
+  update(nowMs: number): void {
+    this.#advance(nowMs);
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
-    const wanted = Math.ceil(((done - this.#done) * PREFETCH_WINDOW_MS) / passedMs);
+    const wanted = Math.ceil((this.#done * PREFETCH_WINDOW_MS) / passedMs);
     // At most double the count in one step, because a few fast handlers do not prove that later handlers will be fast.
     this.#count = Math.max(this.#minimum, Math.min(wanted, 2 * this.#count, PREFETCH_MAX));
-    this.#done = done;
+    this.#done = 0;
     this.#sinceMs = nowMs;
-  }
-
-  /** Returns how many waiting messages to keep, given that `done` handlers finished within SURPLUS_MS. */
-  worthKeeping(done: number): number {
-    return this.#isFixed ? Number.POSITIVE_INFINITY : Math.max(this.#minimum, done);
   }
 }

@@ -24,10 +24,9 @@ export class TimeSlice {
   }
 
   /** Returns whether another handler may start now. The first call in an iteration begins the slice. */
-  hasTimeLeft(): boolean {
+  hasTimeLeft(nowMs: number): boolean {
     // A test's virtual clock jumps between iterations, so yielding would delay handlers by an arbitrary time.
     if (!(this.#timers instanceof HostTime)) return true;
-    const nowMs = this.#timers.nowMs();
     if (this.#state === "idle") {
       this.#state = "running";
       this.#endsMs = nowMs + SLICE_MS;

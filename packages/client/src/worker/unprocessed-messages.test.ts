@@ -16,15 +16,16 @@ test("workers that are restarted repeatedly dead-letter nothing, because releasi
   for (let deployment = 0; deployment < 4; deployment++) {
     const started: Message[] = [];
     const handler = (message: Message): Promise<void> => {
-      started.push(message);
+      // The worker prefetches once its first handler has been fast.
+      if (started.push(message) === 1) return Promise.resolve();
       return new Promise(() => undefined);
     };
     const worker = jobs.work(handler, { concurrency: 1, prefetch: 19, stopTimeoutMs: 0 });
-    await kq.until(() => worker.stats().waiting === 19);
-    const [message] = started;
+    await kq.until(() => worker.stats().waiting === 18);
+    const [, message] = started;
     expect(message?.receiveCount).toBe(1);
     await message?.ack();
-    await jobs.send("another");
+    await jobs.sendBatch(["another", "another"]);
     const stopped = worker.stop();
     await kq.advance("2s");
     await stopped;
@@ -41,15 +42,15 @@ test("a worker that stops after a failover releases unprocessed messages without
   const client = kq.client();
   await client.createQueue("jobs");
   const jobs = client.queue("jobs");
-  await jobs.sendBatch(["a", "b", "c"]);
-  const worker = jobs.work(() => new Promise(() => undefined), {
+  await jobs.sendBatch(["fast", "a", "b", "c"]);
+  const worker = jobs.work(({ text }) => text === "fast" || new Promise(() => undefined), {
     concurrency: 1,
     prefetch: 2,
     stopTimeoutMs: 0,
   });
   await kq.until(() => worker.stats().waiting === 2);
   // Make sure that the next leader's term starts later than the time at which the messages were leased.
-  await kq.advance("1s");
+  await kq.advance(100);
   await client.createQueue("later");
   await kq.killLeader();
   await client.createQueue("latest");
@@ -65,10 +66,10 @@ test("leaving a messages() loop releases prefetched messages without counting th
   const kq = await startTestCluster();
   const jobs = kq.client().queue("jobs");
   await kq.client().createQueue("jobs");
-  await jobs.sendBatch(["a", "b", "c"]);
+  await jobs.sendBatch(["fast", "a", "b", "c"]);
   for await (const message of jobs.messages({ prefetch: 3 })) {
     await message.ack();
-    break;
+    if (message.text === "a") break;
   }
   const left = await jobs.receive({ maxMessages: 3 });
   expect(left.map(({ text, receiveCount }) => [text, receiveCount])).toEqual([
@@ -101,10 +102,11 @@ test("messages that the last poll of a messages() loop receives are released bef
   const { endpoints, transport } = cluster;
   const near = createClient({ endpoints, transport });
   await near.createQueue("jobs");
-  await near.queue("jobs").sendBatch(["a", "b", "c"]);
+  await near.queue("jobs").sendBatch(["fast", "a", "b", "c"]);
   const client = createClient({ endpoints, transport: withLatency(transport) });
   const loop = async (): Promise<void> => {
-    for await (const _ of client.queue("jobs").messages({ prefetch: 1 })) {
+    for await (const { text } of client.queue("jobs").messages({ prefetch: 1 })) {
+      if (text === "fast") continue;
       // Wait until the next poll is in flight.
       await new Promise<void>((resolve) => void transport.timers.schedule(1, resolve));
       break;
@@ -114,7 +116,7 @@ test("messages that the last poll of a messages() loop receives are released bef
   const closed = loop();
   await cluster.advance(100);
   await closed;
-  expect(await near.describeQueue("jobs")).toMatchObject({ available: 2, inFlight: 1 });
+  expect(await near.describeQueue("jobs")).toMatchObject({ available: 2, inFlight: 2 });
 });
 
 test("no handler starts a message whose lease expired while the process was stalled", async () => {
@@ -191,9 +193,10 @@ test("closing the client releases the prefetched messages of its loops without c
   const kq = await startTestCluster();
   const client = kq.client();
   await client.createQueue("jobs");
-  await client.queue("jobs").sendBatch(["a", "b", "c"]);
+  await client.queue("jobs").sendBatch(["fast", "a", "b", "c"]);
   const loop = async (): Promise<void> => {
-    for await (const _ of client.queue("jobs").messages({ prefetch: 3 })) await client.close();
+    for await (const { text } of client.queue("jobs").messages({ prefetch: 3 }))
+      if (text === "a") await client.close();
   };
   await expect(loop()).rejects.toMatchObject({ code: "CANCELLED" });
   const left = await kq.client().queue("jobs").receive({ maxMessages: 3 });

@@ -23,6 +23,9 @@ async function start() {
   return { cluster, client, queue: client.queue("q"), rules, count };
 }
 
+/** A worker prefetches only once a handler has been fast, so `gate` lets this message pass. */
+const FAST = "fast";
+
 /** Returns a handler that runs until the test finishes or fails it. */
 function gate() {
   const started: {
@@ -33,7 +36,8 @@ function gate() {
   }[] = [];
   const handler = (message: Message, context: JobContext): Promise<void> =>
     new Promise((resolve, reject) => {
-      started.push({ message, context, finish: resolve, fail: reject });
+      if (message.text === FAST) resolve();
+      else started.push({ message, context, finish: resolve, fail: reject });
     });
   return { started, handler };
 }
@@ -53,6 +57,7 @@ describe("Queue.work", () => {
 
   test("a worker respects its concurrency and prefetch limits", async () => {
     const { cluster, client, queue } = await start();
+    await queue.send(FAST);
     await queue.sendBatch(Array.from({ length: 20 }, (_, i) => `${i}`));
     const { started, handler } = gate();
     const worker = queue.work(handler, { concurrency: 3, prefetch: 4 });
@@ -66,11 +71,11 @@ describe("Queue.work", () => {
       for (const each of started) each.finish();
       await cluster.advance(20);
     }
-    expect(worker.stats()).toMatchObject({ running: 0, waiting: 0, completed: 20 });
+    expect(worker.stats()).toMatchObject({ running: 0, waiting: 0, completed: 21 });
     await worker.stop();
   });
 
-  test("the leases of running and prefetched messages are renewed for as long as needed", async () => {
+  test("the lease of a running message is renewed for as long as needed", async () => {
     const { cluster, client, queue, count } = await start();
     await queue.sendBatch(["a", "b"]);
     const { started, handler } = gate();
@@ -82,9 +87,9 @@ describe("Queue.work", () => {
     await cluster.advance(600_000);
     expect(started.length).toBe(1);
     expect(started[0]?.context.signal.aborted).toBe(false);
-    expect(worker.stats()).toMatchObject({ running: 1, waiting: 1, lost: 0 });
-    expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 2 });
-    // One request renews both leases each time that half of their length has elapsed.
+    expect(worker.stats()).toMatchObject({ running: 1, waiting: 0, lost: 0 });
+    expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 1 });
+    // The lease is renewed each time that half of its length has elapsed.
     expect(count("extend")).toBeGreaterThanOrEqual(119);
     expect(count("extend")).toBeLessThanOrEqual(130);
     started[0]?.finish();
@@ -233,6 +238,7 @@ describe("Queue.work", () => {
     await client.createQueue("dead");
     const deadLetter = { queue: "dead", maximumReceives: 2 };
     await client.setQueueAttributes("q", { deadLetter });
+    await queue.send(FAST);
     await queue.sendBatch(Array.from({ length: 6 }, (_, i) => `${i}`));
     const { started, handler } = gate();
     const options = { concurrency: 1, prefetch: 5, retryDelayMs: () => 0, onError: () => {} };
@@ -377,7 +383,7 @@ describe("Queue.work", () => {
 describe("Worker.stop", () => {
   test("stopping releases prefetched messages at once and waits for running handlers", async () => {
     const { cluster, client, queue } = await start();
-    await queue.sendBatch(["a", "b", "c"]);
+    await queue.sendBatch([FAST, "a", "b", "c"]);
     const { started, handler } = gate();
     const abort = new AbortController();
     const worker = queue.work(handler, { concurrency: 1, prefetch: 2, signal: abort.signal });
@@ -509,13 +515,13 @@ describe("Queue.messages", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 1 });
   });
 
-  test("a slow loop body keeps the leases of the current and the prefetched messages", async () => {
+  test("a slow loop body keeps the lease of the current message only", async () => {
     const { cluster, client, queue } = await start();
     await queue.sendBatch(["a", "b"]);
     const iterator = queue.messages({ visibilityTimeoutMs: 5_000 });
     const first = iterator.next();
     await cluster.advance(120_000);
-    expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 2 });
+    expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 1 });
     const { value } = await first;
     expect(await value?.ack()).toBe(true);
     expect((await iterator.next()).value?.receiveCount).toBe(1);

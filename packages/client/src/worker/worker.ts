@@ -4,11 +4,10 @@
  * started, and waits for the running handlers.
  *
  *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
- *                     \-> released (worker stopped), dropped (lease lost)
+ *                     \-> released (waited too long, worker stopped), dropped (lease lost)
  */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { JobHandler } from "../api/job-queue-types.ts";
 import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
@@ -30,11 +29,13 @@ import {
   HandlerOutputs,
   type HandlerOutputsDeps,
   hasOutputs,
+  lostOutputsError,
 } from "./handler-outputs.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { Postpone } from "./postpone.ts";
-import { PrefetchTuner, SURPLUS_MS } from "./prefetch.ts";
+import { PrefetchTuner } from "./prefetch.ts";
+import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import { type Retry, Settlements } from "./settlements.ts";
 import { Shutdown } from "./shutdown.ts";
 import { TimeSlice } from "./time-slice.ts";
@@ -63,10 +64,12 @@ export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
   isClosed(): boolean;
 }
 
+type RunHandler = (message: Message, running: ActiveHandler) => unknown;
+
 /** The implementation of `Worker`. */
 export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
-  readonly #handler: JobHandler;
+  readonly #handler: RunHandler;
   readonly #outputs: HandlerOutputs;
   readonly #settings: WorkerSettings;
   readonly #deps: WorkerDeps;
@@ -78,8 +81,7 @@ export class QueueWorker implements Worker {
   readonly #context = new CallerContext();
   readonly #failurePolicy: FailurePolicy;
   readonly #settlements: Settlements;
-  /** The messages that can start as soon as a handler is free. */
-  #waiting: DeliveredMessage[] = [];
+  readonly #waiting: PrefetchBuffer;
   #isPruneScheduled = false;
   /** Set for FIFO queues only. */
   readonly #groups: GroupSequencer | undefined;
@@ -90,13 +92,12 @@ export class QueueWorker implements Worker {
   #failed = 0;
   #lost = 0;
   readonly #prefetchTuner: PrefetchTuner;
-  #cancelSurplus: (() => void) | undefined;
   readonly #shutdown: Shutdown;
   #starting = false;
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
-  constructor(handler: JobHandler, options: WorkOptions, deps: WorkerDeps) {
+  constructor(handler: RunHandler, options: WorkOptions, deps: WorkerDeps) {
     this.#handler = handler;
     this.#settings = settingsOf(deps.queue, options, deps.random);
     this.#deps = deps;
@@ -142,12 +143,12 @@ export class QueueWorker implements Worker {
       running: () => this.#occupiedSlots,
       isStuck: () => this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
-      done: () => this.#completed + this.#failed,
       hasLastAttempt: () => this.#hasLastAttempt(),
       firstLeaseMs: () => this.#leases.firstLeaseMs,
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
     });
+    this.#waiting = this.#createBuffer();
     this.#shutdown = this.#createShutdown();
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
@@ -220,29 +221,28 @@ export class QueueWorker implements Worker {
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     const free = Math.max(0, concurrency - this.#occupiedSlots);
-    // The poll may have been sent before any response showed that the queue has limits or priorities.
-    const cap = this.#hasLastAttempt() ? 0 : this.#prefetchTuner.cap(this.#deps.pacing());
-    for (const message of this.#waiting.splice(free + cap)) this.#releaseUnprocessed(message);
-    if (cap === 0 || (groups !== undefined && this.#groupPrefetch.isSlow)) this.#releaseBlocked();
+    // The poll may have been sent before the handlers became slow.
+    if ((free === 0 && !this.#prefetchTuner.isFast) || this.#hasLastAttempt()) {
+      this.#waiting.releaseBeyond(free);
+      this.#releaseBlocked();
+    } else if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
     this.#leases.track(kept, visibilityTimeoutMs);
+    // Only a blocked event loop can delay messages that all have a free handler. A release would waste their tokens.
+    const keepsTokens =
+      this.#deps.pacing() === "limited" &&
+      this.#waiting.length <= free &&
+      (groups?.blocked ?? 0) === 0;
+    if (!keepsTokens) this.#waiting.limitWait(kept, nowMs);
     this.#startHandlers();
-    this.#watchSurplus();
   }
 
-  /** If the handlers become slower, releases surplus prefetched messages so that other workers can process them. */
-  #watchSurplus(): void {
-    if (this.#cancelSurplus !== undefined) return;
-    if (this.#waiting.length <= this.#prefetchTuner.worthKeeping(0)) return;
-    const { timers } = this.#deps;
-    const before = this.#completed + this.#failed;
-    this.#cancelSurplus = timers.schedule(SURPLUS_MS, () => {
-      this.#cancelSurplus = undefined;
-      const done = this.#completed + this.#failed;
-      const surplus = this.#waiting.splice(this.#prefetchTuner.worthKeeping(done - before));
-      if (surplus.length > 0) this.#prefetchTuner.update(done, timers.nowMs());
-      for (const message of surplus) this.#releaseUnprocessed(message);
-      this.#watchSurplus();
+  #createBuffer(): PrefetchBuffer {
+    return new PrefetchBuffer({
+      timers: this.#deps.timers,
+      blocked: () => this.#groups?.listBlocked() ?? [],
+      release: (message) => this.#releaseUnprocessed(message),
+      stalled: () => this.#poller.stopPrefetching(),
     });
   }
 
@@ -286,7 +286,7 @@ export class QueueWorker implements Worker {
     // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
     process.nextTick(() => {
       this.#isPruneScheduled = false;
-      this.#waiting = this.#waiting.filter(({ batch }) => batch !== undefined);
+      this.#waiting.remove(({ batch }) => batch === undefined);
       this.#poller.fill();
     });
   }
@@ -323,14 +323,15 @@ export class QueueWorker implements Worker {
     this.#starting = true;
     const { concurrency } = this.#settings;
     while (this.#occupiedSlots < concurrency && this.#waiting.length > 0) {
-      if (!this.#timeSlice.hasTimeLeft()) {
+      const nowMs = this.#deps.timers.nowMs();
+      if (!this.#timeSlice.hasTimeLeft(nowMs)) {
         // The next handler may block for longer than the leases of the finished messages last.
         this.#deps.receipts.flush();
         break;
       }
-      const message = this.#waiting.shift();
+      const message = this.#waiting.take(nowMs);
       if (message === undefined) break;
-      if (this.#leases.isSafe(message)) this.#startHandler(message);
+      if (this.#leases.isSafe(message, nowMs)) this.#startHandler(message, nowMs);
       else {
         this.#removeFromGroup(message);
         if (this.#leases.drop(message)) this.#lost += 1;
@@ -354,13 +355,8 @@ export class QueueWorker implements Worker {
     } else this.#resume();
   }
 
-  #startHandler(message: DeliveredMessage): void {
-    const running = new ActiveHandler(
-      message,
-      this.#leases,
-      this.#outputs,
-      this.#groups && this.#deps.timers.nowMs(),
-    );
+  #startHandler(message: DeliveredMessage, nowMs: number): void {
+    const running = new ActiveHandler(message, this.#leases, this.#outputs, nowMs);
     this.#running.add(running);
     message.isStarted = true;
     if (this.#groups !== undefined) {
@@ -413,7 +409,9 @@ export class QueueWorker implements Worker {
         this.#complete(running, value);
         return;
       }
-      if (running.abortReason === undefined) this.#report(discardedOutputsError(message), message);
+      const error = discardedOutputsError(message);
+      running.span?.fail(error);
+      if (running.abortReason === undefined) this.#report(error, message);
     }
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
@@ -430,11 +428,13 @@ export class QueueWorker implements Worker {
     this.#outputs.complete(running, value).then(
       (outcome) => {
         if (abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
+        if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
         this.#settlements.completed(message, outcome, abortReason === undefined);
         this.#handlerEnded(running);
       },
       (error: unknown) => {
         message.settled = false;
+        running.span?.fail(error);
         this.#handlerThrew(running, error);
       },
     );
@@ -454,12 +454,13 @@ export class QueueWorker implements Worker {
     // A message whose lease is lost may already belong to another worker, so it is not released.
     if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
       const reason = deadLetterReason(message, error, this.#settings.invalidData);
-      if (isInterrupted && !isPostponed) this.#releaseUnprocessed(message);
-      else if (reason === undefined) this.#retry(message, error);
-      else {
-        this.#deadLetter(running, reason, error);
+      if (!isInterrupted || isPostponed) {
+        running.cancelTimeout?.();
+        if (reason === undefined) this.#retry(message, error, () => this.#handlerEnded(running));
+        else this.#deadLetter(running, reason, error);
         return;
       }
+      this.#releaseUnprocessed(message);
     }
     this.#handlerEnded(running);
   }
@@ -475,7 +476,6 @@ export class QueueWorker implements Worker {
    * renewed and `stop` waits for it.
    */
   #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
-    running.cancelTimeout?.();
     const { message } = running;
     this.#deps.deadLetters.prepare(message, reason).then(
       (method) => {
@@ -494,6 +494,7 @@ export class QueueWorker implements Worker {
   }
 
   #handlerEnded(running: ActiveHandler): void {
+    running.span?.end();
     running.cancelTimeout?.();
     this.#leases.drop(running.message);
     this.#running.delete(running);
@@ -502,33 +503,37 @@ export class QueueWorker implements Worker {
       this.#shutdown.endIfIdle();
       return;
     }
+    const nowMs = this.#deps.timers.nowMs();
+    this.#prefetchTuner.recordHandler(running.startedMs, nowMs);
     if (this.#groups !== undefined) {
-      this.#groupPrefetch.recordDuration(this.#deps.timers.nowMs() - running.startedMs);
+      this.#groupPrefetch.recordDuration(nowMs - running.startedMs);
       if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     }
     this.#resume();
   }
 
-  #release(message: DeliveredMessage, retry: Retry): void {
+  /** Calls `done` at once, or when a hold is in force, because an earlier poll could get a message of its group. */
+  #release(message: DeliveredMessage, retry: Retry, done = noop): void {
     this.#removeFromGroup(message);
     this.#leases.drop(message);
     if (retry.holdGroupMs === undefined) {
       this.#settlements.release(message, retry);
+      done();
       return;
     }
     // The group's prefetched messages must not start either. Releasing them before the hold would redeliver them.
-    const held = this.#waiting.filter(({ groupId }) => groupId === message.groupId);
-    this.#waiting = this.#waiting.filter(({ groupId }) => groupId !== message.groupId);
+    const held = this.#waiting.remove(({ groupId }) => groupId === message.groupId);
     this.#settlements.release(message, {
       onSettled: () => {
         for (const other of held) this.#releaseUnprocessed(other);
+        done();
       },
       ...retry,
     });
   }
 
-  #retry(message: DeliveredMessage, error: unknown): void {
-    this.#release(message, this.#failurePolicy.evaluate(message, error));
+  #retry(message: DeliveredMessage, error: unknown, done = noop): void {
+    this.#release(message, this.#failurePolicy.evaluate(message, error), done);
   }
 
   /** Releases a message that no handler started, or whose handler was interrupted, without counting the receive. */
@@ -545,8 +550,7 @@ export class QueueWorker implements Worker {
 
   /** Releases every message that no handler has started. */
   #releaseWaiting(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
+    const waiting = this.#waiting.clear();
     for (const end of this.#heldBack.values()) end();
     for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
     this.#releaseBlocked();
@@ -556,7 +560,6 @@ export class QueueWorker implements Worker {
   #beginStop(): void {
     if (this.#shutdown.hasBegun) return;
     this.#endSignal();
-    this.#cancelSurplus?.();
     this.#poller.stop();
     this.#shutdown.begin(this.#settings.stopTimeoutMs);
     this.#releaseWaiting();
