@@ -10,6 +10,7 @@ import type { QueueId } from "./ids.ts";
 import { GroupJobs } from "./jobs/queue-jobs.ts";
 import { DELETED_QUEUES_MAX, UNIFORM_LEVEL } from "./limits.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
+import { EntryBudget } from "./operations/entry-budget.ts";
 import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
@@ -130,6 +131,7 @@ export class Core {
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   readonly transfers: TransferState = new TransferState();
+  readonly budget: EntryBudget = new EntryBudget();
   readonly jobs: GroupJobs = new GroupJobs();
   readonly schedules: ScheduleRegistry = new ScheduleRegistry(this, this.jobs.ticks);
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */

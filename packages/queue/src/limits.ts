@@ -67,6 +67,8 @@ export const TEXTS_BYTES_MAX: number = 24 * 1024;
  * entry.
  */
 export const HOUSEKEEPING_STEPS_MAX = 1_024;
+/** The maximum number of limited message groups that one log entry passes over, and the number that it brings back. */
+export const GROUP_STEPS_MAX = 512;
 /** The maximum number of sessions. Opening another evicts the least recently used one. */
 export const SESSIONS_MAX = 2_048;
 /** How many sequence numbers, counting back from a session's highest, keep their outcomes. */

@@ -19,6 +19,7 @@ import type { JobEventCounts } from "./jobs/job-events.ts";
 import { type JobDeps, QueueJobs } from "./jobs/queue-jobs.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
+import type { GroupTable } from "./order/group-table.ts";
 import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
 import { decodeRole, encodeRole, type PartitionRole } from "./partitions/partition-role.ts";
@@ -44,6 +45,8 @@ const JOB_VERSIONS = 16;
 const REMNANT_FLAG = 1;
 /** Stores `isFollowUpTarget`, from feature level 6. The other bits of the field are reserved. */
 const FOLLOW_UP_TARGET_FLAG = 2;
+/** Says that `reviewFrom` follows the flags, from feature level 6. */
+const REVIEW_FLAG = 0x20;
 const TABLE_ENTRY_BYTES = 64;
 /** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
@@ -90,6 +93,8 @@ export class QueueState implements Unit {
   keyedAtMs: number | undefined = undefined;
   /** Whether this FIFO queue has had a follow-up message with a deduplication id from an outbox. */
   isFollowUpTarget = false;
+  /** The parked groups from this number on have not been reviewed since the group limit changed. 0 means none. */
+  reviewFrom = 0;
   /** The sequence number of the next message. */
   nextSequence = 1;
   /** The fencing token of the next lease. */
@@ -147,6 +152,11 @@ export class QueueState implements Unit {
   /** The id by which other queues and the catalogue refer to this one. */
   get publicId(): QueueId {
     return this.partition?.parent ?? this.id;
+  }
+
+  /** The message groups, in either type of queue. */
+  get groups(): GroupTable | undefined {
+    return this.fifo?.groups ?? this.fair?.tenants;
   }
 
   /** The number of messages in the queue, in any state. */
@@ -212,8 +222,11 @@ export class QueueState implements Unit {
     writer.u48(this.outbox);
     writer.u53(this.nextOutboxNumber);
     writer.u16(
-      (this.deleted ? REMNANT_FLAG : 0) | (this.isFollowUpTarget ? FOLLOW_UP_TARGET_FLAG : 0),
+      (this.deleted ? REMNANT_FLAG : 0) |
+        (this.reviewFrom > 0 ? REVIEW_FLAG : 0) |
+        (this.isFollowUpTarget ? FOLLOW_UP_TARGET_FLAG : 0),
     );
+    if (this.reviewFrom > 0) writer.u32(this.reviewFrom);
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
@@ -263,7 +276,7 @@ export function decodeQueue(
   queue.delayed = reader.u48();
   queue.outbox = reader.u48();
   queue.nextOutboxNumber = reader.u53();
-  if (!decodeFlags(reader.u16(), queue)) return undefined;
+  if (!decodeFlags(reader, queue)) return undefined;
   if ((version === FIFO_QUEUE_UNIT_VERSION) !== (queue.attributes.fifo !== undefined)) {
     return undefined;
   }
@@ -283,12 +296,17 @@ export function decodeQueue(
 }
 
 /** Returns false if a flag is unknown, or does not match the queue. */
-function decodeFlags(flags: number, queue: QueueState): boolean {
+function decodeFlags(reader: ByteReader, queue: QueueState): boolean {
+  const flags = reader.u16();
+  if ((flags & REVIEW_FLAG) !== 0) {
+    queue.reviewFrom = reader.u32();
+    if (queue.reviewFrom === 0) return false;
+  }
   queue.deleted = (flags & REMNANT_FLAG) !== 0;
   queue.isFollowUpTarget = (flags & FOLLOW_UP_TARGET_FLAG) !== 0;
   if (queue.deleted && (queue.outbox === 0 || queue.outbox !== queue.stored)) return false;
   if (queue.isFollowUpTarget && queue.attributes.fifo === undefined) return false;
-  return flags <= (REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG);
+  return (flags & ~(REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG | REVIEW_FLAG)) === 0;
 }
 
 function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {

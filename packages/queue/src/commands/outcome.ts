@@ -124,6 +124,8 @@ export interface GrantedOutcome {
   readonly sourceQueues: Float64Array | undefined;
   /** The last failure reason of each message, or "" if it has none. Undefined if no message has one. */
   readonly failures?: readonly string[] | undefined;
+  /** Set if the receive ran out of steps before it found a message. The leader then proposes it again. */
+  readonly isInterrupted?: boolean;
   /** Set if workers should prefetch nothing ("limited") or little ("prioritized") from this queue. */
   readonly pacing?: "limited" | "prioritized" | undefined;
   /** 1 for each message whose sender wants its result, and otherwise 0. Absent if no sender does. */

@@ -1,17 +1,9 @@
-/**
- * Enforces the rate and concurrency limits of a queue and of its message groups.
- *
- * A receive that finds a group at its limit *parks* it: the group leaves the order in which groups are served, and its
- * messages are not touched. A timer, or the end of one of its leases, brings it back. In a standard queue the parked
- * groups may differ between replicas, which is safe because every receive checks the limit of the group that it takes
- * from. In a FIFO queue a parked group has a ready head but no ticket, which is replicated state.
- */
+/** Evaluates and charges the rate and concurrency limits of a queue and of its message groups. See also parking.ts. */
 import { must } from "@kqueuey/base";
 import type { Limit } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
 import { BUCKETS_MAX } from "../limits.ts";
-import { joinRoundIfReady } from "../order/fifo.ts";
 import type { GroupTable } from "../order/group-table.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
 import { countEvent } from "./job-events.ts";
@@ -21,7 +13,7 @@ import { GroupBucket, keyText } from "./records.ts";
 import { NOT_SET } from "./timer-heap.ts";
 
 /** Takes the place of a group number in the timer of the queue's own limit. */
-const WHOLE_QUEUE = 0;
+export const WHOLE_QUEUE = 0;
 const HEADROOM_FACTOR = 10;
 /** The most messages that one receive of a worker requests. */
 const PREFETCH_MAX = 1_000;
@@ -99,12 +91,16 @@ function keyOf(queue: QueueState, group: number): string {
   return keyText(groupsOf(queue).keyOf(group));
 }
 
-function groupsOf({ fifo, fair }: QueueState): GroupTable {
-  return must(fifo?.groups ?? fair?.tenants, "the message groups of the queue");
+function groupsOf({ groups }: QueueState): GroupTable {
+  return must(groups, "the message groups of the queue");
 }
 
 /** Returns what keeps a message group from getting a lease now. A FIFO receive counts its in-flight messages itself. */
-function groupRestriction(core: Core, queue: QueueState, group: number): Restriction | undefined {
+export function groupRestriction(
+  core: Core,
+  queue: QueueState,
+  group: number,
+): Restriction | undefined {
   const key = keyOf(queue, group);
   const limit = limitOfKey(queue, key);
   const bucket = queue.jobs?.buckets.get(key);
@@ -134,19 +130,6 @@ export function restrictionOf(
   return { reason: "queue-in-flight", untilMs: undefined };
 }
 
-/** Parks a message group if it may not have a lease now, and returns whether it did. */
-export function parkIfLimited(core: Core, queue: QueueState, group: number): boolean {
-  const restriction = groupRestriction(core, queue, group);
-  if (restriction === undefined) return false;
-  const { untilMs } = restriction;
-  if (untilMs !== undefined) setWakeup(jobsOf(core, queue), group, untilMs);
-  queue.fair?.park(group);
-  if (queue.fifo !== undefined && queue.fifo.groups.ticket(group) > 0)
-    queue.fifo.groups.leaveRound(group);
-  countEvent(queue, "limited");
-  return true;
-}
-
 /** Takes the token for one lease from the bucket of a message group. */
 export function chargeGroup(core: Core, queue: QueueState, group: number): void {
   if (!limitsGroups(queue)) return;
@@ -173,7 +156,7 @@ export function holdKey(core: Core, queue: QueueState, key: Key, time: number): 
   bucket.heldUntil = Math.max(bucket.heldUntil, time);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
   // The timer of a parked group must be the one that a replica would derive from a checkpoint.
-  const group = (queue.fifo?.groups ?? queue.fair?.tenants)?.find(key) ?? 0;
+  const group = queue.groups?.find(key) ?? 0;
   const wakeup = group === 0 ? undefined : jobs.wakeupOf.get(group);
   if (wakeup !== undefined) jobs.wakeups.set(wakeup, Math.max(wakeup.dueAt, time));
 }
@@ -191,55 +174,9 @@ function openBucket(jobs: QueueJobs, key: string): GroupBucket | undefined {
   return bucket;
 }
 
-function setWakeup(jobs: QueueJobs, group: number, time: number): void {
+/** Sets the timer of a group in `QueueJobs.wakeups`. */
+export function setWakeup(jobs: QueueJobs, group: number, time: number): void {
   const wakeup = jobs.wakeupOf.get(group) ?? { key: group, dueAt: time, position: NOT_SET };
   jobs.wakeupOf.set(group, wakeup);
   jobs.wakeups.set(wakeup, time);
-}
-
-/** Reacts to the end of a lease in a message group, or in none (0), which may allow another lease. */
-export function afterLeaseEnded(core: Core, queue: QueueState, group: number): void {
-  if ((queue.attributes.jobs?.limit?.inFlight ?? 0) > 0) core.wake(queue);
-  if (queue.fair?.parked.has(group) !== true) return;
-  const restriction = groupRestriction(core, queue, group);
-  if (restriction === undefined) unpark(core, queue, group);
-  else if (restriction.untilMs !== undefined)
-    setWakeup(jobsOf(core, queue), group, restriction.untilMs);
-}
-
-/** Brings back the groups whose timers are due at `time`, in the order of their numbers. */
-export function wakeGroups(core: Core, queue: QueueState, time: number): void {
-  const { jobs } = queue;
-  if (jobs === undefined) return;
-  const groups: number[] = [];
-  for (let due = jobs.wakeups.first; due && due.dueAt <= time; due = jobs.wakeups.first) {
-    jobs.wakeups.remove(due);
-    jobs.wakeupOf.delete(due.key);
-    groups.push(due.key);
-  }
-  for (const group of groups.sort((a, b) => a - b)) unpark(core, queue, group);
-}
-
-/** A timer may outlive its group, or its group may be back already. This function then changes nothing. */
-function unpark(core: Core, queue: QueueState, group: number): void {
-  core.wake(queue);
-  if (group === WHOLE_QUEUE) return;
-  queue.fair?.unpark(group);
-  if (queue.fifo?.groups.has(group) !== true) return;
-  core.touch(queue);
-  joinRoundIfReady(core, queue, group);
-}
-
-/** Brings back every parked group after the limits have changed. Receives park them again if necessary. */
-export function afterLimitsChanged(core: Core, queue: QueueState): void {
-  wakeGroups(core, queue, Number.POSITIVE_INFINITY);
-  for (const group of queue.fair?.parked ?? []) queue.fair?.unpark(group);
-  core.wake(queue);
-  wakeAtNextToken(core, queue);
-}
-
-/** Sets the timer of a FIFO group that was parked when the checkpoint was taken. */
-export function restoreParkedGroup(core: Core, queue: QueueState, group: number): void {
-  const untilMs = groupRestriction(core, queue, group)?.untilMs;
-  if (untilMs !== undefined) setWakeup(jobsOf(core, queue), group, untilMs);
 }

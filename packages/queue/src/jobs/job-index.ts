@@ -74,9 +74,7 @@ export function startTimeToLive(core: Core, { page, slot }: Located, availableAt
 
 /** Sets a page's timer to the earliest end of a time to live among its messages. */
 export function updateExpiryTimer({ expiries }: QueueJobs, { jobs }: QueuePage): void {
-  if (jobs === undefined) return;
-  if (jobs.firstToExpire < 0) expiries.remove(jobs);
-  else expiries.set(jobs, jobs.expiresAt(jobs.firstToExpire));
+  jobs?.expiries?.updateHeap(expiries);
 }
 
 /** Whether the message's time to live has ended. */

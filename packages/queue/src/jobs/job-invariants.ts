@@ -1,6 +1,6 @@
 /** Checks that the indexes of job control agree with the messages of a queue. */
 import type { Core } from "../core.ts";
-import { JOBS_LEVEL } from "../limits.ts";
+import { JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { STATE } from "../pages/page.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { purposeOf } from "../transfer/outbox.ts";
@@ -10,12 +10,14 @@ import { NOT_SET } from "./timer-heap.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkJobs(core: Core, queue: QueueState): string | undefined {
+  const parking = checkParking(core, queue);
+  if (parking !== undefined) return parking;
   const pages = queue.pages.all().filter((page) => page.jobs !== undefined);
   const bytes = pages.reduce((sum, page) => sum + (page.jobs?.bytes ?? 0), 0);
   if (bytes !== queue.jobRecordBytes) return "the size of the job records is wrong";
   const counted = { inSlots: 0, timers: 0, followUps: 0, histories: 0 };
   for (const page of pages) {
-    if ((page.jobs?.firstToExpire ?? -1) >= 0) counted.timers += 1;
+    if ((page.jobs?.expiries?.first ?? -1) >= 0) counted.timers += 1;
     for (let slot = 0; slot < page.used; slot++) {
       const job = page.job(slot);
       if (job === undefined) continue;
@@ -40,9 +42,18 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
   return jobs.dueAt < core.jobs.timers.dueAt ? "a timer is due before its lower bound" : undefined;
 }
 
+function checkParking(core: Core, { groups, fair, reviewFrom }: QueueState): string | undefined {
+  const count = groups?.parkedCount ?? 0;
+  if (core.level < UNIFORM_LEVEL)
+    return count + reviewFrom > 0 ? "parked groups are stored below feature level 6" : undefined;
+  if (fair !== undefined && fair.parked.size !== count) return "a parked group has no timer";
+  const isLate = groups !== undefined && groups.parkedDueAt < core.jobs.timers.dueAt;
+  return isLate ? "a parked group is due before the lower bound of the timers" : undefined;
+}
+
 function hasTimer({ jobs }: QueuePage, slot: number): boolean {
-  if (jobs === undefined || jobs.position === NOT_SET) return false;
-  return jobs.hasTimer(slot) && jobs.dueAt <= jobs.expiresAt(slot);
+  const timers = jobs?.expiries;
+  return timers !== undefined && timers.position !== NOT_SET && timers.dueAt <= timers.get(slot);
 }
 
 function checkJob(page: QueuePage, slot: number, job: Job): string | undefined {

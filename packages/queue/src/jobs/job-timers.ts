@@ -5,8 +5,8 @@ import { expireMessage } from "../operations/dead-letter.ts";
 import { STATE } from "../pages/page.ts";
 import { detach } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
-import { wakeGroups } from "./delivery-limits.ts";
 import { dropResult, locate, updateExpiryTimer } from "./job-index.ts";
+import { reviewDueGroups, wakeGroups } from "./parking.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
 
 /** Performs up to `steps` of the transitions that are due, and returns the remaining steps. */
@@ -20,6 +20,7 @@ export function runJobTimers(core: Core, steps: number): number {
     const queue = core.queues.get(id);
     const jobs = queue?.jobs;
     if (queue === undefined || jobs === undefined) continue;
+    reviewDueGroups(core, queue);
     if (jobs.dueAt <= core.now) {
       // These timers can differ between replicas, so they must not use up steps.
       wakeGroups(core, queue, core.now);
@@ -35,11 +36,8 @@ function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: n
   let left = steps;
   while (left > 0 && expiries.dueAt <= core.now) {
     const timer = must(expiries.first, "a timer that is due");
-    const { page, slot } = must(
-      locate(queue, timer.key + timer.firstToExpire),
-      "the message of a timer",
-    );
-    timer.stopTimer(slot);
+    const { page, slot } = must(locate(queue, timer.key + timer.first), "the message of a timer");
+    page.jobs?.stopTimer(slot);
     updateExpiryTimer(jobs, page);
     // A running handler may finish, and the message expires if it does not. A replica that has loaded a checkpoint
     // since has this timer again, so it must not use up a step.

@@ -43,7 +43,7 @@ export interface ResultView {
 export interface JobCounts {
   readonly availableHigh: number;
   readonly availableLow: number;
-  /** The message groups that a receive has passed over because of their limit, and that are still waiting. */
+  /** The message groups that are parked because of their limit. */
   readonly limitedGroups: number;
   /** The FIFO groups whose first message is in flight or delayed. */
   readonly blockedGroups: number;
@@ -267,7 +267,7 @@ function viewSchedule(queueId: QueueId, record: ScheduleRecord): ScheduleView {
 }
 
 function parkedFifoGroups({ fifo, jobs }: QueueState): number {
-  let count = 0;
+  let count = fifo?.groups.parkedCount ?? 0;
   for (const group of jobs?.wakeupOf.keys() ?? []) {
     if (group === 0 || fifo?.groups.has(group) !== true) continue;
     if (fifo.groups.ticket(group) === 0 && fifo.groups.first(group) !== NO_REFERENCE) count += 1;

@@ -3,9 +3,9 @@
 import { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { hasReadyHead } from "../order/fifo.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
-import { restoreParkedGroup, wakeAtNextToken } from "./delivery-limits.ts";
+import { wakeAtNextToken } from "./delivery-limits.ts";
+import { restoreParkedGroups } from "./parking.ts";
 
 /** Adds a chunk of a record table to its queue. Returns false if it is malformed. */
 export function loadRecordUnit(
@@ -27,13 +27,9 @@ export function loadRecordUnit(
 
 /** Sets the timers of a queue whose messages and groups have been linked. */
 export function restoreJobTimers(core: Core, queue: QueueState): void {
-  const { jobs, fifo } = queue;
+  restoreParkedGroups(core, queue);
+  const { jobs } = queue;
   if (jobs === undefined) return;
   jobs.startTimers();
   wakeAtNextToken(core, queue);
-  if (fifo === undefined || jobs.buckets.size === 0) return;
-  for (const group of fifo.groups.all()) {
-    if (fifo.groups.ticket(group) === 0 && hasReadyHead(core.pool, fifo, group))
-      restoreParkedGroup(core, queue, group);
-  }
 }

@@ -4,34 +4,29 @@
  * with a time to live therefore needs no object of its own.
  */
 import type { Job } from "./job.ts";
-import { NOT_SET, type NumberedTimer } from "./timer-heap.ts";
+import { TimerColumn } from "./timer-column.ts";
 
 /** The number of different records that a page offers for sharing. */
 const SHARED_MAX = 8;
-const NO_SLOT = -1;
 
 /** Estimates of memory in 64-bit V8, without the texts. test/job-memory.test.ts compares them with the real heap. */
 const BYTES = { page: 600, row: 16, record: 150, slot: 170, attempt: 110, followUp: 600 } as const;
 
-/** The job records of a page by slot. Its `key` is the page's first sequence number. */
-export class PageJobs implements NumberedTimer {
-  readonly key: number;
-  dueAt = 0;
-  position: number = NOT_SET;
+/** The job records of a page, by slot. */
+export class PageJobs {
   /** The number of messages that have a record. */
   count = 0;
-  /** The slot whose timer is due first, or -1. The lowest slot wins a tie. */
-  firstToExpire: number = NO_SLOT;
+  /** The `expiresAt` of each message, negated once its timer has been stopped. */
+  expiries: TimerColumn | undefined = undefined;
+  readonly #firstSequence: number;
   readonly #records: (Job | undefined)[];
   readonly #shared: Job[] = [];
   #recordBytes = 0;
-  /** The `expiresAt` of each message, negated once its timer has been stopped. */
-  #expiries: Float64Array | undefined = undefined;
   /** The `ttlMs` of each message, or 0 if its record has the right value. */
   #ttls: Uint32Array | undefined = undefined;
 
   constructor(firstSequence: number, size: number) {
-    this.key = firstSequence;
+    this.#firstSequence = firstSequence;
     this.#records = new Array<Job | undefined>(size).fill(undefined);
   }
 
@@ -46,7 +41,7 @@ export class PageJobs implements NumberedTimer {
   }
 
   expiresAt(slot: number): number {
-    return Math.abs(this.#expiries?.[slot] ?? 0);
+    return Math.abs(this.expiries?.get(slot) ?? 0);
   }
 
   get(slot: number): Job | undefined {
@@ -73,10 +68,6 @@ export class PageJobs implements NumberedTimer {
     return this.bytes - bytesBefore;
   }
 
-  hasTimer(slot: number): boolean {
-    return (this.#expiries?.[slot] ?? 0) > 0;
-  }
-
   /** Stops a message's timer. The message keeps its `expiresAt`. */
   stopTimer(slot: number): void {
     this.#setTimer(slot, -this.expiresAt(slot));
@@ -100,16 +91,8 @@ export class PageJobs implements NumberedTimer {
   }
 
   #setTimer(slot: number, time: number): void {
-    this.#expiries ??= new Float64Array(this.#records.length);
-    const times = this.#expiries;
-    const first = this.firstToExpire;
-    const earliest = first === NO_SLOT ? Number.POSITIVE_INFINITY : (times[first] ?? 0);
-    times[slot] = time;
-    if (time > 0 && (time < earliest || (time === earliest && slot < first)))
-      this.firstToExpire = slot;
-    // The messages of a batch expire together and usually leave in order, which saves the search.
-    else if (slot === first)
-      this.firstToExpire = times[slot + 1] === earliest ? slot + 1 : findEarliest(times);
+    this.expiries ??= new TimerColumn(this.#firstSequence, this.#records.length);
+    this.expiries.set(slot, time);
   }
 }
 
@@ -138,16 +121,4 @@ function hasSameOptions(a: Job, b: Job): boolean {
     if (a[field] !== b[field]) return false;
   }
   return a.ttlMs > 0 === b.ttlMs > 0;
-}
-
-function findEarliest(times: Float64Array): number {
-  let first = NO_SLOT;
-  let earliest = Number.POSITIVE_INFINITY;
-  for (let slot = 0; slot < times.length; slot++) {
-    const time = times[slot] ?? 0;
-    if (time <= 0 || time >= earliest) continue;
-    first = slot;
-    earliest = time;
-  }
-  return first;
 }

@@ -7,7 +7,6 @@ import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
 import type { Unit } from "../snapshot/units.ts";
-import type { PageJobs } from "./page-jobs.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import { type ByteTotal, RecordTable } from "./record-table.ts";
 import {
@@ -21,6 +20,7 @@ import {
   type ScheduleRecord,
 } from "./records.ts";
 import { ResultBudget } from "./result-budget.ts";
+import type { TimerColumn } from "./timer-column.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timer-heap.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
@@ -72,8 +72,8 @@ export class QueueJobs {
   /** The schedules that are not paused, by next tick. */
   readonly ticks: TimerHeap<ScheduleRecord>;
   /** The pages in which a message has a time to live, by the earliest end of one. */
-  readonly expiries: TimerHeap<PageJobs>;
-  /** When a limit lets a message group, or as group 0 the whole queue, have leases again. */
+  readonly expiries: TimerHeap<TimerColumn>;
+  /** When a limit lets the whole queue, as group 0, or below feature level 6 a message group have leases again. */
   readonly wakeups: TimerHeap<NumberedTimer>;
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
   /** The sequence numbers of each slot's messages. If there are two, the first is in flight and the second waits. */
@@ -95,7 +95,7 @@ export class QueueJobs {
     );
     this.bucketTimers = new TimerHeap<GroupBucket>(timers, hasLowerKey);
     this.resultTimers = new TimerHeap<ResultRecord>(timers, hasLowerKey);
-    this.expiries = new TimerHeap<PageJobs>(timers, hasLowerKey);
+    this.expiries = new TimerHeap<TimerColumn>(timers, hasLowerKey);
     this.wakeups = new TimerHeap<NumberedTimer>(timers, hasLowerKey);
     this.ticks = new TimerHeap<ScheduleRecord>(ticks, hasLowerKey);
   }

@@ -155,7 +155,7 @@ function stepTask(
   }
   const { fifo } = source;
   // A group that a limit has parked has a ready head, but is not in the round.
-  const mayHaveParked = (source.jobs?.wakeups.size ?? 0) > 0;
+  const mayHaveParked = (source.jobs?.wakeups.size ?? 0) + (fifo?.groups.parkedCount ?? 0) > 0;
   if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
   const cursor = fifo?.readyHeads ?? { from: 0 };
   for (let left = steps; ; left--) {

@@ -5,6 +5,8 @@ import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import { chargeGroup } from "../jobs/delivery-limits.ts";
 import { hasExpired } from "../jobs/job-index.ts";
+import { parkEarly } from "../jobs/parking.ts";
+import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { FLAG_LEASE } from "../pages/page.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import { detach, putLeased } from "../pages/state-transitions.ts";
@@ -18,6 +20,10 @@ export interface Allowance {
   bytes: number;
   /** How many more messages that have expired or reached their maximum receive count the receive may remove. */
   moves: number;
+  /** How many more message groups that are at their limit the receive may park. */
+  parks: number;
+  /** Set if the receive has stopped at a group that it could not park. */
+  isInterrupted: boolean;
   readonly leaseMs: number;
 }
 
@@ -25,6 +31,29 @@ export interface Allowance {
 export interface Grant {
   readonly grantFirst: number;
   readonly leaseMs: number;
+}
+
+/**
+ * Returns the budget of a receive. From feature level 6 the receives of an entry share one, but each may take a step
+ * for every message that it requests, so that the backlog of one queue cannot block the receives of another.
+ */
+export function openAllowance(
+  core: Core,
+  messages: number,
+  bytes: number,
+  leaseMs: number,
+): Allowance {
+  const isShared = core.level >= UNIFORM_LEVEL;
+  const moves = isShared ? Math.max(core.budget.moves, messages) : HOUSEKEEPING_STEPS_MAX;
+  const parks = isShared ? Math.max(core.budget.parks, messages) : Number.POSITIVE_INFINITY;
+  return { messages, bytes, moves, parks, isInterrupted: false, leaseMs };
+}
+
+/** Leaves the rest of a receive's budget to the entry, and returns whether the receive ran out of steps. */
+export function closeAllowance({ budget }: Core, allowance: Allowance): boolean {
+  budget.moves = Math.min(budget.moves, allowance.moves);
+  budget.parks = Math.min(budget.parks, allowance.parks);
+  return allowance.isInterrupted || allowance.moves === 0;
 }
 
 /**
@@ -46,6 +75,7 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
   if (queue.jobs !== undefined && page.group(slot) > 0) chargeGroup(core, queue, page.group(slot));
   if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);
   else page.setVisibleAt(slot, core.now);
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
 }
 
 /**

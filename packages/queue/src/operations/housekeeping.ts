@@ -32,6 +32,7 @@ const UNLINKED = 0xffff_fffe;
 
 /** Performs the transitions that are due at `core.now`. */
 export function runHousekeeping(core: Core): void {
+  core.budget.refill();
   const left = runJobTimers(core, expireDeadlines(core, HOUSEKEEPING_STEPS_MAX));
   stepMoves(core, enforceRetention(core, left));
 }

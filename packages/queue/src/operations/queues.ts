@@ -28,8 +28,8 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { STATES } from "../dedup/replay.ts";
 import type { QueueId } from "../ids.ts";
-import { afterLimitsChanged } from "../jobs/delivery-limits.ts";
 import { clearJobIndexes } from "../jobs/job-index.ts";
+import { afterLimitsChanged } from "../jobs/parking.ts";
 import { JOBS_LEVEL } from "../limits.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
@@ -155,9 +155,10 @@ export function readUpdate(
 export function setAttributes(core: Core, queue: QueueState, attributes: QueueAttributes): void {
   core.queueChanges += 1;
   const delayBefore = queue.attributes.delayMs;
+  const jobsBefore = queue.attributes.jobs ?? {};
   queue.attributes = attributes;
   if (attributes.jobs !== undefined) useJobControl(core, queue);
-  if (queue.jobs !== undefined) afterLimitsChanged(core, queue);
+  if (queue.jobs !== undefined) afterLimitsChanged(core, queue, jobsBefore);
   if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
   if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
 }
@@ -245,7 +246,7 @@ export function applyPurge(core: Core, call: Call): void {
 export function removeAllMessages(core: Core, queue: QueueState): void {
   core.stored -= queue.stored;
   const kept = purgeLanes(core, queue);
-  const formerGroups = queue.fifo?.groups ?? queue.fair?.tenants;
+  const formerGroups = queue.groups;
   const pages = queue.pages.takeAll();
   for (const page of pages) {
     if (kept.has(page)) continue;

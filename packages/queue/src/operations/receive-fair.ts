@@ -8,7 +8,8 @@
 
 import { PRIORITIES, type Priority } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
-import { limitsGroups, parkIfLimited } from "../jobs/delivery-limits.ts";
+import { limitsGroups } from "../jobs/delivery-limits.ts";
+import { skipIfLimited } from "../jobs/parking.ts";
 import { OLDEST_EVERY } from "../limits.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
@@ -39,7 +40,7 @@ export function chooseFairly(core: Core, call: Call, from: FairChoice): void {
   fair.exclude(noisy);
   for (
     let reference = next(core, order);
-    reference !== NO_REFERENCE;
+    reference !== NO_REFERENCE && !allowance.isInterrupted;
     reference = next(core, order)
   ) {
     const page = core.pool.pageOf(reference);
@@ -84,7 +85,8 @@ function firstAllowed(core: Core, order: Order, priority: Priority): number {
     const first = quiet === NO_REFERENCE ? firstOf(fair, level, order.noisy) : quiet;
     if (first === NO_REFERENCE || !order.hasLimits) return first;
     const group = core.pool.pageOf(first).group(slotOf(first));
-    if (group === 0 || !parkIfLimited(core, queue, group)) return first;
+    if (group === 0 || !skipIfLimited(core, queue, group, order.allowance)) return first;
+    if (order.allowance.isInterrupted) return NO_REFERENCE;
   }
 }
 

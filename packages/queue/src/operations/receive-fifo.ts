@@ -7,8 +7,9 @@
 import { type ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import type { Key } from "../dedup/key-index.ts";
-import { limitOfGroup, limitsGroups, parkIfLimited } from "../jobs/delivery-limits.ts";
+import { limitOfGroup, limitsGroups } from "../jobs/delivery-limits.ts";
 import { hasExpired } from "../jobs/job-index.ts";
+import { skipIfLimited } from "../jobs/parking.ts";
 import { ATTEMPT_BYTES_MAX, COMMAND_OPERATIONS_MAX, FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import type { FifoState } from "../order/fifo-state.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
@@ -78,7 +79,7 @@ function chooseFrom(
       if (!removeExpired(core, page, slot, allowance)) return false;
       continue;
     }
-    if (isLimited && parkIfLimited(core, queue, group)) return true;
+    if (isLimited && skipIfLimited(core, queue, group, allowance)) return !allowance.isInterrupted;
     const bytes = sizeOfClass(page.sizeClass(slot));
     if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;
     if (bytes > allowance.bytes && call.pages.length > 0) return false;

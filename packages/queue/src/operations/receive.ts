@@ -7,13 +7,20 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
-import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { leaseRun } from "../pages/runs.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf, reject } from "./call.ts";
 import { isExhausted, requeue } from "./dead-letter.ts";
-import { type Allowance, type Grant, takeReady, writeRuns } from "./granting.ts";
+import {
+  type Allowance,
+  closeAllowance,
+  type Grant,
+  openAllowance,
+  takeReady,
+  writeRuns,
+} from "./granting.ts";
 import { chooseFairly } from "./receive-fair.ts";
 import { chooseFromGroups, recordAttempt, repeatAttempt } from "./receive-fifo.ts";
 
@@ -47,9 +54,10 @@ export function applyReceive(core: Core, call: Call): void {
   const leaseMs =
     requestedMs === QUEUE_DEFAULT ? queue.attributes.visibilityTimeoutMs : requestedMs;
   const grantFirst = queue.nextToken;
+  let isInterrupted = false;
   if (queue.available > 0 && messages > 0) {
     core.touch(queue);
-    const allowance = { messages, bytes, moves: HOUSEKEEPING_STEPS_MAX, leaseMs };
+    const allowance = openAllowance(core, messages, bytes, leaseMs);
     // A FIFO queue is served group by group. Otherwise redelivered messages precede fresh ones, each in sequence order.
     if (fifo !== undefined) chooseFromGroups(core, call, { queue, fifo, allowance });
     else if (queue.fair !== undefined)
@@ -57,6 +65,7 @@ export function applyReceive(core: Core, call: Call): void {
     else if (choose(core, call, queue, { allowance, redelivered: true })) {
       choose(core, call, queue, { allowance, redelivered: false });
     }
+    isInterrupted = closeAllowance(core, allowance) && call.pages.length === 0;
     if (queue.jobs !== undefined && call.pages.length > 0)
       chargeQueue(core, queue, call.pages.length);
   }
@@ -65,6 +74,8 @@ export function applyReceive(core: Core, call: Call): void {
     recordAttempt(core, call, { fifo, key: attemptKey, grant });
   }
   endReceive(core, call, queue, { repeated: false, grantFirst, leaseMs });
+  if (isInterrupted && call.outcome?.kind === "granted")
+    call.outcome = { isInterrupted, ...call.outcome };
 }
 
 function endReceive(

@@ -138,7 +138,9 @@ export class FairState {
     this.tenants.setWord(tenant, READY, this.ready(tenant) + by);
     if (!isParked) return;
     this.parkedReady += by;
-    if (this.ready(tenant) === 0) this.parked.delete(tenant);
+    if (this.ready(tenant) > 0) return;
+    this.parked.delete(tenant);
+    this.tenants.setParkedUntil(tenant, 0);
   }
 
   #addLevel(priority: Priority): ReadyLevel {

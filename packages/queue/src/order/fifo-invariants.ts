@@ -17,7 +17,8 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   let chained = 0;
   for (const group of fifo.groups.all()) {
     messages += fifo.groups.messageCount(group);
-    const found = checkGroup(core, fifo, group, queue.jobs?.wakeupOf.has(group) === true);
+    const hasTimer = fifo.groups.parkedUntil(group) > 0 || queue.jobs?.wakeupOf.has(group) === true;
+    const found = checkGroup(core, fifo, group, hasTimer);
     if (typeof found === "string") return `group ${group} ${found}`;
     chained += found;
   }

@@ -121,6 +121,7 @@ export function groupDetached(page: QueuePage, slot: number): void {
   const group = page.group(slot);
   const isFirst = fifo.groups.first(group) === referenceTo(page, slot);
   if (isFirst && fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);
+  else if (isFirst) fifo.groups.setParkedUntil(group, 0);
 }
 
 /**

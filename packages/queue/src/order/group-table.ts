@@ -11,11 +11,14 @@
  *
  * A standard queue uses only the key and the message count, and appends its own words: see fair-state.ts.
  *
- * Only keys and tickets are checkpointed. Everything else is rebuilt from the messages when a machine is loaded.
+ * Only keys, tickets and the times until which groups are parked (see jobs/parking.ts) are checkpointed. Everything
+ * else is rebuilt from the messages when a machine is loaded.
  */
 import { assert, type ByteReader, type ByteWriter, must } from "@kqueuey/base";
 import { KEY_WORDS, type Key, KeyIndex, type KeyOwner } from "../dedup/key-index.ts";
 import { encodeFifoUnit, FIFO_UNIT, type UnitDeps } from "../dedup/window-log.ts";
+import { TimerColumn } from "../jobs/timer-column.ts";
+import { TimerHeap } from "../jobs/timer-heap.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
@@ -30,6 +33,10 @@ const MESSAGE_COUNT = 8;
 const NEXT = 9;
 const PREVIOUS = 10;
 const HIGH = 0x1_0000_0000;
+/** A parked group has no ticket, so its checkpoint has this number plus its time in that field. */
+const PARKED = 0x8000_0000_0000;
+/** The time of a group that is parked until one of its leases ends. */
+export const UNTIL_LEASE_ENDS = 0x4000_0000_0000;
 
 class GroupChunk implements Unit {
   readonly key: number;
@@ -41,6 +48,8 @@ class GroupChunk implements Unit {
   readonly words: Uint32Array;
   /** A bitmap of the slots that are in use. */
   readonly taken: Uint32Array = new Uint32Array(CHUNK_GROUPS / 32);
+  /** The time until which each group is parked, or 0. */
+  parked: TimerColumn | undefined = undefined;
   count = 0;
   mark: Mark = MARK.clean;
   position = 0;
@@ -86,7 +95,9 @@ class GroupChunk implements Unit {
       const at = slot * this.stride;
       writer.u16(slot);
       for (let word = 0; word < KEY_WORDS; word++) writer.u32(this.words[at + word] ?? 0);
-      writer.u48((this.words[at + TICKET] ?? 0) + (this.words[at + TICKET + 1] ?? 0) * HIGH);
+      const ticket = (this.words[at + TICKET] ?? 0) + (this.words[at + TICKET + 1] ?? 0) * HIGH;
+      const parkedUntil = this.parked?.get(slot) ?? 0;
+      writer.u48(parkedUntil > 0 ? PARKED + parkedUntil : ticket);
     }
   }
 }
@@ -105,6 +116,8 @@ export class GroupTable implements KeyOwner {
   #roundFirst = 0;
   #roundLast = 0;
   #inRound = 0;
+  readonly #parked = new TimerHeap<TimerColumn>({ dueAt: 0 }, (a, b) => a.key < b.key);
+  #parkedCount = 0;
 
   constructor(deps: UnitDeps, queueId: number, stride: number = GROUP_WORDS) {
     this.#deps = deps;
@@ -181,6 +194,7 @@ export class GroupTable implements KeyOwner {
   }
 
   #close(group: number): void {
+    this.setParkedUntil(group, 0);
     const { chunk, at } = this.#at(group);
     this.#touch(chunk);
     this.#index.remove(this.keyOf(group), group - 1);
@@ -240,6 +254,7 @@ export class GroupTable implements KeyOwner {
 
   /** Appends the group to the round. Tickets only increase, so the round stays in ticket order. */
   joinRound(group: number, ticket: number): void {
+    this.setParkedUntil(group, 0);
     const { chunk, at } = this.#at(group);
     this.#touch(chunk);
     chunk.words[at + TICKET] = ticket;
@@ -273,6 +288,53 @@ export class GroupTable implements KeyOwner {
   /** Returns the next group in the round, or 0. */
   nextInRound(group: number): number {
     return this.word(group, NEXT);
+  }
+
+  get parkedCount(): number {
+    return this.#parkedCount;
+  }
+
+  /** The earliest time until which a group is parked, or infinity. */
+  get parkedDueAt(): number {
+    const { dueAt } = this.#parked;
+    return dueAt < UNTIL_LEASE_ENDS ? dueAt : Number.POSITIVE_INFINITY;
+  }
+
+  /** The lowest group that is parked until `parkedDueAt`. */
+  get firstParked(): number {
+    const column = must(this.#parked.first, "a parked group");
+    return column.key + column.first;
+  }
+
+  /** Returns the time until which a group is parked, or 0. */
+  parkedUntil(group: number): number {
+    return this.#chunks[(group - 1) >>> 8]?.parked?.get((group - 1) & (CHUNK_GROUPS - 1)) ?? 0;
+  }
+
+  /** Parks a group that is not in the round. A time of 0 ends that. */
+  setParkedUntil(group: number, time: number): void {
+    if (time === this.parkedUntil(group)) return;
+    const { chunk } = this.#at(group);
+    this.#touch(chunk);
+    this.#setParked(chunk, (group - 1) & (CHUNK_GROUPS - 1), time);
+  }
+
+  #setParked(chunk: GroupChunk, slot: number, time: number): void {
+    chunk.parked ??= new TimerColumn(chunk.index * CHUNK_GROUPS + 1, CHUNK_GROUPS);
+    this.#parkedCount += Math.sign(time) - Math.sign(chunk.parked.get(slot));
+    chunk.parked.set(slot, time);
+    chunk.parked.updateHeap(this.#parked);
+  }
+
+  /** Returns the lowest parked group from the number `from`, or 0. */
+  nextParked(from: number): number {
+    for (let index = (from - 1) >>> 8; index < this.#chunks.length; index++) {
+      const column = this.#chunks[index]?.parked;
+      if (column === undefined || column.first < 0) continue;
+      for (let slot = Math.max(0, from - column.key); slot < CHUNK_GROUPS; slot++)
+        if (column.get(slot) > 0) return column.key + slot;
+    }
+    return 0;
   }
 
   /** Yields every group number, ascending. */
@@ -321,6 +383,10 @@ export class GroupTable implements KeyOwner {
       if (!reader.ok || slot < least || slot >= CHUNK_GROUPS || this.find(key) !== 0) return false;
       least = slot + 1;
       this.#put(chunk, slot, key);
+      if (ticket > PARKED) {
+        this.#setParked(chunk, slot, ticket - PARKED);
+        continue;
+      }
       chunk.words[slot * this.#stride + TICKET] = ticket;
       chunk.words[slot * this.#stride + TICKET + 1] = Math.floor(ticket / HIGH);
     }

@@ -12,8 +12,8 @@
 
 import { assert, unreachable } from "@kqueuey/base";
 import type { Core } from "../core.ts";
-import { afterLeaseEnded } from "../jobs/delivery-limits.ts";
 import { detachJob, startTimeToLive } from "../jobs/job-index.ts";
+import { afterLeaseEnded, parkEarly } from "../jobs/parking.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import { isInReadyHeap, isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
 import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
@@ -107,6 +107,7 @@ export function putReady(core: Core, page: QueuePage, slot: number): void {
   if (isInReadyHeap(page, slot)) tenantReady(page, slot);
   else if (page.setReady(slot, redelivered)) queue.pages.setReady(page, redelivered, true);
   queue.available += 1;
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
   if (queue.fifo !== undefined) groupReady(core, page, slot);
   else if (!queue.woken) core.wake(queue);
 }

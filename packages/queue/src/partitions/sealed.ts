@@ -4,9 +4,11 @@
  * create such state. A key that has left can therefore never return, so each refusal stays true: any replica that has
  * applied the seal may give it, and a retry is never stored in an older generation than its first attempt.
  */
+
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { ID_END } from "../ids.ts";
+import { convertParking } from "../jobs/parking.ts";
 import { keyText } from "../jobs/records.ts";
 import { PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import type { QueueState } from "../queue.ts";
@@ -72,7 +74,9 @@ export function restartRetryWindow(core: Core, queue: QueueState): void {
 export function raiseLevel(core: Core, level: number): void {
   if (level <= core.level) return;
   const beginsTracking = core.level < PARTITIONS_LEVEL && level >= PARTITIONS_LEVEL;
+  const becomesUniform = core.level < UNIFORM_LEVEL && level >= UNIFORM_LEVEL;
   core.level = level;
+  if (becomesUniform) convertParking(core);
   if (!beginsTracking) return;
   // Until now nothing has recorded whether a queue's sends had deduplication keys.
   for (const queue of core.queues.values()) {

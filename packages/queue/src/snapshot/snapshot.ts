@@ -352,6 +352,7 @@ function linkToTenant(page: QueuePage, slot: number): boolean {
   if (group === 0) return true;
   if (fair === undefined || !fair.tenants.has(group)) return false;
   retainTenant(fair, page, slot);
+  if (fair.tenants.parkedUntil(group) > 0) fair.parked.add(group);
   if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);
   return true;
 }

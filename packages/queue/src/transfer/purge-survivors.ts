@@ -51,7 +51,7 @@ export function keepSurvivors(
   page.freshCount = 0;
   page.redeliveredCount = 0;
   page.groupedReady = 0;
-  if (page.jobs !== undefined) page.jobs.position = NOT_SET;
+  if (page.jobs?.expiries !== undefined) page.jobs.expiries.position = NOT_SET;
   page.queue.jobRecordBytes += page.jobs?.bytes ?? 0;
   for (let slot = 0; slot < page.used; slot++) {
     if (page.state(slot) === STATE.dead) continue;

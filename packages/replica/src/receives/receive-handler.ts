@@ -98,6 +98,8 @@ export class ReceiveHandler {
   readonly #woken = new Set<QueueId>();
   /** The grants whose undo proposal was lost. They are retried on the next tick. */
   readonly #undoRetries: GrantedOutcome[] = [];
+  /** The receives that have run out of steps. They keep their reservations until `wake` proposes them again. */
+  readonly #interrupted: Receive[] = [];
   readonly #ownership = new GrantOwnership();
   readonly #lastReceives = new LastReceiveTimes();
   readonly #peaks = new ReceivePeaks();
@@ -297,6 +299,7 @@ export class ReceiveHandler {
   wake(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#takeResumed();
+    if (this.#interrupted.length > 0) this.#resumeInterrupted();
     if (this.#woken.size === 0) return;
     const machine = this.#deps.machine();
     for (const queue of this.#woken) {
@@ -317,6 +320,16 @@ export class ReceiveHandler {
         for (const waiter of this.#waiters.takeAllOf(queue)) this.#reply(waiter, rejected("moved"));
       }
       if (this.#watches.has(queue)) this.#answerWatches(queue);
+    }
+  }
+
+  #resumeInterrupted(): void {
+    for (const receive of this.#interrupted.splice(0)) {
+      const { waiter } = receive;
+      if (this.#isPaused(waiter.queue)) {
+        this.#waiters.settle(waiter);
+        this.#reply(waiter, this.#emptyGrant(waiter.queue));
+      } else this.#propose(receive);
     }
   }
 
@@ -369,7 +382,8 @@ export class ReceiveHandler {
   /** Redirects all waiting receives to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
     this.#watches.answerAll({ kind: "not-leader", leader });
-    for (const waiter of this.#waiters.takeAll()) {
+    const interrupted = this.#interrupted.splice(0).map(({ waiter }) => waiter);
+    for (const waiter of [...interrupted, ...this.#waiters.takeAll()]) {
       const receive = this.#registry.bySerial.get(waiter.serial);
       if (receive === undefined) continue;
       this.#unregister(receive);
@@ -412,6 +426,11 @@ export class ReceiveHandler {
 
   #onApplied(receive: Receive, outcome: Outcome): void {
     const { waiter } = receive;
+    // Even a short poll continues, because a message may be available behind those that the receive has passed over.
+    if (outcome.kind === "granted" && outcome.isInterrupted === true && !receive.ticket.cancelled) {
+      this.#interrupted.push(receive);
+      return;
+    }
     this.#waiters.settle(waiter);
     this.#woken.add(waiter.queue);
     if (outcome.kind !== "granted") {

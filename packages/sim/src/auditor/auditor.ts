@@ -25,7 +25,7 @@ import { NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
 import { NO_OPTIONS } from "./jobs/job-commands.ts";
 import { JobOperations } from "./jobs/job-operations.ts";
 import { LimitRules } from "./jobs/limit-rules.ts";
-import { wakeGroups } from "./jobs/limits.ts";
+import { reviewGroups, wakeGroups } from "./jobs/limits.ts";
 import { ScheduleRules } from "./jobs/schedule-rules.ts";
 import type { Moment } from "./model.ts";
 import { Fifo, type Grant, Queue, type Task } from "./model.ts";
@@ -418,7 +418,8 @@ export class Auditor {
     const delayBefore = queue.number("delayMs");
     queue.attributes = changed(queue.attributes, changes);
     queue.jobs.isUsed ||= changes.jobs !== undefined;
-    wakeGroups(queue, Number.POSITIVE_INFINITY);
+    if (this.rules.isUniform) reviewGroups(queue, at);
+    else wakeGroups(queue, Number.POSITIVE_INFINITY);
     this.rules.touched.add(queue);
     if (queue.fifo !== undefined) {
       this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);

@@ -48,6 +48,13 @@ export function wakeGroups({ jobs, fifo }: Queue, time: number): void {
   }
 }
 
+/** Applies changed limits to the parked FIFO groups. Only those that may have a lease now return to the rotation. */
+export function reviewGroups(queue: Queue, at: Moment): void {
+  const { wakeups } = queue.jobs;
+  for (const group of wakeups.keys()) wakeups.set(group, groupFreeAt(queue, group));
+  wakeGroups(queue, at.now);
+}
+
 /** Returns how many leases the queue's own limit allows now. */
 export function queueAllowance(queue: Queue, at: Moment): number {
   const { inFlight, rate } = queue.attributes.jobs.limit;
