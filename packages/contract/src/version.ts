@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "6f0df9e8a6a91512",
+    schemas: "f2e0e22d73608a6a",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

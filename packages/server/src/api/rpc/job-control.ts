@@ -21,6 +21,7 @@ import type {
   Schedule,
   ScheduleInput,
 } from "../../broker/job-api.ts";
+import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, contextFor } from "./calls.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
@@ -68,7 +69,13 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
     const { outcome, schedule } = await broker.putSchedule(context, queue, put);
     return { outcome, schedule: schedule && toSchedule(schedule) };
   },
-  async listSchedules(broker, caller, { queue, after, limit, name }) {
+  async listSchedules(broker, caller, request) {
+    const { queue, after, limit, name } = request;
+    if (queue === "") {
+      const all = await listAllSchedules(broker, caller, request);
+      const schedules = all.schedules.map((each) => ({ ...toSchedule(each), queue: each.queue }));
+      return { schedules, nextAfter: all.nextAfter };
+    }
     const context = contextFor(caller, queue, "");
     const page = await broker.listSchedules(context, queue, { after, limit, name });
     const { schedules, nextAfter } = page;
