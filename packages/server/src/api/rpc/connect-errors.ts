@@ -5,7 +5,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import type { ErrorCode, ErrorSpec } from "@kqueuey/contract";
 import { ERRORS, ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
 import { withCallId } from "../../broker/call-id.ts";
-import { parseJson } from "../../http/json.ts";
+import { isJsonRecord, parseJson } from "../../http/json.ts";
 
 const CODES: Readonly<Record<ErrorSpec["rpc"], Code>> = {
   invalid_argument: Code.InvalidArgument,
@@ -66,6 +66,11 @@ const LIBRARY_CODES: Readonly<Record<string, ErrorCode>> = {
   unimplemented: "UNSUPPORTED",
 };
 
+const TOO_LARGE = 413;
+const SIZE_CODES: ReadonlySet<unknown> = new Set(
+  Object.entries(ERRORS).flatMap(([code, { http }]) => (http === TOO_LARGE ? [code] : [])),
+);
+
 /** Encodes an error as the JSON body of a Connect error response. */
 export function connectErrorJson(error: KQueueyError): Uint8Array {
   return errorBytes(ERRORS[error.code].rpc, error);
@@ -73,7 +78,8 @@ export function connectErrorJson(error: KQueueyError): Uint8Array {
 
 /**
  * Adds an `ErrorDetail` to an error response that the Connect library produced itself (invalid JSON, invalid protobuf,
- * body too large). Returns undefined if `body` already has details or is not a Connect error.
+ * body too large). It also gives every error about a size the status 413, because the library would choose 400 or 429,
+ * and clients retry the latter. Returns undefined if `body` is not a Connect error.
  */
 export function addErrorDetail(
   status: number,
@@ -81,7 +87,7 @@ export function addErrorDetail(
 ): { readonly status: number; readonly body: Uint8Array } | undefined {
   const parsed = parseJson(body);
   if (typeof parsed !== "object" || parsed === null || !("code" in parsed)) return undefined;
-  if ("details" in parsed) return undefined;
+  if ("details" in parsed) return { status: statusFor(codeIn(parsed.details), status), body };
   const rpc = String(parsed.code);
   // The library echoes the input in its message, which can be a mebibyte long.
   const message = "message" in parsed ? String(parsed.message).slice(0, MESSAGE_MAX) : "";
@@ -93,10 +99,21 @@ export function addErrorDetail(
     );
     return { status: ERRORS[error.code].http, body: connectErrorJson(error) };
   }
+  const code = LIBRARY_CODES[rpc] ?? "INTERNAL";
   return {
-    status,
-    body: errorBytes(rpc, new KQueueyError(LIBRARY_CODES[rpc] ?? "INTERNAL", message)),
+    status: statusFor(code, status),
+    body: errorBytes(rpc, new KQueueyError(code, message)),
   };
+}
+
+function codeIn(details: unknown): unknown {
+  const debug =
+    Array.isArray(details) && isJsonRecord(details[0]) ? details[0]["debug"] : undefined;
+  return isJsonRecord(debug) ? debug["code"] : undefined;
+}
+
+function statusFor(code: unknown, libraryStatus: number): number {
+  return SIZE_CODES.has(code) ? TOO_LARGE : libraryStatus;
 }
 
 function errorBytes(rpc: string, error: KQueueyError): Uint8Array {

@@ -106,8 +106,15 @@ describe("native API over plain JSON", () => {
       "too many messages",
       "Send",
       { queue: "q", messages: Array.from({ length: 1_001 }, () => ({ text: "a" })) },
-      400,
+      413,
       "BATCH_TOO_LARGE",
+    ],
+    [
+      "an oversized request",
+      "ListQueues",
+      { prefix: "x".repeat(300_000) },
+      413,
+      "REQUEST_TOO_LARGE",
     ],
     ["a negative timeout", "Receive", { queue: "q", waitMs: -1 }, 400, "MALFORMED_REQUEST"],
     [
@@ -271,7 +278,7 @@ describe("native API over plain JSON", () => {
       details: [{ debug: { code: "THROTTLED", retryable: true, retryAfterMs: 100 } }],
     });
     const huge = await t.post("Send", "x".repeat(9 * 1_048_576));
-    expect(huge.status).toBe(429);
+    expect(huge.status).toBe(413);
     const fine = await t.post("Send", { queue: "q", messages: [{ text: "x".repeat(900_000) }] });
     expect(fine.status).toBe(200);
   });

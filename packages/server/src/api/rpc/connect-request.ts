@@ -96,6 +96,9 @@ async function* readChecked(unread: UnreadRequest, format: BodyFormat): AsyncGen
 
 async function readAll(unread: UnreadRequest, overheadBytes: number): Promise<Uint8Array> {
   const { request, upload, bodyBytesMax } = unread;
+  // Otherwise the budget could run out first, and the client would retry a request that can never succeed.
+  if (Number(request.headers["content-length"]) > bodyBytesMax + overheadBytes)
+    throw tooLarge(bodyBytesMax);
   let bytes = 0;
   // Iterating over the request directly would destroy it and its socket if the loop exits early.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
