@@ -214,3 +214,9 @@ test("send reports the messages that were dropped as duplicates", async () => {
   const single = await t.run("send", "q", "d", "--dedup-id", "same");
   expect(single).toMatchObject({ code: 0, out: `dropped as a duplicate of ${first?.id}\n` });
 });
+
+test("send --jsonl adds --attribute to the attributes of each line", async () => {
+  const t = await withLines('{"body":"a","attributes":{"k":"own"}}');
+  await t.run("send", "q", "--jsonl", "--attribute", "k=default", "--attribute", "source=import");
+  expect(await stored(t)).toMatchObject([{ attributes: { k: "own", source: "import" } }]);
+});

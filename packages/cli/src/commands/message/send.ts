@@ -163,7 +163,7 @@ function withDefaults(message: ReturnType<typeof parseJsonMessage>, options: Opt
     ...jobOptionsOf(options),
     ...message,
     delayMs: message.delayMs ?? delay,
-    attributes: message.attributes ?? attribute,
+    attributes: { ...attribute, ...message.attributes },
     groupId: message.groupId ?? group,
     deduplicationId: message.deduplicationId ?? dedupId,
   };

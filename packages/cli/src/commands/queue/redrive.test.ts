@@ -68,3 +68,8 @@ test("queue redrive waits for its task when it is run interactively or with --fo
   const taskId = await latestId();
   expect(JSON.parse(failed.out)).toMatchObject({ taskId, status: "failed", moved: 0, toMove: 1 });
 });
+
+test("queue redrive --list refuses --follow, which would not wait", async () => {
+  const { code, err } = await setUp().run("queue", "redrive", "q", "--list", "--follow");
+  expect([code, err]).toEqual([2, expect.stringContaining("--follow waits only")]);
+});

@@ -68,6 +68,11 @@ export async function redrive(
   if ((starts ? 1 : 0) + (list === true ? 1 : 0) + (cancel === undefined ? 0 : 1) > 1) {
     throw new UsageError("--list, --cancel and --to/--rate are mutually exclusive");
   }
+  if (list === true && options.follow === true) {
+    throw new UsageError(
+      "--follow waits only for a task that this command starts, not with --list",
+    );
+  }
   if (list === true) await listTasks(context, name, options);
   else if (cancel === undefined) await start(context, name, options);
   else await cancelTask(context, name, { ...options, cancel });

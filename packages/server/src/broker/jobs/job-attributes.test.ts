@@ -55,6 +55,7 @@ describe("the validation of job attributes", () => {
   test.each<[JobFields, string]>([
     [{ retry: { initialMs: 2_592_000_001 } }, "retry.initial_ms is 2592000001"],
     [{ retry: { initialMs: 0, maxMs: 5 } }, "retry.initial_ms is required"],
+    [{ retry: { initialMs: 0, jitterPercent: 5 } }, "retry.initial_ms is required"],
     [{ retry: { initialMs: 10, maxMs: 9 } }, "retry.max_ms is 9"],
     [{ retry: { initialMs: 1, factor: 0.99 } }, "retry.factor is 0.99"],
     [{ retry: { initialMs: 1, factor: 1.001 } }, "in steps of 0.01"],

@@ -42,7 +42,8 @@ function checkRetryPolicy(input: RetryFields): RetryPolicy {
   const { initialMs, maxMs, factor, jitterPercent } = retryWithDefaults(input);
   checkRange("retry.initial_ms", initialMs, JOB_LIMITS.retryDelayMs);
   if (initialMs === 0) {
-    if ((input.maxMs ?? 0) === 0 && (input.factor ?? 0) === 0) return NO_RETRY_POLICY;
+    if ([input.maxMs, input.factor, input.jitterPercent].every((part = 0) => part === 0))
+      return NO_RETRY_POLICY;
     throw invalid(
       "retry.initial_ms",
       "retry.initial_ms is required for a retry policy: set it, or leave the policy empty to remove it",

@@ -86,6 +86,10 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
 
   test.each<Options>([
     { priority: "HIGH" },
+    { Priority: "high" },
+    { ttlMs: "5000" },
+    { keep_result: "60" },
+    { delaySeconds: "3600" },
     { ttlSeconds: "0" },
     { ttlSeconds: "1.5" },
     { ttlSeconds: "4294968" },
@@ -315,7 +319,7 @@ test("below feature level 5, job control is UnsupportedOperation and other kqueu
     expect(codeOf(reply)).toBe("AWS.SimpleQueueService.UnsupportedOperation");
     expect(reply.text).toContain("kqueuey cluster upgrade");
   }
-  const options = { tenant: "acme", Priority: "urgent", schedule: "mine" };
+  const options = { tenant: "acme", urgency: "high", schedule: "mine" };
   await sqs.call("SendMessage", { QueueUrl: "q", ...message("x", options) });
   const received = await receive(sqs, "q", { MessageAttributeNames: ["All"] });
   expect(received).toMatchObject([{ MessageAttributes: jobOptions(options) }]);

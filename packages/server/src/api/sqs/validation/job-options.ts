@@ -1,6 +1,7 @@
 /**
  * Reads the job control options of a message from its `kqueuey.*` attributes. Only the names in this file have a
- * meaning. Any other name with that prefix is an ordinary attribute, because applications may already use it.
+ * meaning. A name that is evidently meant as an option is refused, so that the option is not silently dropped. Any
+ * other name with that prefix is an ordinary attribute, because applications may already use it.
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import { JOB_LIMITS, parseReceiptHandle, type Range } from "@kqueuey/contract";
@@ -27,13 +28,23 @@ export interface JobRequest {
   readonly attributes: readonly MessageAttribute[];
 }
 
-const PREFIX = "kqueuey.";
+const PREFIX = /^kqueuey\./i;
 const PRIORITY = "kqueuey.priority";
 const TTL = "kqueuey.ttlSeconds";
 const SLOT = "kqueuey.slot";
 const MAX_DELAY = "kqueuey.maxDelaySeconds";
 const KEEP_RESULT = "kqueuey.keepResultSeconds";
 const COMPLETES = "kqueuey.completes";
+
+/** How a send must state each option, by the option's `stemOf`. */
+const SPELLINGS: ReadonlyMap<string, string> = new Map([
+  ...[PRIORITY, TTL, SLOT, MAX_DELAY, KEEP_RESULT, COMPLETES].map(
+    (name) => [stemOf(name), name] as const,
+  ),
+  ["delay", "the parameter DelaySeconds"],
+  ["groupid", "the parameter MessageGroupId"],
+  ["deduplicationid", "the parameter MessageDeduplicationId of a FIFO queue"],
+]);
 
 const SECOND = 1_000;
 
@@ -42,7 +53,8 @@ const SECOND = 1_000;
  * whether the queue supports the options.
  */
 export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequest | undefined {
-  if (!attributes.some(({ name }) => name.startsWith(PREFIX))) return undefined;
+  if (!attributes.some(({ name }) => PREFIX.test(name))) return undefined;
+  for (const { name } of attributes) checkName(name);
   const read = <T>(name: string, parse: (text: string, name: string) => T): T | undefined => {
     const attribute = attributes.find((each) => each.name === name);
     return attribute && parse(textOf(attribute), name);
@@ -62,6 +74,24 @@ export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequ
     completes: read(COMPLETES, parseCompletes),
     attributes: attributes.filter(({ name }) => name !== COMPLETES),
   };
+}
+
+function checkName(name: string): void {
+  const spelling = PREFIX.test(name) ? SPELLINGS.get(stemOf(name)) : undefined;
+  if (spelling === undefined || spelling === name) return;
+  throw invalidParameter(
+    "MessageAttributes",
+    name,
+    `This name would have no effect. Use ${spelling}.`,
+  );
+}
+
+/** Removes the prefix, the letter case, the separators and the unit. */
+function stemOf(name: string): string {
+  return name
+    .replace(PREFIX, "")
+    .toLowerCase()
+    .replace(/[_-]|(ms|seconds)$/g, "");
 }
 
 function textOf({ name, type, value }: MessageAttribute): string {
