@@ -64,7 +64,7 @@ function ScheduleForm(props: Omit<ScheduleDialogProps, "isOpen">): ReactNode {
   return (
     <Form action="Save" onSubmit={save} onCancel={onClose}>
       {before === undefined && (
-        <Field label="Name" hint="Letters, digits, hyphens, underscores and dots.">
+        <Field label="Name" hint="Up to 80 characters.">
           <input name="name" spellCheck={false} autoComplete="off" autoCapitalize="none" />
         </Field>
       )}
