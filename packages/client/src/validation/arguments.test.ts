@@ -59,7 +59,7 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
     () => queue.send("x", js({ delay: 5 })),
     "delay has no effect here: write delayMs in the message",
   ],
-  ["send, group", () => queue.send({ body: "x", groupId: "a b" }), 'groupId is "a b"; it must be'],
+  ["send, group", () => queue.send({ body: "x", groupId: "" }), 'groupId is ""; it must be'],
   [
     "send, attribute",
     () => queue.send(js({ body: "x", attributes: { n: 7 } })),
@@ -91,7 +91,7 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
     "visibilityTimeoutMs is 2592000000; it must be a number from 0 to 43200000",
   ],
   ["receive, wait", () => queue.receive({ waitMs: 30_000 }), "waitMs is 30000; it must be"],
-  ["receive, attempt id", () => queue.receive({ attemptId: "é" }), 'attemptId is "é"; it must be'],
+  ["receive, attempt id", () => queue.receive({ attemptId: "" }), 'attemptId is ""; it must be'],
   [
     "receive, maxMessages",
     () => queue.receive({ maxMessages: 5_000 }),
