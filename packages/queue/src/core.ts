@@ -6,6 +6,7 @@ import type { StoredLayout } from "./commands/command.ts";
 import type { MatchVector } from "./commands/entry.ts";
 import type { EndedHold } from "./commands/hold-commands.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
+import { GroupHistories } from "./history/message-history.ts";
 import type { QueueId } from "./ids.ts";
 import { GroupJobs } from "./jobs/queue-jobs.ts";
 import { DELETED_QUEUES_MAX, UNIFORM_LEVEL } from "./limits.ts";
@@ -138,6 +139,9 @@ export class Core {
   purgedPages: QueuePage[] = [];
   readonly addedBodies: BodyCounts = new BodyCounts();
   readonly releasedBodies: BodyCounts = new BodyCounts();
+  readonly histories: GroupHistories = new GroupHistories((entry, count) =>
+    this.releasedBodies.add(entry, count),
+  );
   woken: QueueState[] = [];
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
@@ -212,6 +216,7 @@ export class Core {
       if (queue.fifo !== undefined) yield* queue.fifo.units();
       if (queue.fair !== undefined) yield* queue.fair.units();
       if (queue.jobs !== undefined) yield* queue.jobs.units();
+      if (queue.history !== undefined) yield* queue.history.chunks;
     }
     yield* this.catalogue.units();
     yield* this.schedules.units();

@@ -78,6 +78,7 @@ export {
   DEAD_LETTER_NOW,
   NO_REQUEST_ID,
   requestIdBytes,
+  WORKER_BYTES_MAX,
 } from "./commands/command.ts";
 export {
   encodeCancelMove,
@@ -214,6 +215,15 @@ export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";
+export { readExcerpt, writeExcerpt } from "./history/excerpt.ts";
+export {
+  encodeStoreExcerpts,
+  encodeStoreTraces,
+  STACK_BYTES_MAX,
+} from "./history/history-commands.ts";
+export { FINISH_OUTCOMES, type FinishOutcome } from "./history/history-record.ts";
+export type { FinishedPage, FinishedQuery, PendingBodies } from "./history/history-view.ts";
+export { withoutWorker, workerOfReceive } from "./history/receive-worker.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
 export { RESTRICTIONS, type Restriction } from "./jobs/delivery-limits.ts";

@@ -28,6 +28,7 @@ import { Core, type MachineTuning, STEP } from "./core.ts";
 import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 import { KEY_WORDS, type Key, readKey } from "./dedup/key-index.ts";
 import { replayOutcome } from "./dedup/replay.ts";
+import { HistoryView } from "./history/history-view.ts";
 import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { queueAllowance } from "./jobs/delivery-limits.ts";
@@ -79,6 +80,8 @@ export class QueueMachine {
   readonly partitions: PartitionView;
   /** The counts, results and schedules of job control. */
   readonly jobs: JobsView;
+  /** The records of finished messages. */
+  readonly history: HistoryView;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
@@ -92,6 +95,7 @@ export class QueueMachine {
     this.transit = new TransitView(this.#core);
     this.partitions = new PartitionView(this.#core);
     this.jobs = new JobsView(this.#core);
+    this.history = new HistoryView(this.#core);
   }
 
   /**
@@ -156,7 +160,13 @@ export class QueueMachine {
     const second = Math.max(core.retentionDue, core.retentionSecond + 1);
     const retention = core.stored > 0 ? second * 1_000 : Number.POSITIVE_INFINITY;
     const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;
-    const due = Math.min(deadline, retention, move, core.jobs.timers.dueAt);
+    const due = Math.min(
+      deadline,
+      retention,
+      move,
+      core.jobs.timers.dueAt,
+      core.histories.timers.dueAt,
+    );
     return Number.isFinite(due) ? (Math.max(due, 0) as ClusterTimeMs) : undefined;
   }
 
@@ -355,9 +365,16 @@ export class QueueMachine {
   }
 
   /** The numbers of records that were evicted at a size limit since this machine was created or loaded. */
-  get earlyEvictions(): Readonly<Record<"request" | "deduplication" | "result", number>> {
+  get earlyEvictions(): Readonly<
+    Record<"request" | "deduplication" | "result" | "history", number>
+  > {
     const { calls, keys } = this.#core.requests.archive.evicted;
-    return { request: calls, deduplication: keys, result: this.#core.jobs.results.evicted };
+    return {
+      request: calls,
+      deduplication: keys,
+      result: this.#core.jobs.results.evicted,
+      history: this.#core.histories.budget.evicted,
+    };
   }
 
   /** Lists the queues in which messages have expired since this machine was created or loaded, most recent first. */
@@ -473,7 +490,9 @@ export class QueueMachine {
 
   /** Reports the bodies that became unreferenced since the last call. An entry may be reported more than once. */
   drainReleasedBodies(each: (entry: LogIndex, count: number) => void): void {
-    this.#core.releasedBodies.drain((entry, count) => each(entry as LogIndex, count));
+    this.#core.releasedBodies.drain((entry, count) => {
+      if (!this.#core.histories.pins.withhold(entry, count)) each(entry as LogIndex, count);
+    });
   }
 
   /** Reports all referenced bodies, for use after a restore. An entry may be reported more than once. */

@@ -12,6 +12,7 @@ import {
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
 import type { ExpiryRecord } from "./expiry-record.ts";
+import { type HistoryDeps, MessageHistory } from "./history/message-history.ts";
 import type { IdRun } from "./id-runs.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
@@ -121,6 +122,8 @@ export class QueueState implements Unit {
   fair: FairState | undefined = undefined;
   /** Set once the queue uses a job feature. It may be absent after a restore, so nothing may depend on that alone. */
   jobs: QueueJobs | undefined = undefined;
+  /** Set exactly while the attributes have a history period. */
+  history: MessageHistory | undefined = undefined;
   /** Not replicated. */
   events: JobEventCounts | undefined = undefined;
   readonly pages: PageList<QueueState> = new PageList();
@@ -232,6 +235,7 @@ export class QueueState implements Unit {
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
     if (hasPartitionFields) encodePartitionFields(writer, this);
     if (hasJobFields) must(this.jobs, "the job state of the queue").encodeFields(writer);
+    this.history?.encodeFields(writer);
   }
 }
 
@@ -245,7 +249,7 @@ export function jobsOf(deps: JobDeps, queue: QueueState): QueueJobs {
 export function decodeQueue(
   id: QueueId,
   reader: ByteReader,
-  deps: JobDeps,
+  deps: JobDeps & HistoryDeps,
 ): QueueState | undefined {
   const full = reader.u8();
   const hasJobFields = full > JOB_VERSIONS;
@@ -290,6 +294,7 @@ export function decodeQueue(
   if (hasPartitionFields) decodePartitionFields(reader, queue);
   if (hasJobFields) jobsOf(deps, queue).decodeFields(reader);
   else if (queue.attributes.jobs !== undefined) return undefined;
+  decodeHistory(reader, queue, deps);
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;
@@ -331,6 +336,14 @@ function decodePartitionFields(reader: ByteReader, queue: QueueState): void {
   if ((flags & HAS.sealedAt) !== 0) queue.sealedAtMs = reader.u48();
   if ((flags & HAS.keyedAt) !== 0) queue.keyedAtMs = reader.u48();
   if (queue.partition === undefined && queue.sealedAtMs !== undefined) reader.fail();
+}
+
+function decodeHistory(reader: ByteReader, queue: QueueState, deps: HistoryDeps): void {
+  const periodMs = queue.attributes.jobs?.historyMs;
+  if (periodMs === undefined) return;
+  if (queue.deleted) reader.fail();
+  queue.history = new MessageHistory(deps, queue.id, periodMs);
+  queue.history.decodeFields(reader);
 }
 
 function encodeSynced(writer: ByteWriter, { version, purges, isPaused }: Synced): void {

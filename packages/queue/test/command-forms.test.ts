@@ -92,6 +92,9 @@ settleShipment                  24     61577f02  4              2           []  
 settleShipment, queue full      24     ff33eaa1  6              2           []            3
 recall                          51     a02a0d0c  4              2           []            3
 reportRoom                      28     910ae0ae  7              1           []            3
+storeExcerpts                   22     7c80b797  7              1           []            3
+storeTraces                     31     c7e99e67  7              1           []            3
+receive, worker                 24     a027eb3f  7              3           []            3
 hold                            20     f0055a1b  4              1           []            3
 endHold                         24     1409c8d4  4              1           []            3
 recoverGroup                    32     25fa1660  4              1           []            3
@@ -151,6 +154,8 @@ deliver           none
 settleShipment    30             done                yes
 recall            31             done                yes
 reportRoom        62             done                yes
+storeExcerpts     70             done                yes
+storeTraces       71             settled             no
 hold              32             done                yes
 endHold           33             done                yes
 recoverGroup      34             done                yes

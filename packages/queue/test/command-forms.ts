@@ -10,10 +10,13 @@ import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
   encodeHoldGroups,
+  encodeReceive,
   encodeRecoverGroup,
   encodeReserveQueue,
   encodeSetQueue,
   encodeStartMove,
+  encodeStoreExcerpts,
+  encodeStoreTraces,
   encodeSyncQueue,
   endHoldCommand,
   holdCommand,
@@ -123,6 +126,27 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "settleShipment, queue full": command(settle(1, DELIVERY.stored, DELIVERY.queueFull)),
   recall: command(recall(itemsOf(queue, 2, 3, 4))),
   reportRoom: encoded((writer) => encodeReportRoom(writer, { source: queue, target: 2, room: 3 })),
+  storeExcerpts: encoded((writer) =>
+    encodeStoreExcerpts(writer, { queueId: queueId(queue), chunk: 2, first: 3 }, [
+      new Uint8Array(0),
+    ]),
+  ),
+  storeTraces: encoded((writer) =>
+    encodeStoreTraces(writer, {
+      requestId: { kind: "none" },
+      queueId: queueId(queue),
+      leases: [{ sequence: 1, token: 2, stack: "at f" }],
+    }),
+  ),
+  "receive, worker": encoded((writer) =>
+    encodeReceive(writer, {
+      requestId: { kind: "none" },
+      queueId: queueId(queue),
+      limit: 3,
+      maxBytes: 9,
+      worker: { text: "w", isName: true },
+    }),
+  ),
   hold: holdCommand(5, 250),
   endHold: endHoldCommand(5, logIndex(9)),
   recoverGroup: encoded((writer) =>

@@ -38,6 +38,8 @@ import {
   PAUSE_FLAG,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
+  RECEIVE_NAMED,
+  RECEIVE_WORKER,
   REQUEST_HASH,
   REQUEST_NONE,
   REQUEST_SESSION,
@@ -170,11 +172,13 @@ export function encodePackedTombstone(
 /** Appends a `receive`. */
 export function encodeReceive(writer: ByteWriter, command: ReceiveCommand): void {
   const start = begin(writer, COMMAND.receive, command.requestId, command.queueId);
-  const { inFlightMax } = command;
-  writer.u16(inFlightMax === undefined ? command.limit : command.limit | RECEIVE_BOUNDED);
+  const { inFlightMax, worker } = command;
+  const workerFlags = worker ? RECEIVE_WORKER | (worker.isName ? RECEIVE_NAMED : 0) : 0;
+  writer.u16(command.limit | workerFlags | (inFlightMax === undefined ? 0 : RECEIVE_BOUNDED));
   writer.u32(Math.min(command.maxBytes, 0xffff_ffff));
   writer.u32(command.visibilityTimeoutMs ?? QUEUE_DEFAULT);
   if (inFlightMax !== undefined) writer.u32(inFlightMax);
+  if (worker !== undefined) writer.text(worker.text);
   if (command.attemptKey !== undefined) writeKey(writer, command.attemptKey);
   end(writer, start);
 }

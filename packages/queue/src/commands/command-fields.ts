@@ -25,6 +25,9 @@ import {
   PAUSE_FLAG,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
+  RECEIVE_NAMED,
+  RECEIVE_WORKER,
+  WORKER_BYTES_MAX,
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
 
@@ -53,10 +56,13 @@ export function walkSendFifo(reader: ByteReader): number {
 /** Walks a `receive`, whose limit counts as its number of operations. */
 export function walkReceive(reader: ByteReader): number {
   const word = reader.u16();
-  const limit = checkCount(reader, word & ~RECEIVE_BOUNDED);
+  const workerFlags = (word & RECEIVE_WORKER) === 0 ? 0 : RECEIVE_WORKER | RECEIVE_NAMED;
+  const limit = checkCount(reader, word & ~RECEIVE_BOUNDED & ~workerFlags);
   reader.skip(4);
   walkDuration(reader, true);
   if ((word & RECEIVE_BOUNDED) !== 0) reader.skip(4);
+  if (workerFlags !== 0 && (reader.peek() > WORKER_BYTES_MAX || reader.text() === ""))
+    reader.fail();
   // An attempt id may follow.
   if (reader.remaining > 0) reader.skip(KEY_BYTES);
   return limit;

@@ -9,6 +9,7 @@
 
 import type { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
+import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
 import { GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
@@ -126,6 +127,8 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: "none",
     replay: "granted",
     isSafeToRepeat: true,
+    // No queue below level 6 keeps history, so the leader removes the worker before it proposes the command.
+    admittedEarly: [{ version: 7, fromLevel: GROUPS_LEVEL, groups: "data" }],
   },
   tombstone: {
     version: 1,
@@ -412,6 +415,23 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: TICK_BODIES,
     replay: "job",
     ...RAISES_TO_JOBS,
+  },
+
+  // The history of finished messages
+  storeExcerpts: {
+    version: 7,
+    target: "queue",
+    walk: walkStoreExcerpts,
+    bodies: "none",
+    replay: "done",
+  },
+  storeTraces: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readStoreTraces(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
   },
 
   // The schedule registry

@@ -68,6 +68,8 @@ export const COMMAND = {
   adoptSchedules: 58,
   dropSchedules: 59,
   reportRoom: 62,
+  storeExcerpts: 70,
+  storeTraces: 71,
 } as const;
 
 /** The name of a command. */
@@ -81,6 +83,12 @@ export const EXTEND_REVIVES = 0x8000_0000;
 export const DEAD_LETTER_NOW = 0xffff_ffff;
 /** A flag in the limit of a receive: a u32 limit on in-flight messages follows. */
 export const RECEIVE_BOUNDED = 0x8000;
+/** A flag in the limit of a receive: a text that identifies the worker follows. */
+export const RECEIVE_WORKER = 0x4000;
+/** With `RECEIVE_WORKER`, says that the text is a name that the worker gave itself. */
+export const RECEIVE_NAMED = 0x2000;
+/** The maximum size of that text in UTF-8. Its length has one byte. */
+export const WORKER_BYTES_MAX = 100;
 /** The values of the optional last byte of a `setQueue`. */
 export const PAUSE_FLAG = { pause: 1, resume: 2 } as const;
 /** The size of the kind and length fields, which precede the request id. */
@@ -122,11 +130,21 @@ export function fieldsOffset(bytes: Uint8Array, start = 0): number {
   return tagAt + (bytes[tagAt] === REQUEST_NONE ? 1 : REQUEST_ID_BYTES) + QUEUE_ID_BYTES;
 }
 
+/** Returns the limit of a validated receive together with its flags. */
+export function receiveFlags(command: Uint8Array): number {
+  const at = fieldsOffset(command);
+  return (command[at] ?? 0) | ((command[at + 1] ?? 0) << 8);
+}
+
+/** Returns the offset at which a validated receive has its worker, or would have it. */
+export function workerOffset(command: Uint8Array): number {
+  return fieldsOffset(command) + ((receiveFlags(command) & RECEIVE_BOUNDED) === 0 ? 10 : 14);
+}
+
 /** Returns a view of a validated receive's attempt key, or undefined if it has none. */
 export function attemptKeyBytes(command: Uint8Array): Uint8Array | undefined {
-  const limit = fieldsOffset(command);
-  const isBounded = ((command[limit + 1] ?? 0) & (RECEIVE_BOUNDED >>> 8)) !== 0;
-  const key = limit + 10 + (isBounded ? 4 : 0);
+  const at = workerOffset(command);
+  const key = (receiveFlags(command) & RECEIVE_WORKER) === 0 ? at : at + 1 + (command[at] ?? 0);
   return command.length < key + KEY_BYTES ? undefined : command.subarray(key, key + KEY_BYTES);
 }
 
@@ -186,6 +204,8 @@ export interface ReceiveCommand extends QueueCommand {
   readonly inFlightMax?: number | undefined;
   /** For FIFO queues, a 16-byte hash of the receive request attempt id. */
   readonly attemptKey?: Uint8Array | undefined;
+  /** Identifies the worker in at most 100 bytes. It needs feature level 6. */
+  readonly worker?: { readonly text: string; readonly isName: boolean } | undefined;
 }
 
 /** Identifies a lease, as decoded from its receipt handle. */

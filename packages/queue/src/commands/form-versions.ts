@@ -6,6 +6,7 @@
 import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
+import { RECEIVE_WORKER, receiveFlags } from "./command.ts";
 import { needsUniformLevel } from "./job-attributes.ts";
 import {
   type LocatedJob,
@@ -24,8 +25,9 @@ const RECEIVE_BYTES = 10;
 /** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
 const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
 
-/** A `receive` needs version 2 if it has an in-flight limit or an attempt id. */
+/** A `receive` needs version 2 if it has an in-flight limit or an attempt id, and version 7 with a worker. */
 export function receiveVersion(command: Uint8Array, fields: number): number {
+  if ((receiveFlags(command) & RECEIVE_WORKER) !== 0) return 7;
   return command.length > fields + RECEIVE_BYTES ? 2 : 1;
 }
 

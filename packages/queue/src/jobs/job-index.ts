@@ -2,10 +2,12 @@
  * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots, and its
  * result. It changes no message's state, so pages/state-transitions.ts can call it.
  */
+
 import { toHex } from "@kqueuey/base";
 import { messageIdRun } from "../commands/message-id.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
+import { recordFinished } from "../history/recording.ts";
 import { sequence as asSequence, queueId } from "../ids.ts";
 import {
   ATTEMPT_HISTORIES_MAX,
@@ -162,13 +164,16 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   page.setJob(slot, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
 }
 
-/** Stores the result of a message that is about to leave the queue to which it was sent, if its sender wants one. */
+/**
+ * Stores how a message ends before it leaves its queue: in the queue's history, and as a result if its sender wants one.
+ */
 export function storeResult(
   core: Core,
   { page, slot }: Located,
   status: Ending,
   value: Uint8Array = NO_VALUE,
 ): void {
+  recordFinished(core, page, slot, status);
   const job = page.jobs?.options(slot);
   if (job === undefined || job.keepResultMs === 0) return;
   const first = firstSequenceOf(core, page, slot);

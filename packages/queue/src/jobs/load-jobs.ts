@@ -2,6 +2,7 @@
 
 import { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import { HISTORY_CONTENT } from "../history/history-chunk.ts";
 import type { QueueId } from "../ids.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
 import { wakeAtNextToken } from "./delivery-limits.ts";
@@ -22,6 +23,7 @@ export function loadRecordUnit(
       core.catalogue.byId(id) !== undefined && core.schedules.load(id, number, content, reader)
     );
   const queue = queues.get(id);
+  if (content === HISTORY_CONTENT) return queue?.history?.load(number, reader) === true;
   return queue !== undefined && jobsOf(core, queue).load(number, content, reader);
 }
 

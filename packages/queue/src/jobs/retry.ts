@@ -36,7 +36,7 @@ export function policyDelayMs(page: QueuePage, slot: number): number | undefined
 /** Handles a detached message whose lease has expired, in a queue that uses job control. */
 export function retryExpiredLease(core: Core, page: QueuePage, slot: number): void {
   const delayMs = policyDelayMs(page, slot);
-  if (delayMs !== undefined || page.job(slot) !== undefined)
+  if (delayMs !== undefined || page.job(slot) !== undefined || page.queue.history !== undefined)
     recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
   retryAfter(core, page, slot, delayMs ?? 0);
 }

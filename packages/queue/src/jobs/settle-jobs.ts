@@ -1,9 +1,11 @@
-/** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options. */
+/** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options, and `storeTraces`. */
 
 import { DEAD_LETTER_NOW } from "../commands/command.ts";
 import { type JobRelease, readExtendJobs, readReleaseJobs } from "../commands/job-commands.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import { type Core, STEP } from "../core.ts";
+import { readStoreTraces } from "../history/history-commands.ts";
+import { recordTrace } from "../history/recording.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, queueOf } from "../operations/call.ts";
 import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../operations/dead-letter.ts";
@@ -44,6 +46,19 @@ export function applyReleaseJobs(core: Core, call: Call): void {
   settleEach(core, call, readReleaseJobs(call.reader()), (queue, lease) =>
     release(core, queue, lease),
   );
+}
+
+/** Applies `storeTraces`. */
+export function applyStoreTraces(core: Core, call: Call): void {
+  settleEach(core, call, readStoreTraces(call.reader()), (queue, { sequence, token, stack }) => {
+    const found = locate(queue, sequence);
+    if (found === undefined) return SETTLED.gone;
+    const checked = checkLease(found.page, found.slot, token);
+    if (checked !== SETTLED.ok) return checked;
+    if (hasLeaseEnded(core, found.page, found.slot)) return SETTLED.notInFlight;
+    recordTrace(core, found.page, found.slot, stack);
+    return SETTLED.ok;
+  });
 }
 
 function settleEach<Lease extends { readonly sequence: number }>(

@@ -15,7 +15,8 @@ import {
 import { lookUpDuplicate, recordDeduplication, recordedId } from "../operations/send-fifo.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { type Origin, STATE } from "../pages/page.ts";
+import type { Origin } from "../pages/origin.ts";
+import { STATE } from "../pages/page.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import {
   appendMessage,

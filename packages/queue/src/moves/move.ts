@@ -10,6 +10,7 @@
 
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { recordFinished } from "../history/recording.ts";
 import type { Located } from "../jobs/job-index.ts";
 import {
   FIFO_GROUPS_MAX,
@@ -330,6 +331,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
 
 /** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */
 export function moveAsNew(core: Core, { page, slot }: Located, target: QueueState): void {
+  recordFinished(core, page, slot, "moved");
   const enqueuedSecond = Math.floor(core.now / 1_000);
   const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
   relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });

@@ -20,7 +20,7 @@ import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-ind
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import type { Origin } from "../pages/page.ts";
+import type { Origin } from "../pages/origin.ts";
 import {
   appendMessage,
   deleteMessage,
@@ -132,7 +132,7 @@ export function recordExpiry(
   const origin = page.originQueue(slot);
   if (origin === 0) record.add(page.queue.id, page.firstSequence + slot, core.wall);
   else record.add(origin, page.originSequence(slot), core.wall);
-  if (page.jobs !== undefined) storeResult(core, { page, slot }, "expired");
+  storeResult(core, { page, slot }, "expired");
 }
 
 /**

@@ -2,11 +2,12 @@
 
 import type { CommandKind } from "../commands/command.ts";
 import type { Core } from "../core.ts";
+import { applyStoreExcerpts } from "../history/recording.ts";
 import { applyChangeMessage } from "../jobs/change-message.ts";
 import { applyComplete } from "../jobs/complete.ts";
 import { applyChangeSchedule, applyFireSchedule, applyPutSchedule } from "../jobs/schedules.ts";
 import { applySendJobs } from "../jobs/send-jobs.ts";
-import { applyExtendJobs, applyReleaseJobs } from "../jobs/settle-jobs.ts";
+import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../jobs/settle-jobs.ts";
 import { applyReportRoom } from "../moves/destination-room.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../partitions/generations.ts";
@@ -93,6 +94,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   settleRuns: applySettleRuns,
   adoptSchedules: applyAdoptSchedules,
   dropSchedules: applyDropSchedules,
+  storeExcerpts: applyStoreExcerpts,
+  storeTraces: applyStoreTraces,
 };
 
 /** Executes the validated command at which `call` is positioned. */

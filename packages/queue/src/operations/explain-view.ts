@@ -143,7 +143,7 @@ export function findById(core: Core, queue: QueueState, { id, own }: Sought): Fo
 }
 
 /** Inverts an id at most once per block, and for at most `INVERSIONS_MAX` blocks. */
-function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
+export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
   // The caller already used one inversion for the queue itself.
   let inversions = 1;

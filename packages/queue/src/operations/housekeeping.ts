@@ -7,12 +7,14 @@
  * 4. Move tasks take their steps, ordered by queue.
  *
  * An entry performs at most 1,024 steps and leaves the rest to the next one. Every order is total and depends only on
- * replicated state.
+ * replicated state. Expired history is removed first, within a limit of its own.
  */
+
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { ExpiryRecord } from "../expiry-record.ts";
+import { expireHistories } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { runJobTimers } from "../jobs/job-timers.ts";
 import { retryExpiredLease } from "../jobs/retry.ts";
@@ -32,6 +34,7 @@ const UNLINKED = 0xffff_fffe;
 
 /** Performs the transitions that are due at `core.now`. */
 export function runHousekeeping(core: Core): void {
+  expireHistories(core);
   core.budget.refill();
   const left = runJobTimers(core, expireDeadlines(core, HOUSEKEEPING_STEPS_MAX));
   stepMoves(core, enforceRetention(core, left));
@@ -39,6 +42,7 @@ export function runHousekeeping(core: Core): void {
 
 /** Whether work that is already due was deferred to the next entry. */
 export function isHousekeepingPending(core: Core): boolean {
+  if (core.histories.timers.dueAt <= core.now) return true;
   if (core.wheel.due(core.now) >= 0 || core.jobs.timers.dueAt <= core.now) return true;
   if (core.retentionSecond < Math.floor(core.now / 1_000)) return true;
   return (core.moves.nextStep() ?? Number.POSITIVE_INFINITY) <= core.now;

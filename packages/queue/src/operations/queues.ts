@@ -27,6 +27,7 @@ import {
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { STATES } from "../dedup/replay.ts";
+import { configureHistory } from "../history/recording.ts";
 import type { QueueId } from "../ids.ts";
 import { clearJobIndexes } from "../jobs/job-index.ts";
 import { afterLimitsChanged } from "../jobs/parking.ts";
@@ -93,6 +94,7 @@ export function addNewQueue(
   queue.modifiedAtMs = core.wall;
   if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
   if (queue.attributes.jobs !== undefined) useJobControl(core, queue);
+  configureHistory(core, queue);
   core.addQueue(queue);
   core.units.add(queue);
   return queue;
@@ -157,6 +159,7 @@ export function setAttributes(core: Core, queue: QueueState, attributes: QueueAt
   const delayBefore = queue.attributes.delayMs;
   const jobsBefore = queue.attributes.jobs ?? {};
   queue.attributes = attributes;
+  configureHistory(core, queue);
   if (attributes.jobs !== undefined) useJobControl(core, queue);
   if (queue.jobs !== undefined) afterLimitsChanged(core, queue, jobsBefore);
   if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
@@ -192,6 +195,7 @@ export function discardQueue(core: Core, queue: QueueState): void {
   core.touch(queue);
   removeAllMessages(core, queue);
   queue.jobs?.drop();
+  queue.history = undefined;
   queue.deleted = true;
   core.wake(queue);
   core.removeQueue(queue);
@@ -264,6 +268,7 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.fair?.tenants.drop();
   queue.fair = undefined;
   clearJobIndexes(core, queue);
+  queue.history?.clear();
   queue.available = 0;
   queue.inFlight = 0;
   queue.delayed = 0;

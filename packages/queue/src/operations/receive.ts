@@ -1,11 +1,17 @@
 /** Applies receives. Messages are chosen at apply time, so a lease is always replicated before a consumer sees it. */
 
 import type { ClusterTimeMs, DurationMs } from "@kqueuey/base";
-import { QUEUE_DEFAULT, RECEIVE_BOUNDED } from "../commands/command.ts";
+import {
+  QUEUE_DEFAULT,
+  RECEIVE_BOUNDED,
+  RECEIVE_NAMED,
+  RECEIVE_WORKER,
+} from "../commands/command.ts";
 import type { GrantedOutcome } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { recordReceiver } from "../history/recording.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { leaseRun } from "../pages/runs.ts";
@@ -30,10 +36,12 @@ const attemptKey: Key = new Uint32Array(KEY_WORDS);
 export function applyReceive(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
-  const limit = call.u16();
+  const flags = call.u16();
+  const limit = flags & ~(RECEIVE_WORKER | RECEIVE_NAMED);
   const bytes = call.u32();
   const requestedMs = call.u32();
   const inFlightMax = (limit & RECEIVE_BOUNDED) === 0 ? Number.POSITIVE_INFINITY : call.u32();
+  const worker = (flags & RECEIVE_WORKER) === 0 ? "" : call.text();
   const { fifo } = queue;
   const hasAttempt = fifo !== undefined && call.key(attemptKey);
   if (hasAttempt) {
@@ -69,6 +77,7 @@ export function applyReceive(core: Core, call: Call): void {
     if (queue.jobs !== undefined && call.pages.length > 0)
       chargeQueue(core, queue, call.pages.length);
   }
+  recordReceiver(core, call, queue, worker);
   const grant = { grantFirst, leaseMs };
   if (hasAttempt && leaseMs > 0 && call.pages.length > 0) {
     recordAttempt(core, call, { fifo, key: attemptKey, grant });

@@ -15,7 +15,7 @@ import {
   UNIFORM_LEVEL,
 } from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
-import type { Origin } from "../pages/page.ts";
+import type { Origin } from "../pages/origin.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
 import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";

@@ -9,6 +9,7 @@ import { hasLimits } from "../commands/job-attributes.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { recordFinished } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
 import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
@@ -100,6 +101,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       core.touch(page);
       detach(core, page, slot);
       if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
+      else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
       deleteMessage(core, page, slot);
       return SETTLED.ok;
     case "undelivered":

@@ -1,11 +1,14 @@
 /** Enumerates the message bodies that the index still refers to, so that storage knows which ones to keep. */
+
 import type { LogIndex } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import { readRecord, scanItems } from "../history/history-record.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { STATE } from "./page.ts";
 
 /** Reports the number of referenced bodies per log entry. An entry may be reported more than once. */
 export function forEachLiveBody(core: Core, each: (entry: LogIndex, count: number) => void): void {
+  core.histories.pins.forEachWithheld((entry, count) => each(entry as LogIndex, count));
   for (const page of core.pool.all()) {
     if (page.purged) continue;
     let entry = 0;
@@ -23,12 +26,13 @@ export function forEachLiveBody(core: Core, each: (entry: LogIndex, count: numbe
   }
 }
 
-/** Visits each referenced body in the entries `from` to `upTo` (inclusive), in no particular order. */
+/** Visits each referenced body in the entries `from` to `upTo` (inclusive), in any order and at least once. */
 export function visitLiveBodies(
   core: Core,
   range: { readonly from: LogIndex; readonly upTo: LogIndex },
   visit: (entry: LogIndex, offset: number, queueId: QueueId, sequence: Sequence) => void,
 ): void {
+  visitPinnedBodies(core, range, visit);
   for (const page of core.pool.all()) {
     const owner = page.queue.id;
     if (page.purged) continue;
@@ -47,3 +51,31 @@ export function visitLiveBodies(
     }
   }
 }
+
+const visitPinnedBodies: typeof visitLiveBodies = (core, { from, upTo }, visit) => {
+  for (const {
+    entries,
+    places,
+    copied,
+    records,
+    texts,
+    queueId,
+  } of core.histories.pending.values()) {
+    if (!entries.some((entry) => entry >= from && entry <= upTo)) continue;
+    scanItems(
+      records.view(),
+      () => true,
+      (item, index) => {
+        const { sequence } = readRecord(item, texts);
+        const entry = entries[index - copied];
+        if (entry === undefined || entry < from || entry > upTo) return;
+        visit(
+          entry as LogIndex,
+          (places[index - copied] ?? 0) >>> 8,
+          queueId,
+          sequence as Sequence,
+        );
+      },
+    );
+  }
+};

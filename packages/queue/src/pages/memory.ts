@@ -40,12 +40,12 @@ export function measureMemory(core: Core): MemoryView {
   let originBytes = 0;
   let chainBytes = 0;
   let objectBytes = 0;
-  let tableBytes = core.wheel.bytes + core.pool.tableBytes;
+  let tableBytes = core.wheel.bytes + core.pool.tableBytes + core.histories.budget.bytes;
   for (const page of core.pool.all()) {
     planeBytes += page.base.byteLength + page.leaseBytes;
     bitmapBytes += page.ready.byteLength;
     originBytes += page.origin?.byteLength ?? 0;
-    tableBytes += page.rows?.byteLength ?? 0;
+    tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
     chainBytes += (page.chain?.byteLength ?? 0) + (page.tree?.byteLength ?? 0);
     objectBytes += PAGE_OBJECT_BYTES + arraysOf(page) * ARRAY_OBJECT_BYTES;
   }

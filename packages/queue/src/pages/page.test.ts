@@ -5,8 +5,9 @@ import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { QueueState } from "../queue.ts";
 import type { Lease } from "./lease-plane.ts";
+import type { Origin } from "./origin.ts";
 import { packPage } from "./packing.ts";
-import { FLAG_REISSUED, type Origin, type Page, STATE } from "./page.ts";
+import { FLAG_REISSUED, type Page, STATE } from "./page.ts";
 
 const SLOTS = 16;
 const HALF = 0x8000_0000;

@@ -29,7 +29,7 @@
  */
 
 import { assert, type ByteWriter } from "@kqueuey/base";
-import type { Key } from "../dedup/key-index.ts";
+import { encodeReceivers, type Receiver } from "../history/page-receivers.ts";
 import { encodeOptionalJob, type Job } from "../jobs/job.ts";
 import { PageJobs } from "../jobs/page-jobs.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
@@ -48,6 +48,7 @@ import {
   TOKEN_WORD,
   widenColumn,
 } from "./lease-plane.ts";
+import type { Origin } from "./origin.ts";
 
 /**
  * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
@@ -152,6 +153,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   tree: Uint32Array | undefined = undefined;
   /** The job records by slot, from the first message that has one. Packing does not shrink them. */
   jobs: PageJobs | undefined = undefined;
+  /** Who last received each message, by slot. Only in queues that keep history. */
+  receivers: (Receiver | undefined)[] | undefined = undefined;
   /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
   isInLogOrder = true;
   /** The number of slots assigned so far. */
@@ -593,6 +596,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       this.#encodeSlot(writer, slot);
       if (version === JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
     }
+    encodeReceivers(writer, this);
   }
 
   #encodeSlot(writer: ByteWriter, slot: number): void {
@@ -619,17 +623,4 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     }
     if ((flags & FLAG_FAILED) !== 0) writer.text(this.failure(slot));
   }
-}
-
-/** The origin metadata of a moved message. */
-export interface Origin {
-  /** With `sequence`, where the message was first enqueued. Its id is derived from the two. */
-  readonly queue: number;
-  readonly sequence: number;
-  /** The queue that most recently dead-lettered the message, or 0 if a move task moved it. */
-  readonly source: number;
-  readonly enqueuedSecond: number;
-  readonly countOnArrival: number;
-  /** The key of the message's group, if it has one. */
-  readonly groupKey?: Key | undefined;
 }

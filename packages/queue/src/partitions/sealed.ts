@@ -102,7 +102,10 @@ export function drainStageOf(
     return "finished";
   const isFifo = queue.fifo !== undefined;
   if (nowMs < sealedAtMs + retryMs) return "sealed";
-  const records = (queue.jobs?.results.size ?? 0) + (queue.jobs?.schedules.size ?? 0);
+  const records =
+    (queue.history?.chunks.length ?? 0) +
+    (queue.jobs?.results.size ?? 0) +
+    (queue.jobs?.schedules.size ?? 0);
   const isBusy = queue.stored + records > 0 || core.moves.of(queue.id)?.running !== undefined;
   if (!isBusy && nowMs >= keyedAtMs + (isFifo ? retryMs : keyMs)) return "finished";
   return isFifo ? "sealed" : "quiet";

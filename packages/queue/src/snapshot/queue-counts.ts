@@ -4,6 +4,7 @@
  */
 
 import { ByteReader } from "@kqueuey/base";
+import { GroupHistories } from "../history/message-history.ts";
 import type { QueueId } from "../ids.ts";
 import { GroupJobs } from "../jobs/queue-jobs.ts";
 import { decodeQueue } from "../queue.ts";
@@ -26,7 +27,8 @@ export function hasQueueCounts(key: number): boolean {
 export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | undefined {
   const id = Math.floor(key / 8) as QueueId;
   const deps = { units: new UnitTracker(), takeUnit: () => 1, jobs: new GroupJobs() };
-  const queue = decodeQueue(id, new ByteReader(bytes), deps);
+  const histories = new GroupHistories(() => undefined);
+  const queue = decodeQueue(id, new ByteReader(bytes), { histories, now: 0, wall: 0, ...deps });
   if (queue === undefined) return undefined;
   return { name: queue.name, messages: queue.stored, ...(queue.deleted && { isRemnant: true }) };
 }

@@ -9,6 +9,7 @@ import { decodeMatchVector, type MatchVector } from "../commands/entry.ts";
 import { decodeFlag } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "../dedup/window-log.ts";
+import { decodeReceivers } from "../history/page-receivers.ts";
 import { ID_END, type QueueId, type SessionId } from "../ids.ts";
 import { findViolation } from "../invariants.ts";
 import { decodeJob } from "../jobs/job.ts";
@@ -431,6 +432,7 @@ function decodePage(
     lastEntry = page.entry(slot);
     least = slot + 1;
   }
+  decodeReceivers(reader, page);
   return reader.ok && reader.remaining === 0 && version === page.unitVersion ? page : undefined;
 }
 

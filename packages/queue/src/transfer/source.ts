@@ -6,6 +6,7 @@
 import { must } from "@kqueuey/base";
 import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
+import { recordFinished } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { forgetRooms } from "../moves/destination-room.ts";
@@ -109,6 +110,9 @@ function describe(message: Slot): ShippedItem {
 function settle(core: Core, item: ShippedItem, result: number, returned: Returned): void {
   const message = findInOutbox(core, item);
   if (result === DELIVERY.stored) {
+    const isMove = item.purpose === "move" || item.purpose === "retry";
+    if (isMove && message !== undefined && !isSurvivor(message))
+      recordFinished(core, message.page, message.slot, "moved");
     if (message !== undefined) remove(core, message);
     if (item.purpose === "move") countArrivedMove(core, item);
     return;

@@ -2,6 +2,8 @@
 import type { GroupId } from "@kqueuey/base";
 import type {
   ExplainView,
+  FinishedPage,
+  FinishedQuery,
   GroupBacklog,
   MessageView,
   PeekOrder,
@@ -48,6 +50,8 @@ type MessageGroupQuery =
 
 /** A read-only query about queues or messages. Unlike a receive, it leases no message. */
 export type InspectQuery =
+  /** Reads the history of finished messages. Needs feature level 6. */
+  | ({ readonly kind: "finished" } & FinishedQuery)
   | ({ readonly kind: "peek" } & PeekFields)
   | MessageGroupQuery
   | {
@@ -204,6 +208,7 @@ export interface GroupHistory {
 /** The result of an inspection query. */
 export type InspectResult =
   | { readonly kind: "no-queue" }
+  | ({ readonly kind: "finished" } & FinishedPage)
   | {
       readonly kind: "largestGroups";
       readonly groups: readonly { readonly groupId: string; readonly messages: number }[];

@@ -41,6 +41,7 @@ class Leader {
   constructor() {
     this.inspector = new Inspector({
       machine: () => this.log.machine,
+      clusterNow: () => this.log.machine.now,
       history: { read: () => ({ ageMs: 0, samples: [] }) },
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),

@@ -2,6 +2,7 @@
  * Serves the read-only peek, explain and queue statistics queries on the leader, from its in-memory message index.
  * Message bodies are read within the same memory budget as those of receives.
  */
+
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import {
   GROUPS_LEVEL,
@@ -14,6 +15,7 @@ import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
+import { readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
 import type { QueueHistory } from "./queue-history.ts";
@@ -30,6 +32,7 @@ type Reply = (reply: EngineReply) => void;
 /** The collaborators of {@link Inspector}. */
 export interface InspectorDeps {
   machine(): QueueMachine;
+  clusterNow(): number;
   readonly receives: Pick<
     ReceiveHandler,
     "readBodies" | "waitingFor" | "lastReceiveMs" | "peakReceives"
@@ -71,6 +74,9 @@ export class Inspector {
         return;
       case "explain":
         this.#explain(query, respond, reply);
+        return;
+      case "finished":
+        readFinished(this.#deps, query, this.#deps.clusterNow(), reply);
         return;
       case "stats":
       case "ownerStats":

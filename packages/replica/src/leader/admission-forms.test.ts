@@ -79,6 +79,9 @@ settleShipment                  3        3           admitted         direct
 settleShipment, queue full      5        3           admitted         direct
 recall                          3        3           admitted         direct
 reportRoom                      6        6           admitted         direct
+storeExcerpts                   6        6           admitted         direct
+storeTraces                     6        6           admitted         direct
+receive, worker                 6        3           admitted         direct
 hold                            3        3           admitted         direct
 endHold                         3        3           admitted         direct
 recoverGroup                    3        3           admitted         direct

@@ -200,7 +200,7 @@ export class RequestAdmission {
   /** Peeks and explanations show outbox messages, so they first let the messages in transit arrive. */
   #inspect(ticket: Ticket, query: InspectQuery): void {
     const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
-    if (query.kind !== "peek" && query.kind !== "explain") {
+    if (query.kind !== "peek" && query.kind !== "explain" && query.kind !== "finished") {
       execute();
       return;
     }

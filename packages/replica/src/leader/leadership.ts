@@ -2,6 +2,7 @@
  * The state that a replica has only while it is the leader. The replica creates one `Leadership` when it wins an
  * election and drops it when it steps down, so nothing in it has to be reset for the next period of leadership.
  */
+
 import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { Raft, RecordedMatch, SoftState } from "@kqueuey/raft";
@@ -15,6 +16,7 @@ import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
+import { ExcerptCopier } from "../history/excerpt-copier.ts";
 import type { QueueHistory } from "../inspect/queue-history.ts";
 import { ResultWaits } from "../jobs/result-waits.ts";
 import { ScheduleTasks } from "../jobs/schedule-tasks.ts";
@@ -101,6 +103,11 @@ export class Leadership {
     localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
     call: (group, request, done) => this.#deps.node.call(group, request, done),
     later: (task) => this.#deps.node.later(task),
+  });
+  readonly #excerpts = new ExcerptCopier({
+    machine: () => this.#deps.applier.machine,
+    receives: { readBodies: (...args) => this.receives.readBodies(...args) },
+    propose: (...args) => this.propose(...args),
   });
   readonly #courier: Courier;
   readonly #schedules: ScheduleTasks;
@@ -214,6 +221,7 @@ export class Leadership {
     this.#drains.run(nowMs);
     this.#holdCopier.run(clusterNow);
     this.#courier.run(nowMs);
+    this.#excerpts.run(nowMs);
     this.#schedules.run(nowMs, this.#deps.wallMs());
     const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#hold.isActive) return;
@@ -239,6 +247,7 @@ export class Leadership {
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
     this.#courier.stop();
+    this.#excerpts.stop();
     this.#barrier.stop();
     this.#drains.stop();
     this.#schedules.stop(leader);

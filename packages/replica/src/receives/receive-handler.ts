@@ -12,6 +12,7 @@ import {
   fencingToken,
   requestIdBytes,
   sequence,
+  withoutWorker,
 } from "@kqueuey/queue";
 import { type BodyRef, LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
@@ -135,6 +136,7 @@ export class ReceiveHandler {
   readBodies(
     refs: readonly BodyRef[],
     done: (records: readonly Uint8Array[] | undefined) => void,
+    isObsolete: () => boolean = () => false,
   ): void {
     this.#deps.readResponseBodies(
       refs,
@@ -144,7 +146,7 @@ export class ReceiveHandler {
           if (result.ok) this.#deps.released(result.value);
           else this.#deps.failed(result.failure);
         }),
-      { isObsolete: () => false, dropped: () => done(undefined) },
+      { isObsolete, dropped: () => done(undefined) },
     );
   }
 
@@ -412,7 +414,9 @@ export class ReceiveHandler {
   }
 
   #propose(receive: Receive): void {
-    this.#deps.propose(receive.command, receive.maxMessages, {
+    const keepsHistory = this.#deps.machine().history.isKept(receive.waiter.queue);
+    const command = keepsHistory ? receive.command : withoutWorker(receive.command);
+    this.#deps.propose(command, receive.maxMessages, {
       settled: (outcome) => this.#onApplied(receive, outcome),
       lost: () => {
         this.#waiters.settle(receive.waiter);

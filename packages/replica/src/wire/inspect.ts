@@ -2,6 +2,7 @@
  * The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. Queries
  * are sent only to peers that report the `INSPECT_QUERIES` feature.
  */
+
 import type { ByteReader, ByteWriter, Codec } from "@kqueuey/base";
 import {
   bool,
@@ -38,6 +39,7 @@ import {
   RESULT_IDS_MAX,
 } from "../api/inspect-query.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
+import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
 import { HISTORY_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
@@ -81,6 +83,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
   ownerStats: [33, STATS_FIELDS],
+  finished: [24, FINISHED_QUERY_FIELDS],
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
 });
@@ -98,6 +101,7 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   history: [16, HISTORY_FIELDS],
   largestGroups: [30, { groups: list(u16, GROUP_SIZE, LISTED_GROUPS_MAX), hasMore: bool }],
   groupBacklogs: [31, { groups: list(u16, GROUP_BACKLOG, LISTED_GROUPS_MAX) }],
+  finished: [24, FINISHED_PAGE_FIELDS],
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
 });

@@ -1,0 +1,15 @@
+/** The contents of a row in a page's origin plane. See page.ts. */
+import type { Key } from "../dedup/key-index.ts";
+
+/** The origin metadata of a moved message. */
+export interface Origin {
+  /** With `sequence`, where the message was first enqueued. Its id is derived from the two. */
+  readonly queue: number;
+  readonly sequence: number;
+  /** The queue that most recently dead-lettered the message, or 0 if a move task moved it. */
+  readonly source: number;
+  readonly enqueuedSecond: number;
+  readonly countOnArrival: number;
+  /** The key of the message's group, if it has one. */
+  readonly groupKey?: Key | undefined;
+}

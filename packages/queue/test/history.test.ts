@@ -1,0 +1,214 @@
+/** Tests the history of finished messages: pinned bodies, checkpoints, expiry and the size limits. */
+import { crc32 } from "node:zlib";
+import { ByteWriter, encodeUtf8, logIndex, must, wallTime } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { encodePlainRecord, plainRecordHead } from "../src/commands/body-record.ts";
+import { HISTORY_BYTES_MAX } from "../src/history/recording.ts";
+import {
+  attemptKeyBytes,
+  encodeReceive,
+  encodeStoreExcerpts,
+  NO_REQUEST_ID,
+  queueId,
+  readExcerpt,
+  withoutWorker,
+  workerOfReceive,
+} from "../src/index.ts";
+import {
+  checkpoint,
+  type Driver,
+  entryOf,
+  restore,
+  restored,
+  resumed,
+  type UnitStore,
+} from "./driver.ts";
+import { JobDriver } from "./job-driver.ts";
+
+const WORKER = { text: "mailer", isName: true };
+
+function start(queues = 1): JobDriver {
+  const driver = new JobDriver(...Array.from({ length: queues }, () => ({})));
+  driver.run([{ op: "raise", level: 6 }]);
+  for (let queue = 1; queue <= queues; queue++) setPeriod(driver, 8_000, queue);
+  return driver;
+}
+
+function setPeriod(driver: Driver, historyMs: number, queue = 1): void {
+  driver.run([{ op: "set", queue, attributes: { jobs: { historyMs } } }]);
+}
+
+function encoded(write: (writer: ByteWriter) => void): Uint8Array {
+  const writer = new ByteWriter();
+  write(writer);
+  return writer.take();
+}
+
+function receive(options: Partial<Parameters<typeof encodeReceive>[1]>): Uint8Array {
+  const command = { requestId: NO_REQUEST_ID, queueId: queueId(1), limit: 1, maxBytes: 1_000 };
+  return encoded((writer) => encodeReceive(writer, { ...command, ...options }));
+}
+
+function finish(driver: JobDriver, count: number, queue = 1): void {
+  driver.job({ op: "sendJobs", queue, messages: Array.from({ length: count }, () => ({})) });
+  driver.run([{ op: "tombstone", queue, leases: driver.lease(count, queue) }]);
+}
+
+const RECORD = encoded((writer) =>
+  encodePlainRecord(
+    writer,
+    plainRecordHead(wallTime(7), "", crc32),
+    encodeUtf8("x".repeat(300)),
+    crc32,
+  ),
+);
+
+/** Does what the leader does, and returns the entries that it has applied. */
+function copyExcerpts(driver: Driver, record = RECORD): Uint8Array[] {
+  return driver.machine.history.pendingBodies().batches.map((batch) => {
+    const records = batch.refs.map(() => record);
+    const entry = entryOf(
+      encoded((writer) => encodeStoreExcerpts(writer, batch, records)),
+      driver.timeMs,
+    );
+    driver.apply(entry);
+    return entry;
+  });
+}
+
+function read({ machine }: Driver, queue = 1) {
+  const query = { queueId: queueId(queue), before: 0, limit: 10, id: undefined };
+  return must(machine.history.read(query, machine.now), "the queue");
+}
+
+function liveBodies({ machine, bodies }: Driver): { visited: number; isCounted: boolean } {
+  let visited = 0;
+  machine.visitLiveBodies({ from: logIndex(0), upTo: machine.appliedIndex }, () => {
+    visited += 1;
+  });
+  return { visited, isCounted: [...bodies.values()].some((count) => count !== 0) };
+}
+
+test("a finished message keeps its body until its excerpt is stored, also after a restart", () => {
+  const original = start();
+  finish(original, 3);
+  for (const driver of [original, resumed(original)]) {
+    expect(liveBodies(driver)).toEqual({ visited: 3, isCounted: true });
+    copyExcerpts(driver);
+    expect(liveBodies(driver)).toEqual({ visited: 0, isCounted: false });
+    expect(driver.machine.stateHash()).toBe(original.machine.stateHash());
+  }
+  const excerpt = read(original).records[0]?.excerpt;
+  const body = encodeUtf8("x".repeat(256));
+  expect(excerpt instanceof Uint8Array && readExcerpt(excerpt)).toEqual({
+    sentAtMs: 7,
+    bodyLength: 300,
+    body,
+  });
+});
+
+test("excerpts that arrive twice are not given to later records", () => {
+  const driver = start();
+  finish(driver, 1);
+  const [entry] = copyExcerpts(driver);
+  finish(driver, 1);
+  expect(driver.apply(must(entry, "an entry"))).toMatchObject([{ changed: false }]);
+});
+
+test("a lost body leaves an empty excerpt", () => {
+  const driver = start();
+  finish(driver, 1);
+  copyExcerpts(driver, new Uint8Array(0));
+  expect(read(resumed(driver)).records).toMatchObject([{ excerpt: new Uint8Array(0) }]);
+});
+
+test.for<[string, (driver: JobDriver) => unknown]>([
+  ["a purge", (driver) => driver.run([{ op: "purge", queue: 1 }])],
+  ["a deletion", (driver) => driver.run([{ op: "delete", queue: 1 }])],
+  ["turning the history off", (driver) => setPeriod(driver, 0)],
+  ["the end of the period", (driver) => driver.advance(8_000)],
+])("%s removes the records from checkpoints and releases their bodies", ([, act]) => {
+  const driver = start();
+  const store: UnitStore = new Map();
+  finish(driver, 300);
+  checkpoint(driver.machine, store, { mode: "full" });
+  act(driver);
+  checkpoint(driver.machine, store, { mode: "changed" });
+  expect(restored(store).stateHash()).toBe(driver.machine.stateHash());
+  expect(liveBodies(driver)).toEqual({ visited: 0, isCounted: false });
+});
+
+test("a longer period does not bring back an expired record", () => {
+  const driver = start();
+  finish(driver, 1);
+  driver.advance(500);
+  finish(driver, 1);
+  driver.advance(7_500);
+  setPeriod(driver, 60_000);
+  expect(read(resumed(driver)).records).toMatchObject([{ sequence: 2 }]);
+});
+
+test("the worker of a running message survives a checkpoint", () => {
+  const original = start();
+  original.send({}, {}, {});
+  original.apply(entryOf(receive({ worker: WORKER }), original.timeMs));
+  original.leaseOne();
+  const driver = resumed(original);
+  expect(driver.machine.stateHash()).toBe(original.machine.stateHash());
+  driver.run(
+    [
+      {
+        op: "tombstone",
+        queue: 1,
+        leases: [
+          [1, 1],
+          [2, 2],
+        ],
+      },
+    ],
+    driver.timeMs + 40,
+  );
+  expect(read(driver).records).toMatchObject([{ worker: "" }, { worker: "mailer", runMs: 40 }]);
+});
+
+test("removing the worker from a receive leaves its other fields intact", () => {
+  const options = { inFlightMax: 5, attemptKey: new Uint8Array(16).fill(9) };
+  const command = receive({ worker: WORKER, ...options });
+  expect(workerOfReceive(command)).toBe("mailer");
+  expect(attemptKeyBytes(command)).toEqual(options.attemptKey);
+  expect(withoutWorker(command)).toEqual(receive(options));
+});
+
+test("a truncated chunk is refused", () => {
+  const driver = start();
+  const store: UnitStore = new Map();
+  finish(driver, 1);
+  checkpoint(driver.machine, store, { mode: "full" });
+  const key = Math.max(...store.keys());
+  const bytes = must(store.get(key), "the chunk");
+  for (let length = 0; length < bytes.length; length++)
+    expect(restore(new Map(store).set(key, bytes.slice(0, length)))).toBeTypeOf("string");
+});
+
+test("busy queues lose their oldest records at the size limits, and a quiet queue loses none", () => {
+  const driver = start(4);
+  const fill = (queue: number, thousands: number): void => {
+    for (let round = 0; round < thousands; round++) {
+      finish(driver, 1_000, queue);
+      copyExcerpts(driver);
+    }
+  };
+  finish(driver, 1, 4);
+  fill(1, 50);
+  expect(read(driver).evicted).toBe(0);
+  fill(1, 5);
+  const atQueueLimit = read(driver).evicted;
+  expect(atQueueLimit).toBeGreaterThan(0);
+  expect(read(driver).lostUntilMs).toBeGreaterThan(0);
+  fill(2, 30);
+  fill(3, 30);
+  const evicted = driver.machine.earlyEvictions.history;
+  expect(evicted).toBeGreaterThan(atQueueLimit);
+  expect([1, 2, 3, 4].map((queue) => read(driver, queue).evicted)).toEqual([evicted, 0, 0, 0]);
+  expect(driver.machine.memory().tableBytes).toBeLessThan(2.1 * HISTORY_BYTES_MAX);
+});

@@ -1,0 +1,66 @@
+/** Reads the history of a queue at its leader. A record that has no excerpt yet gets it from its pinned body. */
+import { ByteWriter, must } from "@kqueuey/base";
+import {
+  type FinishedQuery,
+  type PendingBodies,
+  type QueueMachine,
+  writeExcerpt,
+} from "@kqueuey/queue";
+import { type EngineReply, failure } from "../api/engine-request.ts";
+import type { ReceiveHandler } from "../receives/receive-handler.ts";
+
+/** What a read of pinned bodies needs. */
+export interface PendingReadDeps {
+  machine(): QueueMachine;
+  readonly receives: Pick<ReceiveHandler, "readBodies">;
+}
+
+/** Executes a query at the cluster time `now`, and replies once. */
+export function readFinished(
+  deps: PendingReadDeps,
+  query: FinishedQuery,
+  now: number,
+  reply: (reply: EngineReply) => void,
+): void {
+  const page = deps.machine().history.read(query, now);
+  if (page === undefined) {
+    reply({ kind: "inspected", result: { kind: "no-queue" } });
+    return;
+  }
+  const pending = page.records.flatMap(({ excerpt }) => ("refs" in excerpt ? [excerpt] : []));
+  readPending(deps, pending, (bodies) => {
+    if (bodies === "released") {
+      // Newer records are left out, because their bodies could be released during the next wait too.
+      readFinished(deps, { ...query, before: (page.records[0]?.position ?? 0) + 1 }, now, reply);
+      return;
+    }
+    if (bodies === "failed") {
+      reply(failure("UNAVAILABLE", "the leader could not read the history: retry the request"));
+      return;
+    }
+    const writer = new ByteWriter();
+    const records = page.records.map(({ excerpt, ...record }) => {
+      if (!("refs" in excerpt)) return { excerpt, ...record };
+      writeExcerpt(writer, must(bodies[pending.indexOf(excerpt)], "a body for each reference"));
+      return { excerpt: writer.take(), ...record };
+    });
+    reply({ kind: "inspected", result: { kind: "finished", ...page, records } });
+  });
+}
+
+/** Reads pinned bodies. They can be released while the read waits for memory, and must then not be read. */
+export function readPending(
+  deps: PendingReadDeps,
+  batches: readonly PendingBodies[],
+  done: (records: readonly Uint8Array[] | "released" | "failed") => void,
+): void {
+  const isReleased = (): boolean =>
+    !batches.every((each) => deps.machine().history.isPending(each));
+  const refs: PendingBodies["refs"][number][] = [];
+  for (const batch of batches) refs.push(...batch.refs);
+  deps.receives.readBodies(
+    refs,
+    (records) => done(records ?? (isReleased() ? "released" : "failed")),
+    isReleased,
+  );
+}
