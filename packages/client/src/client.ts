@@ -39,6 +39,7 @@ import type { RawMessage } from "./api/new-message.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
 import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
+import { JOB_RULES } from "./jobs/job-attributes.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { senderConfig } from "./producer/sender.ts";
 import { ClientQueue, type QueueDeps } from "./queue.ts";
@@ -64,9 +65,11 @@ import {
   oneOf,
   type RulesOf,
   rejectMisplacedOptions,
+  validOptionsIn,
 } from "./validation/arguments.ts";
 import { caOf, checkAccessKey } from "./validation/credentials.ts";
 import { DataSchema } from "./validation/data-schema.ts";
+import { withEnvironment } from "./validation/environment.ts";
 import { warnUnknownOptions } from "./validation/unknown-options.ts";
 
 const CLIENT: RulesOf<ClientOptions> = {
@@ -104,8 +107,15 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
 const QUEUES_MAX = 10_000;
 
 /**
+ * Creates a client for the cluster that the environment names, as the `kqueuey` command does: `KQUEUEY_ENDPOINT` with
+ * `KQUEUEY_ACCESS_KEY`, or else the saved context `KQUEUEY_CONTEXT`. Throws `INVALID_ARGUMENT` if neither is set.
+ */
+export function createClient(
+  options?: Omit<ClientOptions, "endpoints"> & { readonly endpoints?: never },
+): JobClient;
+/**
  * Creates a client for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT` for invalid
- * options.
+ * options. It reads neither endpoints nor an access key from the environment.
  *
  * ```ts
  * import { createClient } from "@kqueuey/client";
@@ -121,9 +131,10 @@ const QUEUES_MAX = 10_000;
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): JobClient {
-  // JavaScript callers may omit the options.
-  const given: Partial<ClientOptions> | undefined = options;
+export function createClient(options: ClientOptions): JobClient;
+export function createClient(options: Partial<ClientOptions> = {}): JobClient {
+  // JavaScript callers may pass null.
+  const given: Partial<ClientOptions> | null = withEnvironment(options);
   return new ClusterClient(
     normalise({ ...given, endpoints: checkEndpoints(given?.endpoints) }, CLIENT),
   );
@@ -371,7 +382,7 @@ function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
   if (isRecord(given)) {
     rejectMisplacedOptions(
       given,
-      BASIC_ATTRIBUTE_NAMES,
+      [...BASIC_ATTRIBUTE_NAMES, ...validOptionsIn(given, JOB_RULES)],
       `${call}("${queue}", { attributes: { … } })`,
     );
   }

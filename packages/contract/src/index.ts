@@ -55,6 +55,7 @@ export {
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
+export { accessKeyFromText, contextsFileSegments, splitEndpoints } from "./connection-settings.ts";
 export { decodeMessage } from "./decode-message.ts";
 export { fromDelayFields, toDelayFields } from "./delay-fields.ts";
 export { editDistance } from "./edit-distance.ts";

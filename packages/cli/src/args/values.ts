@@ -6,6 +6,7 @@ import {
   parseDurationText,
   parseSizeText,
   type Range,
+  splitEndpoints,
 } from "@kqueuey/contract";
 import { InvalidArgumentError } from "commander";
 
@@ -110,7 +111,6 @@ export function collectPair(
 }
 
 const PORT_MAX = 65_535;
-const TLS = "https://";
 
 /** The default addresses of `kqueuey dev`. */
 export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
@@ -122,11 +122,7 @@ export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
  */
 export function parseEndpoints(text: string): readonly string[] {
   const endpoints: string[] = [];
-  let before = "";
-  for (const part of text.split(",").map((piece) => piece.trim())) {
-    if (part === "") continue;
-    const scheme = before.startsWith(TLS) && !part.includes("://") ? TLS : "";
-    const endpoint = /^\d+$/.test(part) ? `${before}${part}` : `${scheme}${part}`;
+  for (const { written: part, endpoint } of splitEndpoints(text)) {
     const [, port] =
       /^(?:https?:\/\/)?(?:[^\s/:[\]]+|\[[\w:.]+\]):(\d{1,5})\/?$/.exec(endpoint) ?? [];
     if (!(Number(port) >= 1 && Number(port) <= PORT_MAX)) {
@@ -134,7 +130,6 @@ export function parseEndpoints(text: string): readonly string[] {
         `"${part}" must be host:port or a URL with a port, such as 10.0.0.1:9324.`,
       );
     }
-    before = endpoint.replace(/\d+\/?$/, "");
     endpoints.push(endpoint);
   }
   if (endpoints.length === 0)

@@ -1,10 +1,5 @@
 /** Selects and parses the access key that a command authenticates with. */
-import {
-  ACCESS_KEY_RULE,
-  type AccessKey,
-  isAccessKeyId,
-  isAccessKeySecret,
-} from "@kqueuey/contract";
+import { ACCESS_KEY_RULE, type AccessKey, accessKeyFromText } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
 import type { CliContext } from "../environment.ts";
 import { readContexts } from "./contexts-file.ts";
@@ -22,7 +17,7 @@ export function accessKeyOf(context: CliContext, target: Target): AccessKey | un
 
 /** Parses `ID:SECRET`, the line format of `accessKeysFile`. The error never quotes the input, which may be a secret. */
 export function parseAccessKey(source: string, text: string): AccessKey {
-  const [, id, secret] = /^\s*(\w+):\s*(\S+)\s*$/.exec(text) ?? [];
-  if (isAccessKeyId(id) && isAccessKeySecret(secret)) return { id, secret };
+  const key = accessKeyFromText(text);
+  if (key !== undefined) return key;
   throw new UsageError(`${source} must contain ID:SECRET: ${ACCESS_KEY_RULE}`);
 }

@@ -8,6 +8,7 @@ import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node
 import { dirname, join } from "node:path";
 import {
   type AccessKey,
+  contextsFileSegments,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
@@ -35,11 +36,8 @@ const VERSION = 1;
 
 /** Returns the file's path, or undefined if there is no home directory, as in some containers. */
 export function contextsPath({ env }: CliContext): string | undefined {
-  const { KQUEUEY_CONTEXTS: own, XDG_CONFIG_HOME: config, HOME: home, USERPROFILE: profile } = env;
-  if (own !== undefined && own !== "") return own;
-  if (config !== undefined && config !== "") return join(config, "kqueuey", "contexts.json");
-  const folder = home ?? profile;
-  return folder === undefined ? undefined : join(folder, ".config", "kqueuey", "contexts.json");
+  const segments = contextsFileSegments(env);
+  return segments && join(...segments);
 }
 
 /** Reads the contexts. A missing file counts as empty; a malformed one throws CONFIG_INVALID. */

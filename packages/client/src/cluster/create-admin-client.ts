@@ -15,6 +15,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import { caOf, checkAccessKey } from "../validation/credentials.ts";
+import { withEnvironment } from "../validation/environment.ts";
 import { adminClientOn } from "./admin-client.ts";
 
 /** The options of `createAdminClient`, which have the same meaning as those of `createClient`. */
@@ -33,6 +34,10 @@ const RULES: RulesOf<AdminClientOptions> = {
   onWaiting: isFunction,
 };
 
+/** Creates a client that administers the cluster that the environment names. See {@link createClient}. */
+export function createAdminClient(
+  given?: Omit<AdminClientOptions, "endpoints"> & { readonly endpoints?: never },
+): Required<AdminClient>;
 /**
  * Creates a client that administers the cluster at `endpoints`. It needs no closing. Throws `INVALID_ARGUMENT` for
  * invalid options.
@@ -43,8 +48,9 @@ const RULES: RulesOf<AdminClientOptions> = {
  * const admin = createAdminClient({ endpoints: ["http://127.0.0.1:9324"] });
  * ```
  */
-export function createAdminClient(given: AdminClientOptions): Required<AdminClient> {
-  const options = checkOptions("createAdminClient", given, RULES);
+export function createAdminClient(given: AdminClientOptions): Required<AdminClient>;
+export function createAdminClient(given: Partial<AdminClientOptions> = {}): Required<AdminClient> {
+  const options = checkOptions("createAdminClient", withEnvironment(given), RULES);
   const { accessKey, onWaiting } = options;
   checkAccessKey(accessKey);
   return adminClientOn({

@@ -138,6 +138,13 @@ export function rejectMisplacedOptions(
   throw new KQueueyError("INVALID_ARGUMENT", `${misplaced} has no effect here: write ${advice}`);
 }
 
+/** Returns the names of the rules for which `given` has a valid value. Any other value may be the program's own data. */
+export function validOptionsIn(given: Readonly<Record<string, unknown>>, rules: Rules): string[] {
+  return Object.keys(rules).filter(
+    (name) => given[name] !== undefined && rules[name]?.(given[name]) === undefined,
+  );
+}
+
 /**
  * Accepts a number in a range. Fractions are allowed, because durations are often differences between clock readings.
  */

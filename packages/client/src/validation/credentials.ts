@@ -6,6 +6,7 @@ import {
   isRecord,
   KQueueyError,
 } from "@kqueuey/contract";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
 /** Validates the access key. The error never shows the value, which may be a secret. */
 export function checkAccessKey(accessKey: unknown): void {
@@ -20,6 +21,7 @@ export function checkAccessKey(accessKey: unknown): void {
 export function caOf(tls: unknown): string | undefined {
   if (tls === undefined) return undefined;
   const ca = isRecord(tls) ? tls["ca"] : undefined;
+  if (isRecord(tls)) warnUnknownOptions("tls", tls, { ca });
   const text = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
   if (typeof text === "string" && text.includes("CERTIFICATE-----")) return text;
   const why =
