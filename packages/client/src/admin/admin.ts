@@ -69,7 +69,7 @@ export class Admin {
   describeAttributes(
     queue: string,
     options: CallOptions,
-  ): Promise<Pick<QueueDescription, "attributes">> {
+  ): Promise<Pick<QueueDescription, "attributes" | "tags">> {
     return this.#describe({ queue, omitCounts: true }, options);
   }
 

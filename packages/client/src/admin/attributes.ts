@@ -110,6 +110,7 @@ function checkObject(name: string, given: Readonly<Record<string, unknown>>): ob
   const rules = { fifo: FIFO, fairness: FAIRNESS }[name] ?? DEAD_LETTER;
   const value = normalise(given, rules);
   checkValues(value, rules, options);
+  warnUnknownOptions(name, value, rules);
   return value;
 }
 

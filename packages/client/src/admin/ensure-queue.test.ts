@@ -1,5 +1,6 @@
 /** Tests that `ensureQueue` creates and updates queues idempotently. */
 import { expect, onTestFinished, test } from "vitest";
+import { js } from "../../test/untyped.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
@@ -44,4 +45,25 @@ test("createQueue rejects different attributes and recommends ensureQueue", asyn
   const rejection = client.createQueue("q", { attributes: { delayMs: 5 } });
   await expect(rejection).rejects.toThrow("ensureQueue updates");
   await expect(rejection).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
+});
+
+test("ensureQueue keeps the overrides of groups that it does not name, unless it is given null", async () => {
+  const client = start();
+  const [own, added] = [{ inFlight: 1 }, { rate: { count: 5 } }];
+  await client.createQueue("q", { attributes: { groupOverrides: { added } } });
+  const attributes = { groupOverrides: { own } };
+  expect((await client.ensureQueue("q", { attributes })).changed).toEqual(["groupOverrides"]);
+  expect((await client.ensureQueue("q", { attributes })).changed).toEqual([]);
+  expect((await client.describeQueue("q")).attributes.groupOverrides).toMatchObject({ own, added });
+  await client.ensureQueue("q", { attributes: { groupOverrides: null } });
+  expect((await client.describeQueue("q")).attributes.groupOverrides).toBeUndefined();
+});
+
+test("ensureQueue tags a new queue, and refuses a job attribute outside attributes", async () => {
+  const client = start();
+  await client.ensureQueue("q", js({ tags: { team: "shop" } }));
+  expect((await client.describeQueue("q")).tags).toEqual({ team: "shop" });
+  await expect(client.ensureQueue("q", js({ limit: { inFlight: 1 } }))).rejects.toThrow(
+    "limit has no effect here",
+  );
 });

@@ -9,6 +9,7 @@ import {
   PARTITIONS_ATTRIBUTE,
 } from "@kqueuey/contract";
 import type {
+  CreateQueueOptions,
   EnsuredQueue,
   EnsureQueueOptions,
   NewQueueAttributes,
@@ -19,6 +20,7 @@ import type {
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { jobAttributesMessage } from "../jobs/job-attributes.ts";
+import { warnOnce } from "../validation/unknown-options.ts";
 import type { Admin } from "./admin.ts";
 
 /** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
@@ -32,9 +34,9 @@ interface EnsureQueueDeps {
 export async function ensureQueue(
   { admin, timers, timeoutMs }: EnsureQueueDeps,
   name: string,
-  options: EnsureQueueOptions,
+  options: EnsureQueueOptions & Pick<CreateQueueOptions, "tags">,
 ): Promise<EnsuredQueue> {
-  const { attributes: wanted = {}, signal } = options;
+  const { attributes: wanted = {}, tags = {}, signal } = options;
   const endsMs = timers.nowMs() + timeoutMs;
   const step = (): CallOptions => ({ signal, timeoutMs: Math.max(1, endsMs - timers.nowMs()) });
   let created = false;
@@ -47,12 +49,18 @@ export async function ensureQueue(
       const attributes = withoutNull(wanted);
       // A concurrent creator may use different attributes. The next iteration detects that.
       const response = await ignoringError("QUEUE_EXISTS", () =>
-        admin.createQueue(name, { attributes, ...step() }),
+        admin.createQueue(name, { attributes, tags, ...step() }),
       );
       created ||= response?.created === true;
       continue;
     }
-    const changes = differences(name, found.attributes, wanted);
+    if (Object.entries(tags).some(([tag, text]) => found.tags[tag] !== text)) {
+      warnOnce(
+        `ensureQueue does not change the tags of the existing queue ${name}`,
+        () => "use the SQS action TagQueue",
+      );
+    }
+    const changes = differences(name, found.attributes, keepingOverrides(found.attributes, wanted));
     const changed = Object.keys(changes) as (keyof QueueAttributes)[];
     if (changed.length === 0) return { created, changed };
     const isDone = await ignoringError("QUEUE_NOT_FOUND", async () => {
@@ -74,6 +82,16 @@ async function ignoringError<T>(
     if (KQueueyError.is(error) && error.code === code) return undefined;
     throw error;
   }
+}
+
+/** Adds the overrides of the groups that the program does not name, such as those that an operator has added. */
+function keepingOverrides(
+  has: QueueAttributes,
+  wanted: WantedQueueAttributes,
+): WantedQueueAttributes {
+  const { groupOverrides } = wanted;
+  if (groupOverrides === undefined || groupOverrides === null) return wanted;
+  return { ...wanted, groupOverrides: { ...has.groupOverrides, ...groupOverrides } };
 }
 
 function withoutNull(wanted: WantedQueueAttributes): NewQueueAttributes {

@@ -391,7 +391,8 @@ export interface JobClient extends AsyncDisposable {
   /**
    * Makes sure that the queue exists with the given attributes: creates it, changes the attributes that differ, or does
    * nothing. The call is idempotent, so every process may make it at startup. A name that ends with `.fifo` creates a
-   * FIFO queue. Rejects with `QUEUE_EXISTS` if an attribute that cannot be changed differs.
+   * FIFO queue. Rejects with `QUEUE_EXISTS` if an attribute that cannot be changed differs. The `groupOverrides` of
+   * groups that the call does not name are kept, unless that attribute is `null`.
    */
   ensureQueue(name: string, options?: EnsureQueueOptions): Promise<EnsuredQueue>;
   /** Returns the queue's attributes, tags and message counts. */

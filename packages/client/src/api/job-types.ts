@@ -13,7 +13,7 @@ export interface JobAttributes {
   readonly groupLimit?: Limit | undefined;
   /**
    * Up to 1,000 groups that have their own limit instead of `groupLimit`, by group id. The limit `{}` exempts a group.
-   * Setting this attribute replaces the whole list.
+   * `setQueueAttributes` replaces the whole list, and `ensureQueue` only the groups that it names.
    */
   readonly groupOverrides?: Readonly<Record<string, Limit>> | undefined;
   /**

@@ -181,3 +181,11 @@ test("apply asks before it shortens the retention of a queue that has messages",
   expect((await own.listQueues()).queues).toEqual(["q"]);
   expect(await run("apply", "q.yaml", "--yes")).toMatchObject({ code: 0, err });
 });
+
+test("apply removes the overrides that the file no longer lists", async () => {
+  const { apply } = setUpApply();
+  await apply("queues: { q: { groupOverrides: { a: off, b: off } } }");
+  const shorter = "queues: { q: { groupOverrides: { a: off } } }";
+  expect((await apply(shorter)).out).toContain("1 updated");
+  expect((await apply(shorter, "--dry-run")).out).toContain("1 unchanged");
+});

@@ -213,6 +213,14 @@ function stepsOf(
     warnings: description && warningsOf(declaration, description, [...existing.keys()]),
     ...compare(description !== undefined, settingsOf(before), settingsOf(after)),
     run: async () => {
+      // The file lists all overrides, whereas `ensureQueue` keeps those that it is not given.
+      const { groupOverrides, ...others } = wanted;
+      const groups = Object.keys(description?.attributes.groupOverrides ?? {});
+      if (groupOverrides && groups.some((group) => !Object.hasOwn(groupOverrides, group))) {
+        await client.ensureQueue(queue, { attributes: others, signal });
+        await client.setQueueAttributes(queue, { groupOverrides }, { signal });
+        return "updated";
+      }
       const { created, changed } = await client.ensureQueue(queue, { attributes: wanted, signal });
       if (created) return "created";
       return changed.length > 0 ? "updated" : "unchanged";
