@@ -69,11 +69,17 @@ test("options may be numeric strings or null", async () => {
   await kq.until(() => worker.stats().completed === 1);
 });
 
-test("a message with a body may have its own data, at and key", async () => {
+test("a message with a body may have its own data and key, and an at that asks for no wait", async () => {
   await queue.send({ body: "a", data: { id: 1 } });
-  await queue.send(js({ body: "b", at: "the office", key: 7 }));
-  await queue.send({ body: "c", at: new Date("2999-01-01"), delayMs: 0 });
+  await queue.send(js({ body: "b", at: null, key: 7 }));
+  await queue.send({ body: "c", at: new Date("1999-01-01"), delayMs: 0 });
   expect(await textsOf(queue)).toEqual(["a", "b", "c"]);
+});
+
+test("a message may have its own priority, ttlMs and maxDelayMs", async () => {
+  const own = [{ priority: "urgent" }, { priority: 5 }, { ttlMs: 0 }, { maxDelayMs: 1_000 }];
+  await queue.sendBatch(js(own.map((properties) => ({ body: "ticket", ...properties }))));
+  expect(await textsOf(queue)).toHaveLength(own.length);
 });
 
 test("a program can assign its own data and lastError to a received message", async () => {

@@ -40,6 +40,7 @@ import { JobMethods } from "./jobs/job-methods.ts";
 import { Results } from "./jobs/results.ts";
 import { Schedules } from "./jobs/schedules.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
+import { rejectMessageOptions } from "./producer/outgoing-message.ts";
 import { Sender } from "./producer/sender.ts";
 import type { RequestIds } from "./rpc/request-ids.ts";
 import type { RpcClient } from "./rpc/rpc-client.ts";
@@ -155,7 +156,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
     ids: RequestIds,
     { admin, batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
   ) {
-    const calls = new JobCalls(name, admin, ids);
+    const calls = new JobCalls(name, admin, ids, rpc.timers);
     super({ calls, results: new Results(name, rpc), schedules: new Schedules(calls) });
     this.name = name;
     this.#workers = workers;
@@ -196,6 +197,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
     try {
       if (isRecord(options)) {
         rejectMisplacedOptions(options, MESSAGE_OPTIONS, `it in the message, ${DELAY_EXAMPLE}`);
+        rejectMessageOptions(options);
         rejectMisplacedOptions(options, ["delay"], `delayMs in the message, ${DELAY_EXAMPLE}`);
       }
       return this.#send(message, checkOptions("send", options, CALL_RULES));
@@ -217,6 +219,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     given: SendBatchOptions = {},
   ): Promise<SendBatchResult> {
+    rejectMessageOptions(given);
     const options = checkOptions("sendBatch", given, SEND_BATCH);
     checkMessageCollection(messages);
     if (this.#tracing === undefined) return this.#sender.sendMany(messages, options);

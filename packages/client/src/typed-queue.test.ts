@@ -136,7 +136,7 @@ test("a message with the at option is delivered no earlier than that time", asyn
   await cluster.advance(3_600_000);
   expect((await later.receive({ maxMessages: 2, waitMs: 0 })).map(({ data }) => data)).toEqual([1]);
   await expect(later.send({ data: 1, at: new Date("x") })).rejects.toThrow(
-    "it must be a Date, such as",
+    "it must be a Date, an ISO 8601 time",
   );
   await expect(later.send({ data: 1, at: new Date(), delayMs: 1 })).rejects.toThrow(
     "at or delayMs",

@@ -14,7 +14,10 @@ export interface MessageOptions extends JobOptions {
    * period starts when it ends. Default: the queue's `delayMs`.
    */
   readonly delayMs?: number | undefined;
-  /** The earliest delivery time, by this machine's clock. Use either this option or `delayMs`. */
+  /**
+   * The earliest delivery time, by the clock of this machine or of the test cluster. Use either this option or
+   * `delayMs`. A date that has passed through JSON, as ISO 8601 text or as epoch milliseconds, is accepted at run time.
+   */
   readonly at?: Date | undefined;
   /** Up to 10 message attributes. */
   readonly attributes?: Readonly<Record<string, AttributeValue>> | undefined;
@@ -32,7 +35,7 @@ export interface MessageOptions extends JobOptions {
    * deduplication id, which lasts five minutes.
    */
   readonly key?: string | undefined;
-  /** An alias of `key`, under its Amazon SQS name. */
+  /** @deprecated Use `key`. */
   readonly deduplicationId?: string | undefined;
 }
 

@@ -64,6 +64,8 @@ export interface SocketEvents {
 export interface Timers {
   /** Returns monotonic milliseconds, including time during which the machine was suspended. */
   nowMs(): number;
+  /** Returns the Unix time in milliseconds against which the option `at` is measured. Default: `Date.now()`. */
+  wallMs?(): number;
   /** Calls `callback` once after `delayMs`. Returns a function that cancels the timer. */
   schedule(delayMs: number, callback: () => void): () => void;
   /**

@@ -2,6 +2,7 @@
 import { JOBS_LEVEL } from "@kqueuey/contract";
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
+import { failureText } from "../worker/failure-text.ts";
 import type { OperationArguments } from "./receipts.ts";
 
 /** Returns the arguments of a release. */
@@ -31,9 +32,11 @@ export function warnProgressUnsupported(): void {
   );
 }
 
-/** Releases before 0.5.0 ignored these options with a warning, so a value that is not a string is still ignored. */
+/** Releases before 0.5.0 ignored these options with a warning, so a value that has no text is still ignored. */
 function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined || typeof value === "string") return value;
+  if (typeof value === "number") return String(value);
+  if (value instanceof Error) return failureText(value);
   warnOnce(`the option ${name} is ignored`, () => "it must be a string");
   return undefined;
 }

@@ -1,6 +1,7 @@
 /** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
 import { isFifoQueueName, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
+import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
@@ -13,6 +14,8 @@ import { textOrData, toProtobufMessage } from "./protobuf-message.ts";
 interface FollowUp {
   readonly queue: string;
   readonly message: OutgoingMessage;
+  /** For a message with `at`, that time on the monotonic clock. */
+  readonly dueMs: number | undefined;
 }
 
 /** What a `Complete` call does for one delivery. */
@@ -29,7 +32,12 @@ export type CompletionOutcome = "effective" | "gone" | "stale";
 /** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
 export class FollowUps {
   readonly #all: Promise<FollowUp>[] = [];
+  readonly #timers: Timers;
   #bytes = 0;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
 
   get size(): number {
     return this.#all.length;
@@ -56,13 +64,18 @@ export class FollowUps {
     this.#all.push(followUp);
   }
 
-  all(): Promise<FollowUp[]> {
-    return Promise.all(this.#all);
+  /** Returns the messages. A delay counts from the acknowledgement, so the delay until `at` is computed again now. */
+  async all(): Promise<FollowUp[]> {
+    return (await Promise.all(this.#all)).map((followUp) => {
+      if (followUp.dueMs === undefined) return followUp;
+      const delayMs = Math.max(0, Math.round(followUp.dueMs - this.#timers.nowMs()));
+      return { ...followUp, message: { ...followUp.message, delayMs } };
+    });
   }
 
   #convert(queue: string, input: NewMessage): FollowUp {
     const isFifo = isFifoQueueName(queue);
-    const message = toOutgoingMessage(input, { name: queue, isFifo });
+    const message = toOutgoingMessage(input, { name: queue, isFifo, timers: this.#timers });
     if (!isFifo && message.deduplicationId !== undefined) {
       const text = `a follow-up message for the standard queue ${queue} cannot have a key: it is sent exactly once without one`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
@@ -84,7 +97,11 @@ export class FollowUps {
       ...each,
       value: new Uint8Array(each.value),
     }));
-    return { queue, message: { ...message, body, attributes } };
+    const { delayMs } = message;
+    const hasOwnDelay =
+      typeof input === "object" && "delayMs" in input && input.delayMs !== undefined;
+    const dueMs = delayMs === undefined || hasOwnDelay ? undefined : this.#timers.nowMs() + delayMs;
+    return { queue, dueMs, message: { ...message, body, attributes } };
   }
 }
 

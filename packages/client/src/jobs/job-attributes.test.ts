@@ -31,7 +31,7 @@ test("ensureQueue changes only the job attributes that differ, and null turns th
   expect(await ensure(WANTED)).toEqual(Object.keys(WANTED));
   expect(await ensure(WANTED)).toEqual([]);
   expect(await ensure({ ...WANTED, limit: { inFlight: 3 } })).toEqual(["limit"]);
-  expect(await ensure({ groupOverrides: { free: {} } })).toEqual(["groupOverrides"]);
+  expect(await ensure({ groupOverrides: { added: {} } })).toEqual(["groupOverrides"]);
   const off = Object.fromEntries(Object.keys(WANTED).map((name) => [name, null]));
   expect(await ensure(off)).toEqual(Object.keys(WANTED));
   expect(await ensure(off)).toEqual([]);

@@ -1,6 +1,7 @@
 /** Executes the calls of `JobService` for one queue. */
 import { KQueueyError, type RpcRequestInit, type RpcResponse } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
+import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
@@ -8,10 +9,12 @@ import type { RequestIds } from "../rpc/request-ids.ts";
 /** Sends job control calls with the generated protobuf codec. */
 export class JobCalls {
   readonly queue: string;
+  readonly timers: Timers;
   readonly #admin: Admin;
   readonly #ids: RequestIds;
 
-  constructor(queue: string, admin: Admin, ids: RequestIds) {
+  constructor(queue: string, admin: Admin, ids: RequestIds, timers: Timers) {
+    this.timers = timers;
     this.queue = queue;
     this.#admin = admin;
     this.#ids = ids;

@@ -73,9 +73,7 @@ describe("single messages", () => {
   test("invalid arguments are rejected with an error that names them", async () => {
     const { client, queue } = await startJobCluster();
     const cases: [() => Promise<unknown>, string][] = [
-      [() => queue.send(js({ body: "a", priority: "urgent" })), "priority"],
-      [() => queue.send({ body: "a", ttlMs: 0 }), "ttlMs"],
-      [() => queue.send({ body: "a", maxDelayMs: 5 }), "with a slot"],
+      [() => queue.send({ body: "a", ttlMs: -1 }), "ttlMs"],
       [() => client.queue("f.fifo").send({ body: "a", groupId: "g", slot: "s" }), "FIFO"],
       [() => queue.cancel(js({ id: "x" })), "the target"],
       [() => queue.reschedule("x", js(5)), "the new time"],

@@ -21,6 +21,7 @@ import type {
 } from "../api/schedule-types.ts";
 import type { CallOptions, Receipt, Sent } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { rejectMessageOptions } from "../producer/outgoing-message.ts";
 import {
   CALL_RULES,
   checkedLater,
@@ -87,7 +88,8 @@ export abstract class JobMethods {
     return this.#jobs.results.get(messageId, options);
   }
 
-  call<Result>(message: NewMessage, options: CallOptions = {}): Promise<JobResult<Result>> {
+  async call<Result>(message: NewMessage, options: CallOptions = {}): Promise<JobResult<Result>> {
+    rejectMessageOptions(options);
     return this.#jobs.results.call((kept, limits) => this.send(kept, limits), message, options);
   }
 
@@ -98,8 +100,11 @@ export abstract class JobMethods {
   ): Promise<boolean> {
     const options = checkOptions("complete", given, CALL_RULES);
     const { result, send = [] } = checkOptions("a completion", completion, COMPLETION);
-    const followUps = new FollowUps();
-    for (const { queue, message } of send) followUps.add(queue, message);
+    const followUps = new FollowUps(this.#jobs.calls.timers);
+    for (const entry of send) {
+      rejectMessageOptions(entry);
+      followUps.add(entry.queue, entry.message);
+    }
     const request = { receiptHandle: handleOf(receipt), result, followUps };
     const run = async (): Promise<boolean> =>
       (await complete(this.#jobs.calls, request, options)) === "effective";

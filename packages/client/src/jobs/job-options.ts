@@ -19,14 +19,18 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
   if ((priority ?? ttlMs ?? slot ?? maxDelayMs ?? keepResultMs) === undefined) return undefined;
   const job = {
     priority: priority === "normal" ? undefined : unlessForeign("priority", priority, "string"),
-    ttlMs: unlessForeign("ttlMs", ttlMs, "number"),
+    ttlMs: unlessForeign("ttlMs", numeric(ttlMs), "number"),
     slot: unlessForeign("slot", slot, "string"),
-    maxDelayMs: unlessForeign("maxDelayMs", maxDelayMs, "number"),
-    keepResultMs: unlessForeign("keepResultMs", keepResultMs, "number"),
+    maxDelayMs: unlessForeign("maxDelayMs", numeric(maxDelayMs), "number"),
+    keepResultMs: unlessForeign("keepResultMs", numeric(keepResultMs), "number"),
   };
   checkValues(job, JOB_OPTIONS);
   if (job.maxDelayMs !== undefined && job.slot === undefined) {
-    throw new KQueueyError("INVALID_ARGUMENT", "maxDelayMs applies only to a message with a slot");
+    warnOnce(
+      "the property maxDelayMs of a message is ignored",
+      () => "it applies only to a message with a slot",
+    );
+    job.maxDelayMs = undefined;
   }
   if (isFifo && (job.priority ?? job.slot) !== undefined) {
     const text = "a message to a FIFO queue cannot have a priority or a slot: use a standard queue";
@@ -35,9 +39,15 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
   return Object.values(job).some((value) => value !== undefined) ? job : undefined;
 }
 
+/** Converts a number that was given as text, as from an environment variable. */
+function numeric(value: number | undefined): number | undefined {
+  return typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;
+}
+
 /**
  * Releases before 0.5.0 ignored properties with these names, with a warning. A value of another type, such as a numeric
- * priority, is the program's own property and is still ignored in that way.
+ * priority, is the program's own property and is still ignored in that way. So are an unknown priority and a
+ * duration of 0, which means "none" in the native API.
  */
 function unlessForeign<Value>(
   name: keyof JobOptions,
@@ -45,7 +55,8 @@ function unlessForeign<Value>(
   type: "string" | "number",
 ): Value | undefined {
   if (value === undefined || value === null) return undefined;
-  if (typeof value === type) return value;
+  const isForeign = (name === "priority" || value === 0) && JOB_OPTIONS[name](value) !== undefined;
+  if (typeof value === type && !isForeign) return value;
   warnOnce(
     `the property ${name} of a message is ignored`,
     () => `it must be ${JOB_OPTIONS[name](value)}`,

@@ -16,6 +16,7 @@ import {
   invalidValue,
   isId,
 } from "../validation/arguments.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
 
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
@@ -40,7 +41,11 @@ export async function rescheduleMessage(
   given: CallOptions,
 ): Promise<RescheduleOutcome> {
   const options = checkOptions("reschedule", given, CALL_RULES);
-  const request = { target: targetOf(target), ...toDelayFields(delayUntil(to)), ...calls.head() };
+  const request = {
+    target: targetOf(target),
+    ...toDelayFields(delayUntil(to, calls)),
+    ...calls.head(),
+  };
   const response = await calls.execute(
     "rescheduleMessage",
 
@@ -72,10 +77,11 @@ function targetOf(target: MessageTarget): { case: "messageId" | "slot"; value: s
   return { case: "slot", value: target.slot };
 }
 
-function delayUntil(to: DueTime): number {
+function delayUntil(to: DueTime, { timers }: JobCalls): number {
   if (isRecord(to)) {
     checkMessageOptions(to);
-    const delayMs = delayOf(to);
+    warnUnknownOptions("the new time", to, { delayMs: true, at: true });
+    const delayMs = delayOf(to, timers);
     if (delayMs !== undefined) return delayMs;
   }
   const expected = `{ delayMs } with at most ${RELAXED_LIMITS.messageDelayMs.max}, or { at } with a Date`;

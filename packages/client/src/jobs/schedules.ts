@@ -19,7 +19,7 @@ import type {
   SchedulePage,
 } from "../api/schedule-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { toOutgoingMessage } from "../producer/outgoing-message.ts";
+import { rejectMessageOptions, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import {
   CALL_RULES,
   checkedLater,
@@ -30,6 +30,7 @@ import {
   oneOf,
   type RulesOf,
 } from "../validation/arguments.ts";
+import { warnOnce } from "../validation/unknown-options.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
 import { scheduledMessageOf, toProtobufMessage } from "./protobuf-message.ts";
 
@@ -69,11 +70,14 @@ export class Schedules {
     const options = checkOptions("putSchedule", given, PUT);
     const request = {
       name: checkName(name),
-      definition: definitionMessage(this.#calls.queue, definition),
+      definition: definitionMessage(this.#calls, definition),
       onlyIfMissing: options.onlyIfMissing ?? false,
       ...this.#calls.head(),
     };
     const response = await this.#calls.execute("putSchedule", request, options);
+    if ("isPaused" in definition && response.schedule?.isPaused === !definition.isPaused) {
+      warnOnce("putSchedule does not change isPaused", () => "use pauseSchedule or resumeSchedule");
+    }
     return {
       outcome: knownOutcome(response.outcome, ["created", "updated", "unchanged"]),
       schedule: response.schedule && scheduleOf(response.schedule),
@@ -133,16 +137,17 @@ function checkName(name: unknown): string {
 }
 
 function definitionMessage(
-  queue: string,
+  { queue, timers }: JobCalls,
   definition: ScheduleDefinition,
 ): MessageInitShape<typeof ScheduleDefinitionSchema> {
   checkIsDefinition(definition);
+  rejectMessageOptions(definition);
   const checked = checkOptions("a schedule", definition, DEFINITION);
   const { cron, everyMs, timeZone = "", missed = "", overlap = "" } = checked;
   if ((cron === undefined) === (everyMs === undefined)) {
     throw new KQueueyError("INVALID_ARGUMENT", "a schedule needs either cron or everyMs, not both");
   }
-  const traits = { name: queue, isFifo: isFifoQueueName(queue) };
+  const traits = { name: queue, isFifo: isFifoQueueName(queue), timers };
   return {
     timing:
       cron === undefined ? { case: "everyMs", value: everyMs ?? 0 } : { case: "cron", value: cron },

@@ -14,6 +14,7 @@ import type {
   MessageOptions,
   NewMessage,
 } from "../api/new-message.ts";
+import type { Timers } from "../api/transport.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { JOB_OPTIONS, jobOptionsOf } from "../jobs/job-options.ts";
 import {
@@ -24,9 +25,12 @@ import {
   isId,
   isTraceHeader,
   type RulesOf,
+  rejectMisplacedOptions,
+  validOptionsIn,
 } from "../validation/arguments.ts";
 import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
 import { warnOnce, warnUnknownOptions } from "../validation/unknown-options.ts";
+import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
 
 /** A message ready for encoding, with its size as the size limits count it. */
 export interface OutgoingMessage {
@@ -47,26 +51,27 @@ const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 export interface QueueTraits {
   readonly name: string;
   readonly isFifo: boolean;
+  /** The clock against which `at` is measured. */
+  readonly timers: Timers;
 }
 
 const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
   delayMs: integerInRange(RELAXED_LIMITS.messageDelayMs),
-  at: isDate,
+  at: isTime,
   traceHeader: isTraceHeader,
   groupId: isId,
   deduplicationId: isId,
   key: isId,
   attributes: checkedLater,
 };
+const ALL_OPTIONS = { ...OPTIONS, ...JOB_OPTIONS };
 const MESSAGE: RulesOf<BodyMessage> = {
   data: checkedLater,
   body: checkedLater,
-  ...OPTIONS,
-  ...JOB_OPTIONS,
+  ...ALL_OPTIONS,
 };
 const IGNORED_BECAUSE = {
   data: "a message has either data or a body, and this one has a body",
-  at: "it must be a valid Date, on a message without delayMs",
   key: "it must be 1 to 128 characters without control characters, on a message without deduplicationId",
 };
 
@@ -90,10 +95,10 @@ export function toOutgoingMessage(
   // A received message has many other properties, and reading its `data` may throw.
   const isForwarded = "receiptHandle" in input;
   if (!isForwarded) warnUnknownOptions("a message", input, MESSAGE);
-  const options = input.body === undefined ? input : withoutForeignOptions(input);
+  const options = input.body === undefined ? input : withoutForeignOptions(input, queue.timers);
   checkMessageOptions(options);
   const { traceHeader, groupId, key, deduplicationId = key } = options;
-  const delayMs = delayOf(options);
+  const delayMs = delayOf(options, queue.timers);
   const body = bodyOf(input);
   if (!isForwarded && input.body !== undefined && input.data !== undefined) warnIgnored("data");
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
@@ -122,15 +127,15 @@ export function checkMessageOptions(options: MessageOptions): void {
 
 /**
  * Release 0.1.0 had no `at` or `key`, so a message with a body may have properties of those names that mean something
- * else. They are ignored, with a warning, if they cannot be used as options.
+ * else. A `key` that cannot be used is ignored with a warning. An `at` is ignored only if it asks for no wait.
  */
-function withoutForeignOptions(message: MessageOptions): MessageOptions {
+function withoutForeignOptions(message: MessageOptions, timers: Timers): MessageOptions {
   const { delayMs, at, traceHeader, groupId, key, deduplicationId } = message;
-  const isForeignAt = at !== undefined && (isDate(at) !== undefined || delayMs !== undefined);
+  const isForeignAt =
+    at === null || (at !== undefined && delayMs !== undefined && epochMsOf(at) <= wallMsOf(timers));
   const isForeignKey =
     key !== undefined && (isId(key) !== undefined || (deduplicationId ?? key) !== key);
   if (!isForeignAt && !isForeignKey) return message;
-  if (isForeignAt) warnIgnored("at");
   if (isForeignKey) warnIgnored("key");
   const usable = { at: isForeignAt ? undefined : at, key: isForeignKey ? undefined : key };
   return { delayMs, traceHeader, groupId, deduplicationId, ...usable };
@@ -140,17 +145,19 @@ function warnIgnored(name: keyof typeof IGNORED_BECAUSE): void {
   warnOnce(`the property ${name} of a message is ignored`, () => IGNORED_BECAUSE[name]);
 }
 
-function isDate(value: unknown): string | undefined {
-  if (value instanceof Date && !Number.isNaN(value.getTime())) return undefined;
-  return "a Date, such as new Date(Date.now() + 60000)";
+/** Throws if `options`, which are not a message, have an option that belongs in the message. */
+export function rejectMessageOptions(options: unknown): void {
+  if (!isRecord(options)) return;
+  const names = validOptionsIn(options, ALL_OPTIONS);
+  rejectMisplacedOptions(options, names, "it in the message, such as { data: …, delayMs: 5000 }");
 }
 
 /** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
-export function delayOf({ delayMs, at }: MessageOptions): number | undefined {
+export function delayOf({ delayMs, at }: MessageOptions, timers: Timers): number | undefined {
   if (at === undefined) return delayMs;
-  const untilMs = Math.max(0, at.getTime() - Date.now());
+  const untilMs = Math.max(0, Math.ceil(epochMsOf(at) - wallMsOf(timers)));
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
-  const text = `at is ${at.toISOString()}; it must be within 366 days from now`;
+  const text = `at is ${new Date(at).toISOString()}; it must be within 366 days from now`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

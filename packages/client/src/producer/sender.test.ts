@@ -45,7 +45,9 @@ describe("send", () => {
     const response = toBinary(SendResponseSchema, create(SendResponseSchema, { warning }));
     const node = vi
       .spyOn(RpcClient.prototype, "call")
-      .mockImplementation(async (call) => call.read(response, 0));
+      .mockImplementation(async (call) =>
+        call.read(response, 0, { firstSentMs: 0, roundTripMs: 0 }),
+      );
     onTestFinished(() => node.mockRestore());
     await queue.sendBatch([{ body: "a", delayMs: 590_000 }]);
     await queue.sendBatch([{ body: "b", delayMs: 590_000 }]);

@@ -86,7 +86,7 @@ export class Sender {
   constructor(queue: string, { rpc, ids, describe }: SenderDeps, config: BatcherConfig) {
     this.#describe = describe;
     this.#queue = queue;
-    this.#traits = { name: queue, isFifo: isFifoQueueName(queue) };
+    this.#traits = { name: queue, isFifo: isFifoQueueName(queue), timers: rpc.timers };
     this.#rpc = rpc;
     this.#ids = ids;
     this.#config = config;

@@ -47,6 +47,10 @@ export class ClusterTime implements Timers {
     return this.#cluster.time.nowMs;
   }
 
+  wallMs(): number {
+    return this.#cluster.nowMs();
+  }
+
   schedule(delayMs: number, callback: () => void): () => void {
     this.#events += 1;
     return this.#cluster.time.after(delayMs, callback);

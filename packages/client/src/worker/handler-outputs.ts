@@ -63,7 +63,7 @@ export class HandlerOutputs {
       throw invalidValue("the first argument of context.send", queue, "a queue or its name");
     }
     const traced = this.#deps.tracing?.inActiveTrace(message) ?? message;
-    run.followUps ??= new FollowUps();
+    run.followUps ??= new FollowUps(this.#deps.timers);
     run.followUps.add(
       typeof queue === "string" ? queue : queue.name,
       queue instanceof JobMethods ? queue.serialise(traced) : traced,
