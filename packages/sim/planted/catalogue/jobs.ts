@@ -352,6 +352,34 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "history-misses-plain-messages",
+    promise: "every acknowledged message has a record in the history",
+    patches: [
+      {
+        file: "queue/src/operations/settle.ts",
+        find: 'recordFinished(core, page, slot, "done");',
+        replace: "core.touch(queue);",
+      },
+    ],
+    caughtBy: ["history"],
+    plan: tuned({ jobRates: { priority: 0, ttl: 0, slot: 0, result: 0 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "history-mixes-up-bodies",
+    promise: "a record in the history has the body of its own message",
+    patches: [
+      {
+        file: "replica/src/history/excerpt-copier.ts",
+        find: "records.slice(at, at + batch.refs.length)",
+        replace: "records.slice(at, at + batch.refs.length).reverse()",
+      },
+    ],
+    caughtBy: ["history"],
+    plan: tuned({}),
+    seedsMax: 6,
+  },
+  {
     name: "result-loses-its-value",
     promise: "a lookup returns the result that the worker reported",
     patches: [

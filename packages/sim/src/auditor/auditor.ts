@@ -348,6 +348,7 @@ export class Auditor {
           messageIds: this.#fifoRules.send(queue, fifo, command.messages, at),
         };
       case "receive":
+        queue.jobs.history.received(queue.nextToken, command.worker);
         return this.#receive(queue, command, at);
       case "job":
         if (command.step === "storeRuns") {
@@ -417,6 +418,7 @@ export class Auditor {
   #update(queue: Queue, changes: AttributeChanges, at: Moment): void {
     const delayBefore = queue.number("delayMs");
     queue.attributes = changed(queue.attributes, changes);
+    queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, at.now);
     queue.jobs.isUsed ||= changes.jobs !== undefined;
     if (this.rules.isUniform) reviewGroups(queue, at);
     else wakeGroups(queue, Number.POSITIVE_INFINITY);
@@ -481,6 +483,7 @@ export class Auditor {
     this.rules.queues.set(id, queue);
     queue.publicId = parent;
     queue.jobs.isUsed = attributes.jobs !== undefined;
+    queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, 0);
     queue.firstNumber = firstNumber;
     queue.nextSequence = firstNumber;
     this.allQueues.set(id, queue);

@@ -105,6 +105,7 @@ interface AuditedReceive {
   readonly leaseMs: number | undefined;
   /** The hash of the FIFO receive attempt id in hex. */
   readonly attempt: string | undefined;
+  readonly worker: string;
 }
 
 /** A decoded command. */
@@ -365,8 +366,17 @@ function readReceive(reader: ByteReader): AuditedReceive {
   const leaseMs = readDuration(reader);
   const isBounded = limit >= 0x8000;
   const inFlightMax = isBounded ? reader.u32() : Number.POSITIVE_INFINITY;
+  const worker = (limit & 0x4000) === 0 ? "" : reader.text();
   const attempt = reader.remaining > 0 ? toHex(reader.raw(KEY_BYTES)) : undefined;
-  return { kind: "receive", limit: limit % 0x8000, maxBytes, leaseMs, inFlightMax, attempt };
+  return {
+    kind: "receive",
+    limit: limit % 0x2000,
+    worker,
+    maxBytes,
+    leaseMs,
+    inFlightMax,
+    attempt,
+  };
 }
 
 function readDuration(reader: ByteReader): number | undefined {

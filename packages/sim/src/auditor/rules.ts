@@ -440,6 +440,7 @@ export class Rules {
 
   /** Moves or retries a message. It keeps its id and body, and otherwise behaves as if it had just been sent. */
   moveTo(message: Message, target: Queue, at: Moment): void {
+    message.queue.jobs.history.finished(message, "moved", at.now);
     leave(message, "moved", at);
     this.touched.add(message.queue);
     const enqueuedSecond = Math.floor(at.now / 1_000);
@@ -457,6 +458,7 @@ export class Rules {
   purge(queue: Queue, fate: "purged" | "deleted" | "retired", at: Moment): boolean {
     const had = queue.live.size > 0;
     queue.fifo?.clear();
+    queue.jobs.history.clear();
     const keepsTransit = this.isUniform && fate !== "retired";
     for (const message of [...queue.live.values()]) {
       const departure =

@@ -130,6 +130,8 @@ export class Transfers {
     departure.state = result === STORED ? "stored" : "waiting";
     if (result === STORED) {
       if (task !== undefined) this.#moves.countArrival(task);
+      if (!isPurged && departure.isSurvivor !== true && (purpose === "move" || purpose === "retry"))
+        message.queue.jobs.history.finished(message, "moved", at.now);
       if (!isPurged) leave(message, purpose === "dead-letter" ? "dead-lettered" : "moved", at);
       this.#rules.touched.add(message.queue);
       return;

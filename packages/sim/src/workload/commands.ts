@@ -209,6 +209,7 @@ export interface ReceiveOptions {
   readonly attempt?: string;
   /** For standard queues, the maximum number of in-flight messages, including those of this receive. */
   readonly inFlightMax?: number;
+  readonly worker?: string;
 }
 
 /** Builds a receive. */
@@ -226,6 +227,7 @@ export function receiveRequest(
     visibilityTimeoutMs: options.leaseMs,
     inFlightMax: options.inFlightMax,
     attemptKey: options.attempt === undefined ? undefined : keyOf(options.attempt),
+    worker: options.worker === undefined ? undefined : { text: options.worker, isName: true },
   });
   return {
     operation: { kind: "receive", queue: queue.name, ...options },

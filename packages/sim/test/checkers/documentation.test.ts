@@ -10,6 +10,7 @@ import {
   historyCheckers,
   partitionCheckers,
 } from "../../src/checkers/index.ts";
+import { FinishedHistory } from "../../src/checkers/jobs/history.ts";
 import { JOB_CHECKS } from "../../src/checkers/jobs/job-audits.ts";
 import { JobState } from "../../src/checkers/jobs/job-state.ts";
 import { OverdueSchedules } from "../../src/checkers/jobs/overdue-schedules.ts";
@@ -39,6 +40,7 @@ describe("checker documentation", () => {
 
   const jobNames = [
     new JobState(new Auditor()),
+    new FinishedHistory(new Auditor()),
     new OverdueSchedules(groups, new CalmPeriods(groups, () => true)),
     ...JOB_CHECKS,
   ].map((checker) => checker.name);

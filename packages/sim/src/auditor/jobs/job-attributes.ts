@@ -32,6 +32,7 @@ export interface JobAttributes {
   readonly maxMessages: number;
   readonly deadLetterExpired: boolean;
   readonly strictPriority: boolean;
+  readonly historyMs: number;
 }
 
 const NO_LIMIT: Limit = { inFlight: Number.POSITIVE_INFINITY, rate: undefined };
@@ -46,6 +47,7 @@ export const NO_JOB_ATTRIBUTES: JobAttributes = {
   maxMessages: Number.POSITIVE_INFINITY,
   deadLetterExpired: false,
   strictPriority: false,
+  historyMs: 0,
 };
 
 /** Returns the limit of a message group. Messages without a group have none. */
@@ -62,7 +64,7 @@ export function limitsGroups({ groupLimit, groupOverrides }: JobAttributes): boo
 
 /** Decodes the job attributes that a command sets. */
 export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
-  const mask = reader.u8();
+  const mask = reader.varint();
   const has = (bit: number): boolean => (mask & (1 << bit)) !== 0;
   return {
     ...(has(0) && { retry: readRetryPolicy(reader) }),
@@ -72,6 +74,7 @@ export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
     ...(has(4) && { maxMessages: readMaximum(reader) }),
     ...(has(5) && { deadLetterExpired: reader.u8() === 1 }),
     ...(has(6) && { strictPriority: reader.u8() === 1 }),
+    ...(has(7) && { historyMs: reader.u32() }),
   };
 }
 

@@ -84,6 +84,7 @@ export interface MessageChange {
 /** The fields of a decoded command of job control. */
 export type JobCommand =
   | { readonly step: "sendJobs"; readonly messages: readonly JobSend[] }
+  | { readonly step: "storeExcerpts" }
   | { readonly step: "extendJobs" | "releaseJobs"; readonly leases: readonly JobLease[] }
   | {
       readonly step: "holdGroups";
@@ -125,6 +126,9 @@ export function readJobCommand(
     case 37:
     case 38:
       return { step: "sendJobs", messages: Array.from({ length: reader.u16() }, readSend) };
+    case 70:
+      reader.skip(reader.remaining);
+      return { step: "storeExcerpts" };
     case 39:
       return { step: "extendJobs", leases: readLeases(reader, false) };
     case 40:

@@ -1,5 +1,7 @@
 /** The auditor's model of what job control adds to messages and queues, and the records that the checkers read. */
+
 import type { MessageId, MessageStatus } from "../../history/event.ts";
+import { HistoryModel } from "./history-model.ts";
 import type { FailedAttempt, Priority, RunOffer } from "./job-commands.ts";
 
 /** The job record of a message. Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
@@ -85,6 +87,7 @@ export class QueueJobs {
   /** For each message that keeps its result, every status that it has had, with the index at which that began. */
   readonly statuses: Map<MessageId, (MessageStatus & { readonly index: number })[]> = new Map();
   readonly availability: Availability[] = [];
+  readonly history: HistoryModel = new HistoryModel();
 
   /** Whether a message group is held, or has a token bucket that is not full, at the cluster time `now`. */
   remembers(group: string, now: number): boolean {

@@ -64,7 +64,11 @@ export class JobRules {
   expireLease(message: Message, at: Moment): void {
     endLease(message, "deadline", at.now);
     const delayMs = policyDelayMs(message);
-    if (delayMs !== undefined || message.job !== undefined)
+    if (
+      delayMs !== undefined ||
+      message.job !== undefined ||
+      message.queue.attributes.jobs.historyMs > 0
+    )
       recordFailedAttempt(message, "lease expired");
     this.retryAfter(message, delayMs ?? 0, at);
   }
@@ -152,12 +156,13 @@ export class JobRules {
   }
 }
 
-/** Stores the result of a message that leaves the queue to which it was sent, if its sender wants one. */
+/** Records a message that leaves its queue in the history, and stores its result if its sender wants one. */
 export function storeResult(
   message: Message,
   result: Pick<MessageStatus, "status" | "value">,
   at: Moment,
 ): void {
+  message.queue.jobs.history.finished(message, result.status, at.now);
   if (!keepsResult(message)) return;
   const { progress, keepResultMs } = message.job ?? PLAIN_JOB;
   const failure = result.status === "done" ? "" : message.failure;

@@ -1,4 +1,5 @@
 /** Runs the checkers of the job workload, which has a history of its own. */
+
 import type { GroupId } from "@kqueuey/base";
 import type { History } from "../../history/history.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
@@ -14,6 +15,7 @@ import { cancelledMessages } from "./cancelled-messages.ts";
 import { deliveryLimits } from "./delivery-limits.ts";
 import { dueTimes } from "./due-times.ts";
 import { followUps } from "./follow-ups.ts";
+import { FinishedHistory } from "./history.ts";
 import { type JobCheck, jobQueuesOf } from "./job-facts.ts";
 import { JobState } from "./job-state.ts";
 import { limitStalls } from "./limit-stalls.ts";
@@ -63,6 +65,7 @@ export class JobAudits {
     const state = new JobState(auditor);
     const checkers = [
       state,
+      new FinishedHistory(auditor),
       new Responses(auditor),
       new FifoOrder(auditor),
       new GroupLock(auditor),

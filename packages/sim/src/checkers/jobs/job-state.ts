@@ -76,7 +76,10 @@ export function idOf({ originQueue, originSequence }: MessageView): Message["id"
 }
 
 /** Reads the body of a message in a snapshot from the log. The bodies of the job workload are never padded. */
-export function bodyIn(auditor: Auditor, { entry, offset }: MessageView): string {
+export function bodyIn(
+  auditor: Auditor,
+  { entry, offset }: Pick<MessageView, "entry" | "offset">,
+): string {
   const data = auditor.at(entry)?.entry.data ?? new Uint8Array(0);
   const length = 8 + new DataView(data.buffer, data.byteOffset).getUint32(offset, true);
   return textOfRecord(data.subarray(offset, offset + length));

@@ -122,6 +122,7 @@ export function drawSettings(
     },
     deadLetterExpired: random.chance(1, 2),
     strictPriority: !isFifo && random.chance(1, 4),
+    historyMs: random.pick([0, 1_000, 3_000]),
   };
   const groupLimit = drawLimit(random, [7, 15]);
   const settings = {

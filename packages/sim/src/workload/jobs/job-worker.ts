@@ -37,13 +37,17 @@ export class JobWorker {
     // Dead letters mostly stay in their queue, where operators find them.
     const queue = random.pick(random.chance(1, 12) ? context.queues : context.workQueues);
     const options = { limit: random.between(1, receiveMax), waitMs: random.pick([50, waitMsMax]) };
-    context.submit(this.#client, receiveRequest(queue, options, ids.next()), (result) => {
-      for (const receipt of receiptsOf(queue, result)) {
-        const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
-        context.later(workMs, () => this.#work(receipt));
-      }
-      context.later(random.pick(WORK_MS), () => this.run());
-    });
+    context.submit(
+      this.#client,
+      receiveRequest(queue, { worker: `worker ${this.#client.number}`, ...options }, ids.next()),
+      (result) => {
+        for (const receipt of receiptsOf(queue, result)) {
+          const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
+          context.later(workMs, () => this.#work(receipt));
+        }
+        context.later(random.pick(WORK_MS), () => this.run());
+      },
+    );
   }
 
   #work(receipt: HeldReceipt): void {

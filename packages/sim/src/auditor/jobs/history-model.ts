@@ -1,0 +1,51 @@
+/** The model of a queue's history of finished messages. A run is too short to reach the size limits. */
+
+/** What the model needs of a message that finishes. */
+interface Finishing {
+  readonly id: string | number;
+  readonly body: string;
+  readonly count: number;
+  readonly token: number;
+  readonly failure: string;
+}
+
+/** The expected record of a finished message. */
+export interface ExpectedRecord extends Omit<Finishing, "token"> {
+  readonly outcome: string;
+  readonly worker: string;
+  readonly at: number;
+}
+
+/** The records that one queue must have. */
+export class HistoryModel {
+  #periodMs = 0;
+  #records: ExpectedRecord[] = [];
+  readonly #receives: { readonly firstToken: number; readonly worker: string }[] = [];
+
+  /** Returns the records at the cluster time `now`, oldest first. */
+  recordsAt(now: number): ExpectedRecord[] {
+    return this.#records.filter(({ at }) => now < at + this.#periodMs);
+  }
+
+  /** A period of 0 turns the history off. */
+  setPeriod(periodMs: number, now: number): void {
+    this.#records = this.recordsAt(now);
+    this.#periodMs = periodMs;
+  }
+
+  received(firstToken: number, worker: string): void {
+    if (this.#periodMs > 0 || this.#receives.length > 0)
+      this.#receives.push({ firstToken, worker: this.#periodMs > 0 ? worker : "" });
+  }
+
+  finished({ id, body, count, token, failure }: Finishing, outcome: string, at: number): void {
+    if (this.#periodMs === 0) return;
+    const receive = this.#receives.findLast(({ firstToken }) => firstToken <= token);
+    const worker = outcome === "moved" ? "" : (receive?.worker ?? "");
+    this.#records.push({ id, body, count, failure, outcome, worker, at });
+  }
+
+  clear(): void {
+    this.#records = [];
+  }
+}
