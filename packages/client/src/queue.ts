@@ -344,10 +344,10 @@ function entriesOf(receipts: readonly Receipt[], args: OperationArguments): Rece
     throw invalidValue("the first argument", receipts, "an array of messages or receipt handles");
   }
   // Spreading `args` for each receipt would take several times as long.
-  const { ms, failure, isFinal, usesRetryPolicy, holdGroupMs, progress } = args;
+  const { ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress } = args;
   return receipts.map((given: Receipt, at): Required<ReceiptOperation> => {
     const receipt = receiptRefOf(given, at);
-    return { receipt, ms, failure, isFinal, usesRetryPolicy, holdGroupMs, progress };
+    return { receipt, ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress };
   });
 }
 

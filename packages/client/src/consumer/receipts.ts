@@ -61,6 +61,8 @@ export interface ReceiptOperation {
   readonly ms: number;
   /** For a release: why processing failed. The next consumer reads it as `lastError`. */
   readonly failure?: string | undefined;
+  /** For a release: the stack frames of the failure. */
+  readonly stack?: string | undefined;
   /** For a release: the failure is permanent, so the message is dead-lettered. */
   readonly isFinal?: true | undefined;
   /** For a release: the queue's retry policy, if it has one, replaces `ms`. */
@@ -414,6 +416,7 @@ function writeRequest(
             receipt,
             ms,
             failure = "",
+            stack = "",
             isFinal = false,
             usesRetryPolicy = false,
             holdGroupMs = 0,
@@ -422,6 +425,7 @@ function writeRequest(
             delayMs: Math.trunc(ms),
             failure,
             final: isFinal,
+            stack,
             postpone: action === "postpone",
             useRetryPolicy: usesRetryPolicy,
             holdGroupMs: Math.ceil(holdGroupMs),

@@ -2,6 +2,7 @@
  * Receives messages from one queue. Compatible long polls share one call. Messages that arrive after their caller has
  * cancelled are released without counting the receive.
  */
+import { hostname } from "node:os";
 import {
   decodeReceiveResponse,
   encodeReceiveRequest,
@@ -20,6 +21,8 @@ import { SharedPolls } from "./shared-polls.ts";
 const TRANSIT_MS = 10_000;
 /** The maximum number of distinct visibility timeouts for which polls are shared. */
 const SHARED_TIMEOUTS_MAX = 16;
+/** Identifies this process in the history and the statistics of a queue. */
+const WORKER = `${hostname()}:${process.pid}`;
 
 /**
  * How far a consumer may receive ahead of its handlers, according to the latest response: not at all (`limited`), a
@@ -110,6 +113,7 @@ export class Receiver {
       bodiesAsData: true,
       packed: true,
       firstAttempt: true,
+      worker: WORKER,
       requestId: "",
       waitMs,
     };

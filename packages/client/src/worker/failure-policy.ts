@@ -17,7 +17,7 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { defaultRetryDelay } from "../consumer/retry-delays.ts";
 import { uniformLevelError } from "../jobs/required-level.ts";
 import { invalidValue } from "../validation/arguments.ts";
-import { truncateFailure } from "./failure-text.ts";
+import { stackFrames, truncateFailure } from "./failure-text.ts";
 import { Postpone } from "./postpone.ts";
 import { RetryLater } from "./retry-later.ts";
 import type { Retry } from "./settlements.ts";
@@ -64,9 +64,12 @@ export class FailurePolicy {
         return { postpone: true, ms: error.delayMs, holdGroupMs: holds ? holdGroupMs : undefined };
       this.#report(uniformLevelError("postponing a message without using an attempt"), message);
     }
+    const ms = this.#delayOf(message, error, delayMs);
+    const failure = this.#textOf(message, error);
     return {
-      ms: this.#delayOf(message, error, delayMs),
-      failure: this.#textOf(message, error),
+      ms,
+      failure,
+      stack: failure === undefined ? undefined : stackFrames(error),
       usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
       holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
     };

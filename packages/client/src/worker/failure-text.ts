@@ -8,6 +8,8 @@ import { isRecord } from "@kqueuey/contract";
 export const FAILURE_BYTES_MAX = 256;
 /** Only this many characters are scanned for secrets. The rest is discarded. */
 const SCANNED_MAX = 1_000;
+/** The cluster stores no more of a stack trace. */
+const STACK_LENGTH_MAX = 2_048;
 
 /** Secrets that can leak into error messages: credentials in a URL, an authorization header, or a setting. */
 const SECRETS: readonly (readonly [RegExp, string])[] = [
@@ -30,6 +32,23 @@ export function failureText(error: unknown): string {
   let text = summarise(error);
   for (const [secret, replacement] of SECRETS) text = text.replace(secret, replacement);
   return truncateFailure(text);
+}
+
+/** Returns the frames of an error's stack trace without its message, which may hold secrets. It never throws. */
+export function stackFrames(error: unknown): string | undefined {
+  try {
+    if (!isRecord(error)) return undefined;
+    const { stack, message } = error;
+    if (typeof stack !== "string") return undefined;
+    const rest = typeof message === "string" ? stack.replace(message, "") : stack;
+    return rest
+      .match(/^ {4}at .*$/gm)
+      ?.join("\n")
+      .slice(0, STACK_LENGTH_MAX);
+  } catch {
+    // A getter or proxy trap threw.
+    return undefined;
+  }
 }
 
 /** Joins the descriptions of an error and its causes, and skips those that the text already contains. */

@@ -30,7 +30,7 @@ export interface SettlementsDeps {
 
 /** How a failed or postponed message is released. */
 export interface Retry
-  extends Pick<ReceiptOperation, "ms" | "failure" | "usesRetryPolicy" | "holdGroupMs"> {
+  extends Pick<ReceiptOperation, "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs"> {
   readonly postpone?: true;
 }
 
@@ -41,6 +41,7 @@ class Settlement implements ReceiptEntry {
   readonly receipt: ReceiptRef;
   readonly ms: number;
   readonly failure: string | undefined;
+  readonly stack: string | undefined;
   readonly isFinal: true | undefined;
   readonly usesRetryPolicy: boolean | undefined;
   readonly holdGroupMs: number | undefined;
@@ -56,6 +57,7 @@ class Settlement implements ReceiptEntry {
     {
       ms = 0,
       failure,
+      stack,
       isFinal,
       usesRetryPolicy,
       holdGroupMs,
@@ -70,6 +72,7 @@ class Settlement implements ReceiptEntry {
     this.receipt = message.receipt;
     this.ms = ms;
     this.failure = failure;
+    this.stack = stack;
     this.isFinal = isFinal;
     this.usesRetryPolicy = usesRetryPolicy;
     this.holdGroupMs = holdGroupMs;

@@ -27,6 +27,8 @@ export interface HotReceiveRequest {
   readonly attemptId?: string | undefined;
   /** True if no earlier request had this request id. */
   readonly firstAttempt?: boolean | undefined;
+  /** The name that the worker gives itself. */
+  readonly worker?: string | undefined;
   /** Empty if the request has no id. */
   readonly requestId: string;
 }
@@ -66,6 +68,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   writer.boolFieldUnlessFalse(7, request.packed);
   if (request.attemptId !== undefined) writer.textField(8, request.attemptId);
   writer.boolFieldUnlessFalse(9, request.firstAttempt === true);
+  writer.textFieldUnlessEmpty(14, request.worker ?? "");
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
 
@@ -81,6 +84,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
   let packed = false;
   let attemptId: string | undefined;
   let firstAttempt = false;
+  let worker: string | undefined;
   let requestId = "";
   while (reader.next()) {
     switch (reader.field) {
@@ -111,6 +115,9 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
       case 9:
         firstAttempt = reader.bool();
         break;
+      case 14:
+        worker = reader.text() || undefined;
+        break;
       case 15:
         requestId = reader.text();
         break;
@@ -127,6 +134,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
     bodiesAsData,
     packed,
     firstAttempt,
+    worker,
     requestId,
   };
   return attemptId === undefined ? request : { ...request, attemptId };

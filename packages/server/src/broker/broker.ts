@@ -214,6 +214,8 @@ export interface ReceiveOptions {
   readonly maxBytes?: number;
   /** FIFO queues only: identifies a receive across its retries. 1 to 128 characters. */
   readonly attemptId?: string;
+  /** The name that the worker gives itself. */
+  readonly worker?: string | undefined;
 }
 
 /** One delivered message with its receipt and lease. */
@@ -260,6 +262,8 @@ export interface LeaseRelease {
   readonly useRetryPolicy?: boolean | undefined;
   /** Suspends deliveries of the message's group for this long. */
   readonly holdGroupMs?: number | undefined;
+  /** The stack trace of the failure, which only a queue with history keeps. */
+  readonly stack?: string | undefined;
   /** The delivery does not count as an attempt. */
   readonly isPostponed?: boolean | undefined;
 }

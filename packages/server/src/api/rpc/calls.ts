@@ -194,6 +194,7 @@ export function receive(
     ...(visibilityTimeoutMs === undefined ? {} : { visibilityTimeoutMs }),
     ...(waitMs === undefined ? {} : { waitMs }),
     ...(attemptId === undefined ? {} : { attemptId }),
+    ...(request.worker ? { worker: request.worker } : {}),
   };
   const isFirstReceive = request.firstAttempt === true;
   return broker.receive({ isFirstReceive, ...context }, queue, options);
@@ -254,6 +255,7 @@ export async function release(
     receiptHandle: entry.receiptHandle,
     delayMs: entry.delayMs,
     ...(entry.failure !== "" && { failure: entry.failure }),
+    ...(entry.stack !== "" && { stack: entry.stack }),
     ...(entry.final && { isFinal: true }),
     ...(entry.postpone && { isPostponed: true }),
     ...(entry.useRetryPolicy && { useRetryPolicy: true }),

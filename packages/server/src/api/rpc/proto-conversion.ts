@@ -114,7 +114,7 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
   const { queue, maxMessages, visibilityTimeoutMs, waitMs, maxBytes } = request;
   const { bodiesAsData, packed, attemptId, firstAttempt, requestId } = request;
   const times = { visibilityTimeoutMs, waitMs };
-  const attempt = { attemptId, firstAttempt, requestId };
+  const attempt = { attemptId, firstAttempt, requestId, worker: request.worker || undefined };
   return { queue, maxMessages, maxBytes, bodiesAsData, packed, ...times, ...attempt };
 }
 

@@ -21,7 +21,7 @@ export function messageBytes(messages: readonly NewMessage[]): number {
 /** The bytes of the failure texts of released messages. */
 export function failureBytes(entries: readonly LeaseRelease[]): number {
   let bytes = 0;
-  for (const { failure } of entries) bytes += textBytes(failure);
+  for (const { failure, stack } of entries) bytes += textBytes(failure) + textBytes(stack);
   return bytes;
 }
 

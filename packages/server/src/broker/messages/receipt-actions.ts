@@ -39,6 +39,7 @@ import {
   plainRelease,
   type ReceiptAction,
   type ReceiptCommand,
+  stackTraces,
 } from "./receipt-commands.ts";
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "./receipt-holders.ts";
 
@@ -107,6 +108,24 @@ export class ReceiptActions {
   }
 
   release(
+    context: CallContext,
+    queue: string,
+    entries: readonly LeaseRelease[],
+  ): Promise<readonly ReceiptResult[]> {
+    const release = (): Promise<readonly ReceiptResult[]> => this.#release(context, queue, entries);
+    const traced = entries.filter(({ stack }) => stack !== undefined);
+    if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
+    // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.
+    return this.#settle(context, queue, stackTraces(traced)).then(release, release);
+  }
+
+  #keepsHistory(queue: string): boolean {
+    const { directory } = this.#calls;
+    const location = directory.findLocal(queue);
+    return (location && directory.localAttributes(location))?.jobs?.historyMs !== undefined;
+  }
+
+  #release(
     context: CallContext,
     queue: string,
     entries: readonly LeaseRelease[],

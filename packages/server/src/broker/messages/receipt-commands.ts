@@ -14,8 +14,10 @@ import {
   encodeFail,
   encodeRelease,
   encodeReleaseJobs,
+  encodeStoreTraces,
   FAILURE_BYTES_MAX,
   NO_REQUEST_ID,
+  STACK_BYTES_MAX,
 } from "@kqueuey/queue";
 import type { LeaseExtension, LeaseRelease } from "../broker.ts";
 import type { QueueLocation } from "../queue-directory.ts";
@@ -59,6 +61,21 @@ export function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction 
         return { ms, progress: truncateText(progress), ...lease };
       });
       encodeExtendJobs(writer, { ...command, leases });
+    },
+  };
+}
+
+/** Describes the step that stores the stack traces of failures before their release. */
+export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
+  return {
+    action: "storeTraces",
+    handles: entries.map((entry) => entry.receiptHandle),
+    encode: (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => ({
+        stack: truncateText(entries[positions[i] ?? 0]?.stack ?? "", STACK_BYTES_MAX),
+        ...lease,
+      }));
+      encodeStoreTraces(writer, { ...command, leases });
     },
   };
 }
@@ -154,11 +171,12 @@ function validateJobRelease(
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-/** Truncates a failure reason or a progress report to the stored maximum, at a UTF-8 character boundary. */
-function truncateText(text: string): string {
+/** Truncates a text to the stored maximum, at a UTF-8 character boundary. */
+export function truncateText(text: string, bytesMax: number = FAILURE_BYTES_MAX): string {
+  if (text.length * 3 <= bytesMax) return text;
   const bytes = encodeUtf8(text);
-  if (bytes.length <= FAILURE_BYTES_MAX) return text;
-  let end = FAILURE_BYTES_MAX;
+  if (bytes.length <= bytesMax) return text;
+  let end = bytesMax;
   while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
   return decodeUtf8(bytes.subarray(0, end)) ?? "";
 }

@@ -60,6 +60,7 @@ test("a receive without maxBytes is limited to 4 MiB of bodies", async () => {
     visibilityTimeoutMs: undefined,
     inFlightMax: undefined,
     attemptKey: undefined,
+    worker: { text: "tester", isName: false },
   });
   expect(spy.take()).toMatchObject([{ kind: "receive", command: writer.view(), waitMs: 0 }]);
 });

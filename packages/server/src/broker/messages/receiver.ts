@@ -4,15 +4,17 @@ import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { encodeReceive } from "@kqueuey/queue";
+import { encodeReceive, UNIFORM_LEVEL, WORKER_BYTES_MAX } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import { queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
+import { featureLevelOf } from "../jobs/job-level.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
 import { makeDelivery } from "./delivery.ts";
 import { keyOf } from "./fifo-messages.ts";
+import { truncateText } from "./receipt-commands.ts";
 
 /** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceiverDeps {
@@ -75,6 +77,10 @@ export class Receiver {
         visibilityTimeoutMs: options.visibilityTimeoutMs,
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
+        worker:
+          featureLevelOf(this.#calls.engine) < UNIFORM_LEVEL
+            ? undefined
+            : workerOf(caller, options),
       });
       const command = writer.view();
       const isFirstTry = isFirstTryAt(location.group, context);
@@ -163,6 +169,15 @@ export class Receiver {
     const command = undoGrantCommand(grant);
     this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
   }
+}
+
+/** Identifies a worker by the name that it gives, or else by its access key and address. */
+function workerOf(
+  { principal, from }: CallContext,
+  { worker = "" }: ReceiveOptions,
+): { readonly text: string; readonly isName: boolean } {
+  const text = worker || (from === undefined ? principal : `${principal}@${from}`);
+  return { text: truncateText(text, WORKER_BYTES_MAX), isName: worker !== "" };
 }
 
 /** The timer is unreferenced, so that it does not keep a stopped server alive. */
