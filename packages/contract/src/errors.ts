@@ -45,6 +45,7 @@ export type ErrorCode =
   | "TASK_NOT_FOUND"
   | "SCHEDULE_NOT_FOUND"
   | "JOB_FAILED"
+  | "RESULT_EXPIRED"
   | "QUEUE_FULL"
   | "LIMIT_REACHED"
   | "THROTTLED"
@@ -160,6 +161,12 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     rpc: "failed_precondition",
     retryable: false,
     doc: "The client's call() got no result, because the message was dead-lettered, cancelled, purged or expired. The error details say which.",
+  },
+  RESULT_EXPIRED: {
+    http: 404,
+    rpc: "not_found",
+    retryable: false,
+    doc: "The message of the client's call() has ended, but its result is no longer kept, so the job may well have succeeded. This happens when a call repeats a deduplication key after keepResultMs. Use a longer keepResultMs.",
   },
   QUEUE_FULL: {
     http: 429,

@@ -21,19 +21,19 @@ describe("queue names", () => {
     ["", "a queue name must not be empty"],
     [
       "a b",
-      'character 2 of the queue name is " "; letters, digits, hyphens and underscores are allowed',
+      'character 2 of the queue name is " "; letters, digits, hyphens and underscores are allowed, as in Amazon SQS',
     ],
     [
       "a/b",
-      'character 2 of the queue name is "/"; letters, digits, hyphens and underscores are allowed',
+      'character 2 of the queue name is "/"; letters, digits, hyphens and underscores are allowed, as in Amazon SQS',
     ],
     [
       "né",
-      'character 2 of the queue name is "é"; letters, digits, hyphens and underscores are allowed',
+      'character 2 of the queue name is "é"; letters, digits, hyphens and underscores are allowed, as in Amazon SQS',
     ],
     [
       "a\n",
-      'character 2 of the queue name is "\\n"; letters, digits, hyphens and underscores are allowed',
+      'character 2 of the queue name is "\\n"; letters, digits, hyphens and underscores are allowed, as in Amazon SQS',
     ],
     ["x".repeat(81), "the queue name has 81 characters; at most 80 are allowed"],
   ])("queue name %j is rejected with the exact reason", (text, reason) => {

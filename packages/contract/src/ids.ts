@@ -51,7 +51,7 @@ export function parseQueueName(text: string): Parsed<QueueName> {
       const shown = JSON.stringify(character);
       return invalid(
         `character ${characters} of the queue name is ${shown}; ` +
-          "letters, digits, hyphens and underscores are allowed",
+          "letters, digits, hyphens and underscores are allowed, as in Amazon SQS",
       );
     }
   }

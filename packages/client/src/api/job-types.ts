@@ -78,7 +78,7 @@ export interface JobOptions {
    */
   readonly ttlMs?: number | undefined;
   /**
-   * A name of 1 to 128 printable ASCII characters without spaces. The message replaces the waiting message of this
+   * A name of 1 to 128 characters without control characters. The message replaces the waiting message of this
    * slot, and is not delivered while another message of the slot is in flight. Standard queues only.
    */
   readonly slot?: string | undefined;

@@ -10,7 +10,12 @@ export const JOB_OPTIONS: RulesOf<JobOptions> = {
   ttlMs: integerInRange(JOB_LIMITS.ttlMs),
   slot: isId,
   maxDelayMs: integerInRange(JOB_LIMITS.maxDelayMs),
-  keepResultMs: integerInRange(JOB_LIMITS.keepResultMs),
+  keepResultMs: (value) => {
+    const expected = integerInRange(JOB_LIMITS.keepResultMs)(value);
+    return typeof value === "number" && value > JOB_LIMITS.keepResultMs.max
+      ? `${expected}, because results are held in memory: store a lasting result in your database`
+      : expected;
+  },
 };
 
 /** Returns the job options of a message, or undefined if it has none. Throws INVALID_ARGUMENT. */
@@ -33,7 +38,8 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
     job.maxDelayMs = undefined;
   }
   if (isFifo && (job.priority ?? job.slot) !== undefined) {
-    const text = "a message to a FIFO queue cannot have a priority or a slot: use a standard queue";
+    const text =
+      "a message to a FIFO queue cannot have a priority or a slot, because either would change the order of its group: use a standard queue";
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   return Object.values(job).some((value) => value !== undefined) ? job : undefined;

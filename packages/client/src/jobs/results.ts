@@ -81,7 +81,8 @@ export class Results {
     const { signal, timeoutMs = this.#rpc.timeoutMs } = checkOptions("call", given, CALL_RULES);
     const { timers } = this.#rpc;
     const endsMs = timers.nowMs() + timeoutMs;
-    const { messageId } = await send(keepingResult(message), { signal, timeoutMs });
+    const kept = keepingResult(message);
+    const { messageId, duplicate } = await send(kept, { signal, timeoutMs });
     const timedOut = (cause?: unknown): KQueueyError => {
       const text = `timed out: message ${messageId} has no result after ${timeoutMs} ms, but it may still be processed`;
       const details = { messageId, timeoutMs, mayHaveHappened: true };
@@ -98,6 +99,10 @@ export class Results {
       const result = resultOf<Result>(messageId, response);
       const { status } = result;
       if (status === "done") return result;
+      // A message that this call has stored, and whose result cannot have lapsed yet, was purged.
+      const mayHaveLapsed =
+        duplicate === true || timers.nowMs() - (endsMs - timeoutMs) >= keepMsOf(kept);
+      if (status === "unknown" && mayHaveLapsed) throw resultExpired(messageId);
       if (!isPending(status)) throw jobFailed(messageId, status, result.lastError);
     }
     throw timedOut();
@@ -200,6 +205,16 @@ function parsedIfJson<Result>(text: string): Result | undefined {
 function withMessageId(error: KQueueyError, messageId: string): KQueueyError {
   const details = { messageId, ...error.details };
   return new KQueueyError(error.code, error.message, { details, cause: error });
+}
+
+function keepMsOf(message: NewMessage): number {
+  if (typeof message === "string" || message instanceof Uint8Array) return CALL_KEEP_MS;
+  return message.keepResultMs ?? CALL_KEEP_MS;
+}
+
+function resultExpired(messageId: string): KQueueyError {
+  const text = `message ${messageId} has ended and may have succeeded, but its result is no longer kept: set a longer keepResultMs`;
+  return new KQueueyError("RESULT_EXPIRED", text, { details: { messageId, status: "unknown" } });
 }
 
 function jobFailed(

@@ -192,7 +192,7 @@ function checkIsObject(input: unknown): void {
 function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
   if (groupId === undefined) throw missingGroupError(queue);
   if (delayMs === 0) return;
-  const text = `a message to the FIFO queue ${queue.name} cannot have its own delay: set the queue's delayMs`;
+  const text = `a message to the FIFO queue ${queue.name} cannot have its own delay, because it would hold up its whole group: set the queue's delayMs, or use a standard queue`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

@@ -5,10 +5,12 @@
 import {
   type ErrorCode,
   isRecord,
+  isTextId,
   JOB_LIMITS,
   KQueueyError,
   parseQueueName,
   RELAXED_LIMITS,
+  TEXT_ID_FORM,
 } from "@kqueuey/contract";
 import type { CallOptions, ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
@@ -176,9 +178,7 @@ export const isFunction: Rule = (value) => (typeof value === "function" ? undefi
 
 /** Accepts a message group id, a deduplication id or a receive attempt id. */
 export const isId: Rule = (value) =>
-  typeof value === "string" && /^[!-~]{1,128}$/.test(value)
-    ? undefined
-    : "a string of 1 to 128 printable ASCII characters without spaces";
+  typeof value === "string" && isTextId(value) ? undefined : `a string of ${TEXT_ID_FORM}`;
 
 /** Accepts a trace header. */
 export const isTraceHeader: Rule = (value) =>

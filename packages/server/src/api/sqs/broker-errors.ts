@@ -21,6 +21,7 @@ const KINDS: Readonly<Record<ErrorCode, SqsErrorName>> = {
   TASK_NOT_FOUND: "ResourceNotFound",
   SCHEDULE_NOT_FOUND: "ResourceNotFound",
   JOB_FAILED: "InternalFailure",
+  RESULT_EXPIRED: "InternalFailure",
   QUEUE_FULL: "OverLimit",
   LIMIT_REACHED: "OverLimit",
   THROTTLED: "RequestThrottled",
