@@ -5,7 +5,7 @@ import { formatDuration } from "../render/table.ts";
 /** Flags whose names differ from their API fields. */
 const FLAG_BY_FIELD: Readonly<Record<string, string>> = {
   "group-id": "--group",
-  "deduplication-id": "--dedup-id",
+  "deduplication-id": "--key",
   "max-messages": "--max",
 };
 

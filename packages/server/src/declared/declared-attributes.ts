@@ -83,8 +83,8 @@ function scalarIn(
 
 function jobAttributesOf(settings: QueueSettings, report: Report): JobFields {
   const { retry, limit, groupLimit, groupOverrides } = settings;
-  if (typeof retry === "object" && (retry.maxDelay ?? retry.delay) < retry.delay) {
-    report(["retry", "maxDelay"], "must not be shorter than the delay");
+  if (typeof retry === "object" && (retry.max ?? retry.initial) < retry.initial) {
+    report(["retry", "max"], "must not be shorter than the initial delay");
     return {};
   }
   const overrides = [...(groupOverrides === OFF ? [] : (groupOverrides ?? []))].map(
@@ -95,7 +95,7 @@ function jobAttributesOf(settings: QueueSettings, report: Report): JobFields {
     retry:
       retry === OFF
         ? { initialMs: 0 }
-        : retry && { initialMs: retry.delay, maxMs: retry.maxDelay, ...retry },
+        : retry && { initialMs: retry.initial, maxMs: retry.max, ...retry },
     limit: limit && limitOf(limit, ["limit"], report),
     groupLimit: groupLimit && limitOf(groupLimit, ["groupLimit"], report),
     groupOverrides: groupOverrides && { groups: Object.fromEntries(overrides) },

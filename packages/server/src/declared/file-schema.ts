@@ -44,8 +44,8 @@ export type LimitSettings = Optional<{
 }>;
 
 /** A retry policy as the file states it. */
-export type RetrySettings = { readonly delay: number } & Optional<{
-  maxDelay: number;
+export type RetrySettings = { readonly initial: number } & Optional<{
+  max: number;
   factor: number;
   jitterPercent: number;
 }>;
@@ -91,12 +91,18 @@ const limit = orOff(
   }),
 );
 
-const retry = settings({
-  delay: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)),
-  maxDelay: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)).optional(),
-  factor: decimal(JOB_LIMITS.retryFactor).optional(),
-  jitterPercent: count(JOB_LIMITS.retryJitterPercent).optional(),
-});
+const retry = settings(
+  {
+    initial: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)),
+    max: duration(rangeWhenOn(JOB_LIMITS.retryDelayMs)).optional(),
+    factor: decimal(JOB_LIMITS.retryFactor).optional(),
+    jitterPercent: count(JOB_LIMITS.retryJitterPercent).optional(),
+  },
+  new Map([
+    ["delay", "initial"],
+    ["maxDelay", "max"],
+  ]),
+);
 
 const schedule = settings({
   cron: orNone(text),

@@ -115,9 +115,10 @@ export function withExtensions<T>(schema: z.ZodType<T>): z.ZodType<T> {
   });
 }
 
-/** A mapping with fixed keys. Any other key is a problem. */
+/** A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. */
 export function settings<Shape extends z.ZodRawShape>(
   shape: Shape,
+  deprecated: ReadonlyMap<string, string> = new Map(),
 ): z.ZodType<z.output<z.ZodObject<Shape>>> {
   const names = Object.keys(shape);
   const schema = z.object(shape);
@@ -126,10 +127,20 @@ export function settings<Shape extends z.ZodRawShape>(
     if (entries === undefined) {
       return reject(context, `must have keys (${names.join(", ")}), not ${describe(value)}`);
     }
-    for (const [key] of entries.filter(([name]) => !names.includes(name))) {
-      context.addIssue({ code: "custom", path: [key], message: describeUnknown(key, names) });
+    const fields = new Map<string, unknown>();
+    for (const [key, field] of entries) {
+      const name = deprecated.get(key) ?? key;
+      if (!names.includes(name)) {
+        context.addIssue({ code: "custom", path: [key], message: describeUnknown(key, names) });
+      } else if (name !== key && entries.some(([other]) => other === name)) {
+        context.addIssue({
+          code: "custom",
+          path: [key],
+          message: `is the earlier name of ${name}: set only one`,
+        });
+      } else fields.set(name, field);
     }
-    return parseNested(schema, Object.fromEntries(entries), context, []);
+    return parseNested(schema, Object.fromEntries(fields), context, []);
   });
 }
 

@@ -20,7 +20,7 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "keepsResult",
 ]);
 const FIELDS =
-  "body, bodyBase64, attributes, attributeTypes, delayMs, groupId, deduplicationId, traceHeader, " +
+  "body, bodyBase64, attributes, attributeTypes, delayMs, groupId, key, traceHeader, " +
   "priority, ttlMs, slot, maxDelayMs, keepResultMs";
 
 /** The priorities, from the highest to the lowest. */
@@ -55,7 +55,7 @@ function messageOf(value: object): MessageObject {
     attributes: withTypes(attributesOf(take("attributes")), take("attributeTypes")),
     delayMs: numberOf("delayMs", take("delayMs")),
     groupId: textOf("groupId", take("groupId")),
-    deduplicationId: textOf("deduplicationId", take("deduplicationId")),
+    deduplicationId: keyOf(take),
     traceHeader: textOf("traceHeader", take("traceHeader")),
     ...jobOptionsOf(take),
   };
@@ -64,6 +64,13 @@ function messageOf(value: object): MessageObject {
       throw invalidMessage(`unknown field ${name}; the fields are ${FIELDS}`);
   }
   return message;
+}
+
+/** `receive --json` prints the key under its SQS name. */
+function keyOf(take: (name: string) => unknown): string | undefined {
+  const [key, id] = ["key", "deduplicationId"].map((name) => textOf(name, take(name)));
+  if (key === undefined || id === undefined || key === id) return key ?? id;
+  throw invalidMessage("key and deduplicationId are aliases: set only one");
 }
 
 /** Returns only the options that the line has, so that the others can take their defaults from the command line. */

@@ -35,7 +35,7 @@ File format:
     orders:
       visibilityTimeout: 2m
       deadLetter: { queue: orders-failed, maximumReceives: 5 }
-      retry: { delay: 10s, maxDelay: 1h }
+      retry: { initial: 10s, max: 1h }
       limit: { rate: 10/s, inFlight: 5 }
       schedules:
         nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin, body: reconcile }

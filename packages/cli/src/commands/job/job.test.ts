@@ -162,7 +162,7 @@ describe("options of send, ack and release", () => {
     [["--hold-group", "2h"], ["c"]],
   ])("release %j holds messages back for two hours", async (flags, expected) => {
     const { run, send, receive, client, cluster } = await setUpJobs();
-    await run("queue", "set", "q", "--retry-delay", "2h", "--retry-jitter", "0");
+    await run("queue", "set", "q", "--retry-initial", "2h", "--retry-jitter", "0");
     for (const body of ["a", "b", "c"]) await send(body, "--group", body === "c" ? "h" : "g");
     expect((await run("release", "q", await receive(), ...flags)).code).toBe(0);
     const queue = (await client()).queue("q");

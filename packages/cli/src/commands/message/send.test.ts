@@ -54,7 +54,7 @@ test("send stores its argument or a file, and prints the message id", async () =
 test("send passes the message group and the deduplication id", async () => {
   const t = setUp();
   await (await t.client()).ensureQueue("q.fifo");
-  await t.run("send", "q.fifo", "hello", "--group", "g", "--dedup-id", "d");
+  await t.run("send", "q.fifo", "hello", "--group", "g", "--key", "d");
   expect(await stored(t, "q.fifo")).toMatchObject([
     { text: "hello", groupId: "g", deduplicationId: "d" },
   ]);
@@ -206,12 +206,12 @@ test("send requires exactly one readable source of messages", async () => {
 
 test("send reports the messages that were dropped as duplicates", async () => {
   const t = await withLines("a", "b", "c");
-  const lines = await t.run("send", "q", "--dedup-id", "same");
+  const lines = await t.run("send", "q", "--key", "same");
   expect(lines.out).toBe("sent 1 message, dropped 2 with a duplicate deduplication id\n");
-  const json = await t.run("send", "q", "--dedup-id", "same", "--json");
+  const json = await t.run("send", "q", "--key", "same", "--json");
   expect(JSON.parse(json.out)).toMatchObject({ sent: 3, duplicates: 3 });
   const [first] = await stored(t);
-  const single = await t.run("send", "q", "d", "--dedup-id", "same");
+  const single = await t.run("send", "q", "d", "--key", "same");
   expect(single).toMatchObject({ code: 0, out: `dropped as a duplicate of ${first?.id}\n` });
 });
 

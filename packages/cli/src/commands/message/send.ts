@@ -2,6 +2,7 @@
 import type { JobClient, NewMessage } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
+import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
 import { parseJsonMessage } from "../../args/input/json-message.ts";
 import { UsageError } from "../../args/usage-error.ts";
@@ -27,7 +28,7 @@ interface Options extends ClusterOptions, MessageJobOptions {
   readonly delay?: number;
   readonly attribute?: Readonly<Record<string, string>>;
   readonly group?: string;
-  readonly dedupId?: string;
+  readonly key?: string;
   readonly jsonl?: boolean;
   readonly fromLine?: number;
 }
@@ -58,8 +59,8 @@ export function addSend(parent: Command, context: CliContext): void {
     .option("--attribute <name=value>", "a message attribute; may be repeated", collectPair)
     .option("--group <id>", "message group id; required for FIFO queues")
     .option(
-      "--dedup-id <id>",
-      "deduplication id: repeats within a day (5 minutes on a FIFO queue) are dropped",
+      "--key <key>",
+      "deduplication key: repeats within a day (5 minutes on a FIFO queue) are dropped",
     );
   addMessageJobOptions(command)
     .option(
@@ -72,9 +73,10 @@ export function addSend(parent: Command, context: CliContext): void {
       "wait this long for the result and print it, as `message result` does",
       parseResultWait,
     );
+  addDeprecatedFlags(command, { "--key": "--dedup-id" });
   addClusterOptions(command, [
     'kqueuey send orders "hello"',
-    'kqueuey send orders.fifo "hello" --group customer-7 --dedup-id order-12',
+    'kqueuey send orders.fifo "hello" --group customer-7 --key order-12',
     "kqueuey send orders --file order.json --attribute type=order",
     'kqueuey send emails "reset password" --priority high --ttl 10m',
     'kqueuey send reindex "user 7" --slot user-7 --delay 30s --max-delay 5m',
@@ -158,25 +160,25 @@ async function sendOne(
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */
 function withDefaults(message: ReturnType<typeof parseJsonMessage>, options: Options): NewMessage {
-  const { delay, attribute, group, dedupId } = options;
+  const { delay, attribute, group, key } = options;
   return {
     ...jobOptionsOf(options),
     ...message,
     delayMs: message.delayMs ?? delay,
     attributes: { ...attribute, ...message.attributes },
     groupId: message.groupId ?? group,
-    deduplicationId: message.deduplicationId ?? dedupId,
+    deduplicationId: message.deduplicationId ?? key,
   };
 }
 
 function withOptions(body: string | Uint8Array, options: Options): NewMessage {
-  const { delay, attribute, group, dedupId } = options;
+  const { delay, attribute, group, key } = options;
   return {
     body,
     ...(delay === undefined ? {} : { delayMs: delay }),
     ...(attribute === undefined ? {} : { attributes: attribute }),
     ...(group === undefined ? {} : { groupId: group }),
-    ...(dedupId === undefined ? {} : { deduplicationId: dedupId }),
+    ...(key === undefined ? {} : { deduplicationId: key }),
     ...jobOptionsOf(options),
   };
 }

@@ -14,6 +14,7 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
+import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
 import { jobAttributePairs } from "../../render/jobs.ts";
@@ -24,8 +25,8 @@ import { scalarIn, scalarOption } from "./scalar-options.ts";
 export interface AttributeOptions {
   readonly deadLetterQueue?: string;
   readonly maximumReceives?: number;
-  readonly noisyInFlight?: number;
-  readonly noisyPercent?: number;
+  readonly fairnessInFlightMin?: number;
+  readonly fairnessInFlightPercent?: number;
 }
 
 const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
@@ -45,7 +46,7 @@ export function adviseOnScope(queue: string, options: string): (error: unknown) 
 /** Adds the attribute options to a command. */
 export function addAttributeOptions(command: Command): Command {
   for (const row of BASIC_SCALARS) command.addOption(scalarOption(row));
-  return command
+  command
     .option("--dead-letter-queue <queue>", "queue for messages that exceed --maximum-receives")
     .option(
       "--maximum-receives <count>",
@@ -53,16 +54,20 @@ export function addAttributeOptions(command: Command): Command {
       countParser(1, 1_000),
     )
     .option(
-      "--noisy-in-flight <count>",
+      "--fairness-in-flight-min <n>",
       "in-flight messages from which a message group can count as noisy: 1 to 1000000",
       countParser(1, 1_000_000),
     )
     .option(
-      "--noisy-percent <percent>",
+      "--fairness-in-flight-percent <n>",
       "share of all in-flight messages that a noisy group exceeds: 1 to 100; 100 disables fairness",
       countParser(1, 100),
     )
     .addOption(scalarOption(PARTITIONS_ATTRIBUTE));
+  return addDeprecatedFlags(command, {
+    "--fairness-in-flight-min": "--noisy-in-flight",
+    "--fairness-in-flight-percent": "--noisy-percent",
+  });
 }
 
 /** Returns the dead-letter policy of the options, if any. Throws if only one of its two options is given. */
@@ -83,10 +88,12 @@ function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
  * other groups are served before it. Throws if only one of the two options is given.
  */
 function fairnessOf(options: AttributeOptions): Fairness | undefined {
-  const { noisyInFlight: inFlightMin, noisyPercent: inFlightPercent } = options;
+  const { fairnessInFlightMin: inFlightMin, fairnessInFlightPercent: inFlightPercent } = options;
   if (inFlightMin === undefined && inFlightPercent === undefined) return undefined;
   if (inFlightMin === undefined || inFlightPercent === undefined) {
-    throw new UsageError("--noisy-in-flight and --noisy-percent must be given together");
+    throw new UsageError(
+      "--fairness-in-flight-min and --fairness-in-flight-percent must be given together",
+    );
   }
   return { inFlightMin, inFlightPercent };
 }

@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
 const ALL =
-  "--rate 600/m --burst 3 --max-in-flight 5 --group-rate 1/30s --retry-delay 10s --retry-factor 1.5 " +
+  "--rate 600/m --burst 3 --in-flight 5 --group-rate 1/30s --retry-initial 10s --retry-factor 1.5 " +
   "--max-messages 1000 --dead-letter-expired --strict-priority --dead-letter-queue dead --maximum-receives 3";
 const ALL_OFF =
-  "--rate off --max-in-flight off --group-rate off --retry-delay off --max-messages off " +
+  "--rate off --in-flight off --group-rate off --retry-initial off --max-messages off " +
   "--no-dead-letter-expired --no-strict-priority --remove-dead-letter";
 
 async function setUpQueue(flags: string): Promise<{
@@ -50,7 +50,7 @@ test("queue show lists every job control attribute, and none after they are turn
 
 test("an option changes one part of a limit or retry policy and keeps the others", async () => {
   const { set } = await setUpQueue(ALL);
-  expect(await set("--max-in-flight 9 --retry-delay 2h")).toMatchObject({
+  expect(await set("--in-flight 9 --retry-initial 2h")).toMatchObject({
     limit: { inFlight: 9, rate: { count: 600, perMs: 60_000, burst: 3 } },
     retry: { initialMs: 7_200_000, maxMs: 7_200_000, factor: 1.5 },
   });
@@ -63,10 +63,10 @@ test("an option changes one part of a limit or retry policy and keeps the others
 });
 
 test("an override starts from the group limit, and is changed or removed without touching the others", async () => {
-  const { set } = await setUpQueue("--group-max-in-flight 2");
+  const { set } = await setUpQueue("--group-in-flight 2");
   const big = { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 50 } };
   await set("--for-group big --group-rate 50/s");
-  const exempted = await set("--for-group free --group-max-in-flight off");
+  const exempted = await set("--for-group free --group-in-flight off");
   expect(exempted).toHaveProperty("groupLimit", { inFlight: 2 });
   expect(exempted).toHaveProperty("groupOverrides", { big, free: {} });
   expect(await set("--remove-override free")).toHaveProperty("groupOverrides", { big });
@@ -75,11 +75,11 @@ test("an override starts from the group limit, and is changed or removed without
 
 test.each([
   ["--rate 10", "--rate 10: it must be a whole number per period"],
-  ["--max-in-flight 0", "from 1 to 1000000, or be off"],
+  ["--in-flight 0", "from 1 to 1000000, or be off"],
   ["--group-burst 5", "--group-burst requires a rate"],
   ["--for-group a --rate 1/s", "--for-group requires --group-rate"],
   ["--retry-factor 3", "requires a first delay"],
-  ["--retry-delay 1m --retry-max-delay 1s", "must not be shorter than --retry-delay"],
+  ["--retry-initial 1m --retry-max 1s", "must not be shorter than --retry-initial"],
   ["--rate 200000/s", "--rate"],
   ["--rate 1/d --burst 1000", "--burst is 1000"],
 ])("queue set %s is a usage error", async (flags, expected) => {

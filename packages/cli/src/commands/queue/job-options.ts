@@ -11,6 +11,7 @@ import {
   parseRateText,
 } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import {
   countParser,
@@ -26,15 +27,15 @@ import { scalarIn, scalarOption } from "./scalar-options.ts";
 export interface JobAttributeOptions {
   readonly rate?: OrOff<CountPerPeriod>;
   readonly burst?: number;
-  readonly maxInFlight?: OrOff<number>;
+  readonly inFlight?: OrOff<number>;
   readonly groupRate?: OrOff<CountPerPeriod>;
   readonly groupBurst?: number;
-  readonly groupMaxInFlight?: OrOff<number>;
+  readonly groupInFlight?: OrOff<number>;
   readonly forGroup?: readonly string[];
   readonly removeOverride?: readonly string[];
   readonly removeAllOverrides?: boolean;
-  readonly retryDelay?: OrOff<number>;
-  readonly retryMaxDelay?: number;
+  readonly retryInitial?: OrOff<number>;
+  readonly retryMax?: number;
   readonly retryFactor?: number;
   readonly retryJitter?: number;
 }
@@ -46,6 +47,13 @@ interface LimitOptions {
   readonly burst: number | undefined;
   readonly inFlight: OrOff<number> | undefined;
 }
+
+const DEPRECATED_FLAGS = {
+  "--in-flight": "--max-in-flight",
+  "--group-in-flight": "--group-max-in-flight",
+  "--retry-initial": "--retry-delay",
+  "--retry-max": "--retry-max-delay",
+};
 
 const parseRate = orOff((text) => optionValueOf(parseRateText(text)));
 const parseBurst = countParser(JOB_LIMITS.rateBurst.min, JOB_LIMITS.rateBurst.max);
@@ -60,14 +68,10 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
     .optionsGroup("Limits across all workers (off removes a limit):")
     .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
     .option("--burst <count>", "deliveries at once (default: one second's worth)", parseBurst)
-    .option("--max-in-flight <count>", "messages being processed at a time", parseInFlight)
+    .option("--in-flight <count>", "messages being processed at a time", parseInFlight)
     .option("--group-rate <rate>", "like --rate, for each message group", parseRate)
     .option("--group-burst <count>", "like --burst, for each message group", parseBurst)
-    .option(
-      "--group-max-in-flight <count>",
-      "like --max-in-flight, for each message group",
-      parseInFlight,
-    )
+    .option("--group-in-flight <count>", "like --in-flight, for each message group", parseInFlight)
     .option(
       "--for-group <id>",
       "apply the --group-* options to this group alone, as an override; may be repeated",
@@ -83,11 +87,11 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
   command
     .optionsGroup("Retries, expiry and priorities:")
     .option(
-      "--retry-delay <time>",
+      "--retry-initial <time>",
       "delay after the first failed attempt: up to 30d, or off for no retry policy",
       orOff(parseRetryDelay),
     )
-    .option("--retry-max-delay <time>", "longest delay: up to 30d (default: 1h)", parseRetryDelay)
+    .option("--retry-max <time>", "longest delay: up to 30d (default: 1h)", parseRetryDelay)
     .option("--retry-factor <number>", "growth of the delay: 1 to 100 (default: 2)", parseFactor)
     .option(
       "--retry-jitter <percent>",
@@ -98,7 +102,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
     command.addOption(scalarOption(row));
     command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
   }
-  return command.optionsGroup("Options:");
+  return addDeprecatedFlags(command, DEPRECATED_FLAGS).optionsGroup("Options:");
 }
 
 /** Returns whether the changes that the options ask for depend on the queue's current attributes. */
@@ -115,9 +119,7 @@ export function jobChangesOf(
   const { forGroup } = options;
   const [queue, group] = [queueLimitOf(options), groupLimitOf(options)];
   if (forGroup !== undefined && !isGiven(group)) {
-    throw new UsageError(
-      "--for-group requires --group-rate, --group-burst or --group-max-in-flight",
-    );
+    throw new UsageError("--for-group requires --group-rate, --group-burst or --group-in-flight");
   }
   const changesOverrides =
     (forGroup ?? options.removeOverride ?? options.removeAllOverrides) !== undefined;
@@ -140,12 +142,12 @@ export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes 
   );
 }
 
-function queueLimitOf({ rate, burst, maxInFlight }: JobAttributeOptions): LimitOptions {
-  return { prefix: "--", rate, burst, inFlight: maxInFlight };
+function queueLimitOf({ rate, burst, inFlight }: JobAttributeOptions): LimitOptions {
+  return { prefix: "--", rate, burst, inFlight };
 }
 
 function groupLimitOf(options: JobAttributeOptions): LimitOptions {
-  const { groupRate: rate, groupBurst: burst, groupMaxInFlight: inFlight } = options;
+  const { groupRate: rate, groupBurst: burst, groupInFlight: inFlight } = options;
   return { prefix: "--group-", rate, burst, inFlight };
 }
 
@@ -154,8 +156,8 @@ function isGiven({ rate, burst, inFlight }: LimitOptions): boolean {
 }
 
 function hasRetryOptions(options: JobAttributeOptions): boolean {
-  const { retryDelay, retryMaxDelay, retryFactor, retryJitter } = options;
-  return (retryDelay ?? retryMaxDelay ?? retryFactor ?? retryJitter) !== undefined;
+  const { retryInitial, retryMax, retryFactor, retryJitter } = options;
+  return (retryInitial ?? retryMax ?? retryFactor ?? retryJitter) !== undefined;
 }
 
 /** A new rate does not keep the old burst, which could be far too large for it. */
@@ -174,19 +176,19 @@ function mergeRetry(
   options: JobAttributeOptions,
   current: RetryPolicy | undefined,
 ): RetryPolicy | null {
-  const { retryMaxDelay, retryFactor, retryJitter } = options;
-  const initialMs = options.retryDelay ?? current?.initialMs ?? OFF;
+  const { retryMax, retryFactor, retryJitter } = options;
+  const initialMs = options.retryInitial ?? current?.initialMs ?? OFF;
   if (initialMs === OFF) {
-    if ((retryMaxDelay ?? retryFactor ?? retryJitter) === undefined) return null;
-    throw new UsageError("a retry policy requires a first delay, such as --retry-delay 10s");
+    if ((retryMax ?? retryFactor ?? retryJitter) === undefined) return null;
+    throw new UsageError("a retry policy requires a first delay, such as --retry-initial 10s");
   }
-  if (retryMaxDelay !== undefined && retryMaxDelay < initialMs) {
-    throw new UsageError("--retry-max-delay must not be shorter than --retry-delay");
+  if (retryMax !== undefined && retryMax < initialMs) {
+    throw new UsageError("--retry-max must not be shorter than --retry-initial");
   }
   const keptMaxMs = current?.maxMs === undefined ? undefined : Math.max(current.maxMs, initialMs);
   return {
     initialMs,
-    maxMs: retryMaxDelay ?? keptMaxMs,
+    maxMs: retryMax ?? keptMaxMs,
     factor: retryFactor ?? current?.factor,
     jitterPercent: retryJitter ?? current?.jitterPercent,
   };

@@ -28,15 +28,23 @@ test("queue create sets attributes and tags, and is idempotent", async () => {
   });
 });
 
-test("queue create accepts --noisy-in-flight and --noisy-percent together, and rejects one without the other", async () => {
+test("queue create accepts --fairness-in-flight-min and --fairness-in-flight-percent together, and rejects one without the other", async () => {
   const t = setUp();
-  await t.run("queue", "create", "q", "--noisy-in-flight", "50", "--noisy-percent", "20");
+  await t.run(
+    "queue",
+    "create",
+    "q",
+    "--fairness-in-flight-min",
+    "50",
+    "--fairness-in-flight-percent",
+    "20",
+  );
   const fairness = { inFlightMin: 50, inFlightPercent: 20 };
   expect(t.spy.calls).toEqual([["createQueue", "q", { attributes: { fairness }, tags: {} }]]);
   expect((await (await t.client()).describeQueue("q")).attributes.fairness).toEqual(fairness);
-  expect(await t.run("queue", "create", "r", "--noisy-percent", "20")).toMatchObject({
+  expect(await t.run("queue", "create", "r", "--fairness-in-flight-percent", "20")).toMatchObject({
     code: 2,
-    err: "kqueuey: --noisy-in-flight and --noisy-percent must be given together\n",
+    err: "kqueuey: --fairness-in-flight-min and --fairness-in-flight-percent must be given together\n",
   });
 });
 

@@ -49,7 +49,7 @@ export function addQueueSet(parent: Command, context: CliContext): void {
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
     "kqueuey queue set orders --remove-dead-letter",
-    "kqueuey queue set orders --rate 10/s --max-in-flight 5",
+    "kqueuey queue set orders --rate 10/s --in-flight 5",
     "kqueuey queue set orders --rate off",
     "kqueuey queue set webhooks --for-group customer-7 --group-rate 50/s",
     "kqueuey queue set orders --partitions 6",
