@@ -1,4 +1,5 @@
 /** Generates the native calls that manage schedules. */
+import { notStrictEqual, strictEqual } from "node:assert";
 import type { ScheduleDefinition } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
@@ -42,7 +43,10 @@ export const SCHEDULE_GENERATORS = {
     const label = choices.newLabel();
     const run = async (caller: Caller): Promise<void> =>
       caller.learn(label, queue, (await caller.queue(queue).runSchedule(name)).messageId);
-    return [step(`${label} = ${callText("runSchedule", queue, name)}`, run)];
+    return [
+      step(`${label} = ${callText("runSchedule", queue, name)}`, run),
+      ...(choices.random.chance(1, 3) ? [step("checkOverlapAfterManualRuns()", checkOverlap)] : []),
+    ];
   }),
 } satisfies Record<string, Generator>;
 
@@ -56,7 +60,8 @@ function onSchedule(
     generate(choices) {
       const queue = choices.source();
       // The ticks of two schedules are concurrent, so a queue whose order matters has only one.
-      const name = queue.kind === "unordered" ? choices.random.pick(["report", "sweep"]) : "report";
+      const name =
+        queue.kind === "unordered" ? choices.random.pick(["report", "sweep:Müller AG"]) : "report";
       const setup = choices.random.chance(3, 4)
         ? [put(choices, queue, name), ...maybeRepartition(choices, queue)]
         : [];
@@ -68,7 +73,9 @@ function onSchedule(
 function put(choices: Choices, queue: QueueRole, name: string): Step {
   const { random } = choices;
   const definition: ScheduleDefinition = {
-    ...(random.chance(1, 3) ? { cron: "* * * * *" } : { everyMs: choices.duration("interval") }),
+    ...(random.chance(1, 3)
+      ? { cron: name === "report" ? "* * * * *" : "0 0/1 1-0 * * MONDAY-SUNDAY" }
+      : { everyMs: choices.duration("interval") }),
     overlap: random.pick(["allow", "skip"] as const),
     message: plainMessage(choices, queue),
   };
@@ -79,6 +86,20 @@ function put(choices: Choices, queue: QueueRole, name: string): Step {
     if ((await schedules.getSchedule(name)) !== undefined) await schedules.deleteSchedule(name);
     return atTickTime(caller, () => schedules.putSchedule(name, definition));
   });
+}
+
+/** A tick is skipped while any earlier message remains. The queue is its own, so that no other step takes one. */
+async function checkOverlap(caller: Caller): Promise<void> {
+  const name = "overlap";
+  await caller.client.ensureQueue(name);
+  const queue = caller.queue(name);
+  await queue.putSchedule(name, { everyMs: ROUND_MS / 2, overlap: "skip", message: name });
+  await queue.runSchedule(name);
+  await queue.cancel((await queue.runSchedule(name)).messageId);
+  notStrictEqual((await queue.getSchedule(name))?.lastRunMs, undefined);
+  await caller.sleepUntil(ROUND_MS);
+  strictEqual((await caller.client.describeQueue(name)).available, 1);
+  await caller.client.deleteQueue(name);
 }
 
 /** Makes a call from which an interval counts at the time for ticks, and then waits for the next round. */
