@@ -170,6 +170,7 @@ describe("an invalid file", () => {
     ["delay: */5 * * * *", "a value that starts with * or @ must be in quotes"],
     ["delay: *short", "the alias *short has no anchor"],
     ["limit: &own { <<: *own }", "the alias *own is inside the value"],
+    ["<<: \u00a0*defaults", "this line has a non-breaking space"],
     ["<<: defaults", "<< must be followed by a mapping"],
     ["delay: !Ref Delay", "invalid YAML"],
     ["delay: {{ .Values.delay }}", "a key must be plain text"],

@@ -36,6 +36,8 @@ export interface YamlFile {
   lineOf(path: KeyPath): number;
 }
 
+const NON_BREAKING_SPACE = "this line has a non-breaking space: use an ordinary one";
+
 /** Parses the text, or returns its first syntax error. Later errors are usually consequences of the first. */
 export function parseYamlFile(text: string): YamlFile | FileProblem {
   const hasTabs = /^\t/m.test(text) && !/^\t* +[^\s#]/m.test(text);
@@ -64,7 +66,8 @@ export function parseYamlFile(text: string): YamlFile | FileProblem {
   const { problem } = values;
   if (problem === undefined) return { content, lineOf: (path) => keys.lineOf(path) };
   const line = lineAt(problem.offset);
-  return { line, text: problem.text };
+  const hasNonBreakingSpace = source.split("\n")[line - 1]?.includes("\u00a0") === true;
+  return { line, text: hasNonBreakingSpace ? NON_BREAKING_SPACE : problem.text };
 }
 
 function describeSyntaxError({ code, message }: YAMLError, line: string): string {
@@ -75,7 +78,7 @@ function describeSyntaxError({ code, message }: YAMLError, line: string): string
   if (/:\s+[*@][^\w\s]|:\s+[*@]\s|:\s+@/.test(line)) {
     return 'a value that starts with * or @ must be in quotes, as in cron: "*/5 * * * *"';
   }
-  if (line.includes("\u00a0")) return "this line has a non-breaking space: use an ordinary one";
+  if (line.includes("\u00a0")) return NON_BREAKING_SPACE;
   if (line.startsWith("```")) return "this line is a Markdown code fence: remove it";
   return `invalid YAML: ${message}`;
 }
