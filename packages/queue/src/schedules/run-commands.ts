@@ -1,7 +1,8 @@
 /**
  * The commands that take the runs of schedules from group 0 to their queues. They need feature level 6.
  *
- *     storeRuns   u8 count · offers: u48 number · u8 count · u48 previous messages · u8 action · [options · body record]
+ *     storeRuns   u8 count · offers: u48 number · u8 count · u48 previous messages · u8 action
+ *                 · [options · body record]
  *     settleRuns  u8 count · results: u48 number · u48 result
  */
 import { type ByteReader, type ByteWriter, list, struct, u8, u48 } from "@kqueuey/base";

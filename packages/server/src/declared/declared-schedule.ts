@@ -89,9 +89,9 @@ export function findScheduleProblem(
   const { cron, everyMs, timeZone = DEFAULT_TIME_ZONE, message } = definition;
   if ((cron === undefined) === (everyMs === undefined))
     return [[], "must have either cron or every"];
-  const zoneProblem = nodeCalendar.findProblem("* * * * *", timeZone, nowMs);
+  const zoneProblem = nodeCalendar.findInvalidPart("* * * * *", timeZone, nowMs);
   if (zoneProblem !== undefined) return [["timeZone"], `is invalid: ${zoneProblem}`];
-  const cronProblem = cron && nodeCalendar.findProblem(cron, timeZone, nowMs);
+  const cronProblem = cron && nodeCalendar.findInvalidPart(cron, timeZone, nowMs);
   if (cronProblem !== undefined) return [["cron"], `is invalid: ${cronProblem}`];
   if (kind.isFifo && message.groupId === undefined) {
     return [[], "must have a group, because its queue is a FIFO queue"];

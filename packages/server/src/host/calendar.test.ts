@@ -198,6 +198,7 @@ describe("the validation of a cron expression", () => {
     ["* * *\n* *", "UTC", '"* * *\\n* *"'],
     ["* * * * *".padEnd(CRON_LENGTH_MAX + 1), "UTC", "the maximum is 256"],
     ["* * * * *", "Mars/Olympus", '"Mars/Olympus" is not a time zone'],
+    ["* * * * *", "BST", "would be read as Asia/Dhaka"],
     ["* * * * *", "+01:00", "is not a time zone"],
   ])("%j in %s is rejected with the reason", (cron, timeZone, reason) => {
     expect(new CronCalendar().findProblem(cron, timeZone, NOW_MS)).toContain(reason);

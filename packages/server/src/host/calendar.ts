@@ -7,7 +7,7 @@
 import { RecentMap } from "@kqueuey/base";
 import { CronMatcher } from "./cron/cron-matcher.ts";
 import { type CronSyntax, parseCron } from "./cron/cron-syntax.ts";
-import { findTransition, isTimeZone, offsetAt } from "./cron/time-zone.ts";
+import { findTransition, findZoneAmbiguity, isTimeZone, offsetAt } from "./cron/time-zone.ts";
 
 /** The maximum length of a cron expression. It leaves room to list every minute and hour. */
 export const CRON_LENGTH_MAX = 256;
@@ -45,8 +45,13 @@ export class CronCalendar {
     }
   }
 
-  /** Returns why a schedule cannot use the expression and the time zone, or undefined if it can. */
-  findProblem(cron: string, timeZone: string, nowMs: number): string | undefined {
+  /** Returns why a schedule whose time zone is now `storedZone` cannot get this timing, or undefined if it can. */
+  findProblem(cron: string, timeZone: string, nowMs: number, storedZone = ""): string | undefined {
+    return this.findInvalidPart(cron, timeZone, nowMs) ?? findZoneAmbiguity(timeZone, storedZone);
+  }
+
+  /** Like `findProblem`, but returns only the problems that do not depend on the stored schedule. */
+  findInvalidPart(cron: string, timeZone: string, nowMs: number): string | undefined {
     if (cron.length > CRON_LENGTH_MAX) {
       return `the cron expression has ${cron.length} characters; the maximum is ${CRON_LENGTH_MAX}`;
     }

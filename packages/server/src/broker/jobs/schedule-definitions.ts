@@ -110,7 +110,7 @@ function checkTiming(
     );
   }
   const zone = timeZone === "" ? DEFAULT_TIME_ZONE : timeZone;
-  const problem = nodeCalendar.findProblem(timing.cron, zone, nowMs);
+  const problem = nodeCalendar.findInvalidPart(timing.cron, zone, nowMs);
   if (problem !== undefined) throw invalid(problem);
   return { timing, timeZone: zone };
 }

@@ -11,7 +11,7 @@ import {
   UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { findZoneAmbiguity } from "../../host/cron/time-zone.ts";
+import { nodeCalendar } from "../../host/calendar.ts";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, OutdatedLocationError, rejectionError } from "../engine-call.ts";
 import type {
@@ -104,14 +104,18 @@ export class Schedules {
    */
   async #needsStoring(
     call: QueueCall,
-    { name, onlyIfMissing, definition: { timeZone } }: CheckedPut,
+    { name, onlyIfMissing, definition: { timing, timeZone } }: CheckedPut,
     error: KQueueyError | undefined,
   ): Promise<boolean> {
-    if (error === undefined && findZoneAmbiguity(timeZone) === undefined) return true;
+    const findProblem = (storedZone?: string): string | undefined =>
+      "cron" in timing
+        ? nodeCalendar.findProblem(timing.cron, timeZone, this.#deps.wallMs(), storedZone)
+        : undefined;
+    if (error === undefined && findProblem() === undefined) return true;
     const [stored] = (await readSchedules(this.#calls, call, { name })).schedules;
     if (onlyIfMissing && stored !== undefined) return false;
     if (error !== undefined) throw error;
-    const ambiguity = findZoneAmbiguity(timeZone, stored?.definition.timeZone);
+    const ambiguity = findProblem(stored?.definition.timeZone);
     if (ambiguity !== undefined) throw new KQueueyError("INVALID_ARGUMENT", ambiguity);
     return true;
   }

@@ -280,7 +280,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
    */
   timing: {
     /**
-     * Five fields: minute, hour, day of month, month and day of week.
+     * Five or six fields: second (optional), minute, hour, day of month, month and day of week.
      */
     value: string;
     case: "cron";
@@ -361,7 +361,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
   queue: string;
 
   /**
-   * 1 to 80 letters, digits, hyphens, underscores and dots.
+   * 1 to 80 printable characters, without a space at either end.
    */
   name: string;
 
