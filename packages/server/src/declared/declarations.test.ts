@@ -170,7 +170,7 @@ describe("an invalid file", () => {
     ["delay: */5 * * * *", "a value that starts with * or @ must be in quotes"],
     ["delay: *short", "the alias *short has no anchor"],
     ["limit: &own { <<: *own }", "the alias *own is inside the value"],
-    ["<<: \u00a0*defaults", "this line has a non-breaking space"],
+    ["<<: \u00a0*defaults", "merges has a non-breaking space"],
     ["<<: defaults", "<< must be followed by a mapping"],
     ["delay: !Ref Delay", "invalid YAML"],
     ["delay: {{ .Values.delay }}", "a key must be plain text"],
@@ -183,6 +183,7 @@ describe("an invalid file", () => {
 
   test.each([
     ["", "q.yaml:1: queues is missing"],
+    ["x-a: &a\n  delay:\u00a01s\nqueues: { q: { <<: *a } }", "merges has a non-breaking space"],
     ["- a", "q.yaml:1: the file must have keys (queues), not a list"],
     ["queues:\ntopics:", "q.yaml:2: topics is an unknown key; the keys here are queues"],
     ["queues:\n  a.b:", "q.yaml:2: queues.a.b has an invalid name"],

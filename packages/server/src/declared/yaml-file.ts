@@ -65,9 +65,7 @@ export function parseYamlFile(text: string): YamlFile | FileProblem {
   const content = values.convert(document.contents);
   const { problem } = values;
   if (problem === undefined) return { content, lineOf: (path) => keys.lineOf(path) };
-  const line = lineAt(problem.offset);
-  const hasNonBreakingSpace = source.split("\n")[line - 1]?.includes("\u00a0") === true;
-  return { line, text: hasNonBreakingSpace ? NON_BREAKING_SPACE : problem.text };
+  return { line: lineAt(problem.offset), text: problem.text };
 }
 
 function describeSyntaxError({ code, message }: YAMLError, line: string): string {

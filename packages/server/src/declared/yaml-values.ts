@@ -90,7 +90,12 @@ export class YamlValues {
   /** A mapping's own keys take precedence over merged ones, and earlier sources over later ones. */
   #merge(map: Map<unknown, unknown>, mergeKey: Node, sources: unknown): void {
     for (const source of [sources].flat()) {
-      if (!(source instanceof Map))
+      if (typeof source === "string" && source.includes("\u00a0"))
+        this.#fail(
+          mergeKey,
+          "the value that << merges has a non-breaking space: use an ordinary one",
+        );
+      else if (!(source instanceof Map))
         this.#fail(mergeKey, "<< must be followed by a mapping or its alias, as in <<: *defaults");
       else for (const [key, value] of source) if (!map.has(key)) map.set(key, value);
     }
