@@ -207,6 +207,7 @@ export {
   encodeReportRoom,
   encodeSettleShipment,
   encodeShip,
+  slotToJoin,
 } from "./commands/transfer-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_WINDOW_MS } from "./dedup/dedup-key-archive.ts";

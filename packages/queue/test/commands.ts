@@ -106,6 +106,7 @@ export type TestCommand = { readonly id?: TestRequest } & (
       /** The byte that is repeated to form the task id. */
       readonly task: number;
       readonly destination?: number | undefined;
+      readonly source?: number;
       readonly perSecond?: number | undefined;
     }
   | { readonly op: "cancelMove"; readonly queue: number; readonly task: number }
@@ -234,7 +235,8 @@ function encodeMove(
   }
   const { destination, perSecond } = command;
   const to = destination === undefined ? undefined : queueId(destination);
-  encodeStartMove(writer, { ...common, destination: to, perSecond });
+  const source = command.source === undefined ? undefined : queueId(command.source);
+  encodeStartMove(writer, { ...common, source, destination: to, perSecond });
 }
 
 /** Returns the default failure reason for a lease with this token. */

@@ -356,7 +356,8 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
   writer.raw(command.taskId);
   writer.u48(command.destination ?? 0);
   writer.u32(command.perSecond ?? 0);
-  if (command.shares !== undefined) writer.u16(command.shares);
+  if ((command.shares ?? command.source) !== undefined) writer.u16(command.shares ?? 1);
+  if (command.source !== undefined) writer.u48(command.source);
   end(writer, start);
 }
 

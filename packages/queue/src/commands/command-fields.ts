@@ -185,7 +185,9 @@ export function walkStartMove(reader: ByteReader): number {
   reader.u48();
   if (reader.u32() > MOVE_RATE_MAX) reader.fail();
   const shares = reader.remaining > 0 ? reader.u16() : 2;
-  if (shares < 2 || shares > MOVE_SHARES_MAX) reader.fail();
+  const hasSource = reader.remaining > 0;
+  if (hasSource && reader.u48() === 0) reader.fail();
+  if (shares < (hasSource ? 1 : 2) || shares > MOVE_SHARES_MAX) reader.fail();
   return 1;
 }
 

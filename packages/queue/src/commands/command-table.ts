@@ -175,6 +175,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     walk: walkStartMove,
     bodies: "none",
     replay: "move",
+    admittedEarly: [{ version: 7, fromLevel: GROUPS_LEVEL, groups: "data" }],
   },
   cancelMove: {
     version: 2,

@@ -294,6 +294,8 @@ export interface StartMoveCommand extends QueueCommand {
   readonly perSecond?: number | undefined;
   /** The number of partitions that share the rate equally: 2 to 256. */
   readonly shares?: number | undefined;
+  /** If set, only the dead letters of this queue are moved. It needs feature level 6. */
+  readonly source?: QueueId | undefined;
 }
 
 /** Cancels a running move task. Messages that were already moved stay in their destination. */

@@ -109,8 +109,9 @@ export function purgeVersion(command: Uint8Array, fields: number): number {
   return command.length > fields ? 2 : 1;
 }
 
-/** A `startMove` needs version 5 if several partitions share its rate. */
+/** A `startMove` needs version 5 if several partitions share its rate, or 7 if it selects one source. */
 export function startMoveVersion(command: Uint8Array, fields: number): number {
+  if (command.length > fields + START_MOVE_BYTES + 2) return 7;
   return command.length > fields + START_MOVE_BYTES ? 5 : 2;
 }
 
@@ -119,10 +120,11 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
   return (command[fields] ?? 0) + 1;
 }
 
-/** A `deliver` needs version 6 if one of its messages uses job control, and version 7 as a `complete` does. */
+/** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages } = readDeliver(new ByteReader(command, fields));
   if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
+  if (messages.some((each) => each?.envelope.job?.movedSlot !== undefined)) return 7;
   return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
 }
 

@@ -134,6 +134,11 @@ export function usesJobFields({ job, isRetry }: Envelope): boolean {
   return job !== undefined || isRetry === true;
 }
 
+/** Returns the slot that the message joins in its target, if any. A dead letter joins none. */
+export function slotToJoin({ job, sourceQueue }: Envelope): string | undefined {
+  return job?.followUp?.options.slot ?? (sourceQueue === 0 ? job?.movedSlot?.name : undefined);
+}
+
 /** Appends a `ship`. */
 export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
   encode(writer, COMMAND.ship, () => {

@@ -36,6 +36,13 @@ export interface FollowUp {
   readonly options: MessageOptions;
 }
 
+/** The slot of a message that has left the queue to which it was sent. */
+export interface MovedSlot {
+  readonly name: string;
+  /** When the message first left its slot, in wall-clock ms. */
+  readonly leftAtMs: number;
+}
+
 /** Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
 export interface Job {
   readonly priority: Priority;
@@ -44,6 +51,8 @@ export interface Job {
   readonly expiresAt: number;
   readonly keepResultMs: number;
   readonly slot: string;
+  /** It stays set when the message joins the slot again. Until then, `slot` is empty. */
+  readonly movedSlot: MovedSlot | undefined;
   /** When the first of the sends that this message has replaced was applied. */
   readonly firstSentAt: number;
   /** When a message that waits for the in-flight message of its slot is due. */
@@ -61,6 +70,7 @@ export const PLAIN_JOB: Job = {
   expiresAt: 0,
   keepResultMs: 0,
   slot: "",
+  movedSlot: undefined,
   firstSentAt: 0,
   dueAt: 0,
   progress: "",
@@ -75,6 +85,9 @@ const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
 };
 /** Added to the priority's index if the other fields follow. */
 const HAS_FIELDS = 4;
+/** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
+const FOLLOW_UP = 1;
+const MOVED_SLOT = 2;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
@@ -83,12 +96,18 @@ export function jobFor(options: JobOptions): Job | undefined {
   return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, slot };
 }
 
-/** Returns what a message keeps when it moves to another queue. Its slot and its time to live stay behind. */
+/** Returns what a message keeps when it moves to another queue. moved-jobs.ts suspends and resumes its options. */
 export function carriedJob(job: Job | undefined): Job | undefined {
   if (job === undefined) return undefined;
-  const { priority, keepResultMs, attempts } = job;
-  if (keepResultMs === 0 && attempts.length === 0) return PRIORITY_ONLY[priority];
-  return { ...PLAIN_JOB, priority, keepResultMs, attempts };
+  const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
+  if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job))
+    return PRIORITY_ONLY[priority];
+  return { ...PLAIN_JOB, priority, ttlMs, movedSlot, keepResultMs, attempts };
+}
+
+/** Whether a moving message's record has options that only feature level 6 carries. */
+export function hasSuspendedOptions(job: Job | undefined): boolean {
+  return job !== undefined && (job.ttlMs > 0 || job.movedSlot !== undefined);
 }
 
 /** Appends a byte that says whether a job record follows, and then that record. */
@@ -110,7 +129,13 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.u48(job.dueAt);
   writer.text(job.progress);
   encodeAttempts(writer, job.attempts);
-  writer.u8(job.followUp === undefined ? 0 : 1);
+  if (job.movedSlot !== undefined) {
+    writer.u8(MOVED_SLOT);
+    writer.text(job.movedSlot.name);
+    writer.u48(job.movedSlot.leftAtMs);
+    return;
+  }
+  writer.u8(job.followUp === undefined ? 0 : FOLLOW_UP);
   if (job.followUp === undefined) return;
   writer.u8(Number(job.followUp.isFifo));
   encodeOptions(writer, job.followUp.options);
@@ -142,7 +167,7 @@ export function decodeJob(reader: ByteReader): Job {
     dueAt: reader.u48(),
     progress: decodeShortText(reader),
     attempts: decodeAttempts(reader),
-    followUp: decodeFlag(reader) ? decodeFollowUp(reader) : undefined,
+    ...decodeLastPart(reader),
   };
   if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
@@ -157,6 +182,15 @@ function decodeAttempts(reader: ByteReader): Attempt[] {
     failedAtMs: reader.u48(),
     failure: decodeShortText(reader),
   }));
+}
+
+function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot"> {
+  const tag = reader.u8();
+  if (tag > MOVED_SLOT) reader.fail();
+  return {
+    followUp: tag === FOLLOW_UP ? decodeFollowUp(reader) : undefined,
+    movedSlot: tag === MOVED_SLOT ? { name: reader.text(), leftAtMs: reader.u48() } : undefined,
+  };
 }
 
 function decodeFollowUp(reader: ByteReader): FollowUp {

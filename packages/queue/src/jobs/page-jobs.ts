@@ -101,16 +101,23 @@ function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
 }
 
-function bytesOf({ slot, progress, attempts, followUp }: Job): number {
+function bytesOf({ slot, movedSlot, progress, attempts, followUp }: Job): number {
   let bytes = BYTES.record + textBytes(progress);
   if (slot !== "") bytes += BYTES.slot + slot.length;
+  if (movedSlot !== undefined) bytes += BYTES.slot + movedSlot.name.length;
   if (followUp !== undefined) bytes += BYTES.followUp;
   for (const { failure } of attempts) bytes += BYTES.attempt + textBytes(failure);
   return bytes;
 }
 
-function hasOwnState({ slot, progress, attempts, followUp }: Job): boolean {
-  return slot !== "" || progress !== "" || attempts.length > 0 || followUp !== undefined;
+function hasOwnState({ slot, movedSlot, progress, attempts, followUp }: Job): boolean {
+  return (
+    slot !== "" ||
+    movedSlot !== undefined ||
+    progress !== "" ||
+    attempts.length > 0 ||
+    followUp !== undefined
+  );
 }
 
 /** Compares two records that have no attempts, apart from the length and the end of their times to live. */

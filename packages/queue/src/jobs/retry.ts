@@ -1,6 +1,7 @@
 /** Decides when a message is delivered again after a failed attempt. */
 import type { RetryPolicy } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import {
   dropIfObsolete,
   hasDeadLetterQueue,
@@ -8,6 +9,7 @@ import {
   moveToDeadLetterQueue,
   requeue,
 } from "../operations/dead-letter.ts";
+import { FLAG_BACKOFF } from "../pages/page.ts";
 import { putDelayed } from "../pages/state-transitions.ts";
 import type { QueuePage } from "../queue.ts";
 import { recordFailedAttempt } from "./job-index.ts";
@@ -38,21 +40,25 @@ export function retryExpiredLease(core: Core, page: QueuePage, slot: number): vo
   const delayMs = policyDelayMs(page, slot);
   if (delayMs !== undefined || page.job(slot) !== undefined || page.queue.history !== undefined)
     recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
-  retryAfter(core, page, slot, delayMs ?? 0);
+  const isDelayed = retryAfter(core, page, slot, delayMs ?? 0);
+  if (isDelayed && core.level >= UNIFORM_LEVEL) page.setFlag(slot, FLAG_BACKOFF);
 }
 
-/** Makes a detached message available again after a delay, unless it has no further attempt. */
-export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): void {
+/** Makes a detached message available after a delay, unless it has no further attempt. Returns whether it is delayed. */
+export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): boolean {
   if (delayMs === 0 || isExhausted(core, page, slot)) {
     requeue(core, page, slot);
-    return;
+    return false;
   }
-  if (dropIfObsolete(core, page, slot)) return;
+  if (dropIfObsolete(core, page, slot)) return false;
   core.chain.number(delayMs);
   // Retention would delete the message before its next attempt.
-  if (outlivesRetention(page, slot, core.now + delayMs) && hasDeadLetterQueue(core, page.queue))
+  if (outlivesRetention(page, slot, core.now + delayMs) && hasDeadLetterQueue(core, page.queue)) {
     moveToDeadLetterQueue(core, page, slot);
-  else putDelayed(core, page, slot, core.now + delayMs);
+    return false;
+  }
+  putDelayed(core, page, slot, core.now + delayMs);
+  return true;
 }
 
 /** Whether the message's retention period ends by the cluster time `time`. */

@@ -63,7 +63,7 @@ export function exceedsHardLimits(
   messages: readonly Pick<NewMessage, "options">[],
 ): boolean {
   if (fifo === undefined) {
-    const free = SLOTS_MAX - (jobs?.slots.size ?? 0);
+    const free = Math.max(0, SLOTS_MAX - (jobs?.slots.size ?? 0));
     if (messages.length <= free) return false;
     return messages.filter(({ options: { slot } }) => slot && !jobs?.slots.has(slot)).length > free;
   }
@@ -263,7 +263,8 @@ export function append(
   return { page, slot };
 }
 
-function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: number): void {
+/** Gives a detached message its job record, and makes it due at `dueAt` or after the in-flight message of its slot. */
+export function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: number): void {
   const { page, slot } = message;
   core.chain.number(page.firstSequence + slot);
   core.chain.number(Math.max(core.now, dueAt));

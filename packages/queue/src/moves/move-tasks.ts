@@ -21,6 +21,8 @@ const MOVES_UNIT_VERSION = 1;
 const SHARED_UNIT_VERSION = 2;
 /** The unit version in which each task ends with its number of shares and what it knows about its destinations. */
 const ROOMS_UNIT_VERSION = 3;
+/** The unit version in which each task also has its source filter. */
+const FILTER_UNIT_VERSION = 4;
 /** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
 export const ROOMS_MAX = 1_024;
 /** The size of a move task id. */
@@ -50,6 +52,15 @@ export const MOVE_FAILURES = [
 /** One of `MOVE_FAILURES`. */
 export type MoveFailure = (typeof MOVE_FAILURES)[number];
 
+/** Limits a task to the dead letters of one queue. See source-filter.ts. */
+export interface SourceFilter {
+  readonly source: number;
+  /** The sequence number at which counting continues. */
+  counted: number;
+  /** The sequence number at which moving continues. */
+  next: number;
+}
+
 /** The settings and progress of one move task. */
 export interface MoveTask {
   readonly id: Uint8Array;
@@ -61,8 +72,9 @@ export interface MoveTask {
   readonly shares: number;
   /** The task moves only messages with lower sequence numbers, which are those that existed when it started. */
   readonly horizon: number;
-  /** The number of messages that were available when the task started. */
-  readonly toMove: number;
+  /** The number of messages that were available when the task started, less those that `filter` has ruled out. */
+  toMove: number;
+  readonly filter?: SourceFilter | undefined;
   /** In cluster time. */
   readonly startedAt: number;
   /** In wall-clock ms. */
@@ -105,6 +117,7 @@ export class MoveTasks extends TrackedUnit {
 
   /** The oldest unit version that can hold the tasks. */
   get unitVersion(): number {
+    if (this.tasks.some(({ filter }) => filter !== undefined)) return FILTER_UNIT_VERSION;
     if (this.tasks.some(({ rooms, awaited }) => rooms.size > 0 || awaited !== 0))
       return ROOMS_UNIT_VERSION;
     return this.tasks.some(({ shares }) => shares > 1) ? SHARED_UNIT_VERSION : MOVES_UNIT_VERSION;
@@ -129,6 +142,7 @@ export class MoveTasks extends TrackedUnit {
       writer.u32(task.credit);
       if (version >= SHARED_UNIT_VERSION) writer.u16(task.shares);
       if (version >= ROOMS_UNIT_VERSION) encodeRooms(writer, task);
+      if (version >= FILTER_UNIT_VERSION) encodeFilter(writer, task.filter);
     }
   }
 }
@@ -174,6 +188,18 @@ function decodeRooms(reader: ByteReader, version: number): Pick<MoveTask, "await
   return { awaited, rooms };
 }
 
+function encodeFilter(writer: ByteWriter, filter: SourceFilter | undefined): void {
+  writer.u48(filter?.source ?? 0);
+  if (filter === undefined) return;
+  writer.u48(filter.counted);
+  writer.u48(filter.next);
+}
+
+function decodeFilter(reader: ByteReader, version: number): SourceFilter | undefined {
+  const source = version >= FILTER_UNIT_VERSION ? reader.u48() : 0;
+  return source === 0 ? undefined : { source, counted: reader.u48(), next: reader.u48() };
+}
+
 function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const id = reader.raw(TASK_ID_BYTES).slice();
   const destination = reader.u48();
@@ -189,9 +215,10 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const credit = reader.u32();
   const shares = version >= SHARED_UNIT_VERSION ? reader.u16() : 1;
   const { awaited, rooms } = decodeRooms(reader, version);
+  const filter = decodeFilter(reader, version);
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
-  const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms };
+  const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms, filter };
   const isValid =
     destination < ID_END &&
     perSecond <= MOVE_RATE_MAX &&

@@ -15,9 +15,11 @@ import type { Located } from "../jobs/job-index.ts";
 import {
   FIFO_GROUPS_MAX,
   GROUPS_LEVEL,
+  HOUSEKEEPING_STEPS_MAX,
   MOVE_DURATION_MS_MAX,
   MOVES_RUNNING_MAX,
   OUTBOX_MOVES_MAX,
+  UNIFORM_LEVEL,
 } from "../limits.ts";
 import { type Call, queueOf, reject } from "../operations/call.ts";
 import { originFor, relocate } from "../operations/dead-letter.ts";
@@ -26,6 +28,7 @@ import type { ReadyHeads } from "../order/ready-heads.ts";
 import { STATE } from "../pages/page.ts";
 import { referenceTo } from "../pages/page-pool.ts";
 import { detach } from "../pages/state-transitions.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { putOutbox, returnWaitingMoves } from "../transfer/outbox.ts";
 import type { ShippedItem } from "../transfer/transfer-state.ts";
@@ -43,6 +46,7 @@ import {
   nextStepOf,
   TASK_ID_BYTES,
 } from "./move-tasks.ts";
+import { countSelected, nextSelected } from "./source-filter.ts";
 
 /** Applies `startMove`. */
 export function applyStartMove(core: Core, call: Call): void {
@@ -52,6 +56,9 @@ export function applyStartMove(core: Core, call: Call): void {
   const destination = call.u48();
   const perSecond = call.u32();
   const shares = call.hasMore ? call.u16() : 1;
+  const filter = call.hasMore ? { source: call.u48(), counted: 0, next: 0 } : undefined;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (filter !== undefined) raiseLevel(core, UNIFORM_LEVEL);
   const known = core.moves.of(source.id);
   // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
   const same = known?.find(id);
@@ -83,7 +90,9 @@ export function applyStartMove(core: Core, call: Call): void {
     credit: 0,
     rooms: new Map(),
     awaited: 0,
+    filter,
   };
+  if (filter !== undefined) countSelected(source, task, filter, { left: HOUSEKEEPING_STEPS_MAX });
   core.moves.start(source.id, task);
   hashTaskStatus(core, source.id, "running");
   completeWithTask(call, task);
@@ -159,14 +168,21 @@ function stepTask(
   const mayHaveParked = (source.jobs?.wakeups.size ?? 0) + (fifo?.groups.parkedCount ?? 0) > 0;
   if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
   const cursor = fifo?.readyHeads ?? { from: 0 };
-  for (let left = steps; ; left--) {
-    const next = nextMovable(source, cursor, task.horizon);
+  for (const budget = { left: steps }; ; budget.left--) {
+    const next = task.filter
+      ? nextSelected(source, task, task.filter, budget)
+      : nextMovable(source, cursor, task.horizon);
+    const { left } = budget;
     if (next === undefined) {
       endOnceArrived(core, { tasks, task, source }, "none");
       return left;
     }
-    if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
-    if (source.outboxMoves >= OUTBOX_MOVES_MAX || isDestinationFull(core, task, next)) {
+    if (next === "out-of-steps" || left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
+    if (
+      next === "blocked" ||
+      source.outboxMoves >= OUTBOX_MOVES_MAX ||
+      isDestinationFull(core, task, next)
+    ) {
       waitOneStep(task);
       return left;
     }

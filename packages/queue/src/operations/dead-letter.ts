@@ -9,14 +9,16 @@
  */
 
 import { assert } from "@kqueuey/base";
+import { isManagedQueue } from "../catalogue/managed-queues.ts";
 import type { DeadLetter } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { ExpiryRecord } from "../expiry-record.ts";
-import { carriedJob, type Job } from "../jobs/job.ts";
+import type { Job } from "../jobs/job.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-index.ts";
+import { resumeJob, suspendedJob } from "../jobs/moved-jobs.ts";
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
@@ -186,7 +188,7 @@ export function relocate(
     offset: page.offset(slot),
     sizeClass: page.sizeClass(slot),
   };
-  const job = carriedJob(page.job(slot));
+  const job = suspendedJob(core, page.job(slot));
   removeMessage(core, page, slot);
   appendMovedMessage(core, target, body, { job, ...arrival });
 }
@@ -210,10 +212,11 @@ export function appendMovedMessage(
   const page = openPage(core, queue, 1, Math.floor(core.now / 1_000));
   const slot = appendMessage(core, page, body);
   const { origin } = arrival;
-  // The retention period restarts in a FIFO queue and continues in a standard queue. A postponed message whose time to
-  // live ends can arrive before its period has begun.
+  // The retention period restarts in a FIFO queue and in a managed dead-letter queue, and otherwise continues.
+  // A postponed message whose time to live ends can arrive before its period has begun.
   const second = Math.floor(core.now / 1_000);
-  const keepsAge = queue.fifo === undefined && origin.enqueuedSecond <= second;
+  const keepsAge =
+    queue.fifo === undefined && origin.enqueuedSecond <= second && !isManagedQueue(queue.name);
   page.setOrigin(slot, keepsAge ? origin : { ...origin, enqueuedSecond: second });
   trackEnqueueSecond(core, queue, page.enqueuedSecond(slot));
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, origin.groupKey ?? NO_GROUP_KEY);
@@ -225,7 +228,7 @@ export function appendMovedMessage(
   }
   if (arrival.failure !== "") page.setFailure(slot, arrival.failure);
   if (arrival.job !== undefined) attachJob(core, page, slot, arrival.job);
-  putReady(core, page, slot);
+  resumeJob(core, { page, slot });
 }
 
 function groupKeyOf(page: QueuePage, slot: number): Key | undefined {

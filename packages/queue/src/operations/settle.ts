@@ -12,8 +12,9 @@ import { STEP } from "../core.ts";
 import { recordFinished } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
+import { policyDelayMs } from "../jobs/retry.ts";
 import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
-import { FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
+import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { deleteRun } from "../pages/runs.ts";
 import { deleteMessage, detach, putDelayed, putLeased } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
@@ -112,8 +113,8 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
       if (!hasLeaseEnded(core, page, slot)) return extend(core, page, { slot, ms });
       if (!revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
-      // The message is already visible, so an extension of 0 has nothing to do.
-      return ms === 0 ? SETTLED.ok : extend(core, page, { slot, ms });
+      // An extension of 0 has nothing to do if the message is already visible.
+      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });
     }
     case "release":
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
@@ -140,13 +141,26 @@ export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolea
  */
 function isRevivable(page: QueuePage, slot: number): boolean {
   if (hasLimits(page.queue.attributes.jobs)) return false;
-  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;
+  return (
+    page.queue.fifo === undefined &&
+    (page.state(slot) !== STATE.delayed || isBackingOff(page, slot))
+  );
+}
+
+function isBackingOff(page: QueuePage, slot: number): boolean {
+  return (page.flags(slot) & FLAG_BACKOFF) !== 0;
+}
+
+/** A backoff has overwritten the deadline of the lease. If the policy has changed since, the result is an estimate. */
+function deadlineOf(core: Core, page: QueuePage, slot: number): number {
+  if (!isBackingOff(page, slot)) return page.visibleAt(slot);
+  return Math.min(core.now, page.visibleAt(slot) - (policyDelayMs(page, slot) ?? 0));
 }
 
 function extend(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
   const { slot, ms } = change;
   if (ms === 0) return release(core, page, change);
-  const grantedAt = page.visibleAt(slot) - page.leaseMs(slot);
+  const grantedAt = deadlineOf(core, page, slot) - page.leaseMs(slot);
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);

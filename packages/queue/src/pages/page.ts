@@ -72,9 +72,8 @@ export const FLAG_ORIGIN = 16;
 export const FLAG_REISSUED = 32;
 /** The message has a failure reason in the queue's `failures` table. */
 export const FLAG_FAILED = 64;
-/** All defined bits of a slot's flags. */
-export const FLAGS_ALL: number =
-  STATE_MASK | FLAG_LEASE | FLAG_ORIGIN | FLAG_REISSUED | FLAG_FAILED;
+/** The retry policy delays the message because its lease has expired. That lease can still be renewed. */
+export const FLAG_BACKOFF = 128;
 /** The number of words per row of the base plane. */
 export const BASE_WORDS = 6;
 /** The number of words per row of the origin plane. */

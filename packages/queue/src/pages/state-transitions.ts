@@ -19,7 +19,7 @@ import { isInReadyHeap, isOfTenant, tenantNotReady, tenantReady } from "../order
 import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { takeSequence } from "../queue.ts";
-import { PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, STATE } from "./page.ts";
+import { FLAG_BACKOFF, PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, STATE } from "./page.ts";
 import { referenceTo } from "./page-pool.ts";
 
 /**
@@ -152,6 +152,7 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
     case STATE.delayed:
       core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
       queue.delayed -= 1;
+      page.clearFlag(slot, FLAG_BACKOFF);
       break;
     case STATE.leased:
       core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));

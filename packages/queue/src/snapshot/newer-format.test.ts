@@ -15,7 +15,7 @@ test("entries and units above the supported version are reported as newer", () =
     page: 4,
     requests: 1,
     session: 1,
-    moves: 3,
+    moves: 4,
     fifo: 2,
   };
   for (const [name, supported] of Object.entries(newest)) {

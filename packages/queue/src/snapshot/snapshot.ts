@@ -31,11 +31,11 @@ import { linkLast } from "../order/fifo.ts";
 import { decodeLease } from "../pages/lease-plane.ts";
 import {
   BASE_WORDS,
+  FLAG_BACKOFF,
   FLAG_FAILED,
   FLAG_LEASE,
   FLAG_ORIGIN,
   FLAG_REISSUED,
-  FLAGS_ALL,
   JOB_PAGE_UNIT_VERSION,
   ORIGIN_WORDS,
   PAGE_SLOTS_MAX,
@@ -448,10 +448,11 @@ function decodeSlot(
   const state = flags & STATE_MASK;
   const leaseNeeded = state === STATE.leased || state === STATE.outbox;
   if (state < STATE.delayed || state > STATE.outbox) return false;
-  if (flags > FLAGS_ALL || page.next(slot) !== 0) return false;
+  if (page.next(slot) !== 0) return false;
   const isFifo = page.queue.fifo !== undefined;
   if (isFifo && page.group(slot) === 0) return false;
   if ((flags & FLAG_REISSUED) !== 0 && !isFifo) return false;
+  if ((flags & FLAG_BACKOFF) !== 0 && (flags & STATE_MASK) !== STATE.delayed) return false;
   if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
   if (leaseNeeded || state === STATE.delayed || (flags & FLAG_LEASE) !== 0)
     core.pool.ensureLeasePlane(page);

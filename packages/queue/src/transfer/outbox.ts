@@ -10,11 +10,12 @@
 import { must } from "@kqueuey/base";
 import type { OutboxItem } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
-import { carriedJob } from "../jobs/job.ts";
 import { attachJob } from "../jobs/job-index.ts";
+import { resumeJob, suspendedJob } from "../jobs/moved-jobs.ts";
+import { rewindFilter } from "../moves/source-filter.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
 import { FLAG_LEASE, STATE } from "../pages/page.ts";
-import { deleteMessage, putReady, releaseJob } from "../pages/state-transitions.ts";
+import { deleteMessage, releaseJob } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { OutboxLane } from "./outbox-lane.ts";
 import { PURPOSES, type Purpose } from "./transfer-state.ts";
@@ -39,7 +40,7 @@ export function putOutbox(
   purpose: Purpose,
 ): void {
   const { queue } = page;
-  const job = carriedJob(page.job(slot));
+  const job = suspendedJob(core, page.job(slot));
   releaseJob(core, page, slot);
   if (job !== undefined) attachJob(core, page, slot, job);
   if (queue.fifo !== undefined) unlink(core, page, slot);
@@ -133,7 +134,8 @@ export function returnToQueue(core: Core, message: Slot, returned: Returned): vo
   const ofQueue = returned.get(page.queue.id) ?? new Map<number, number>();
   returned.set(page.queue.id, ofQueue);
   rejoinGroup(core, page, slot, ofQueue);
-  putReady(core, page, slot);
+  rewindFilter(core, message);
+  resumeJob(core, message);
 }
 
 /** Returns the messages that move tasks have put in the queue's outbox, except those that are shipped. */

@@ -10,11 +10,12 @@ import {
   type Envelope,
   type LocatedMessage,
   readDeliver,
+  slotToJoin,
   usesJobFields,
 } from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
 import { recordFollowUp } from "../fates.ts";
-import { carriedJob } from "../jobs/job.ts";
+import { suspendedJob } from "../jobs/moved-jobs.ts";
 import { exceedsHardLimits, findOriginalId, storeMessage } from "../jobs/store-message.ts";
 import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, reject } from "../operations/call.ts";
@@ -64,11 +65,9 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
   const followUp = envelope.job?.followUp;
-  const hasMoved =
-    followUp === undefined
-      ? turnsAway(queue, envelope.groupKey ?? NO_GROUP_KEY)
-      : turnsMessageAway(core, queue, followUp.options);
-  if (hasMoved) return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
+  if (envelope.job?.movedSlot !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  if (isTurnedAway(core, queue, envelope))
+    return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
@@ -97,10 +96,19 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     groupKey: envelope.groupKey,
   };
   const { firstReceivedMs: firstReceived, failure } = envelope;
-  const arrival = { origin, firstReceived, failure, job: carriedJob(envelope.job) };
+  const arrival = { origin, firstReceived, failure, job: suspendedJob(core, envelope.job) };
   appendMovedMessage(core, queue, { entry, offset, sizeClass: sizeClassOf(length) }, arrival);
   core.addedBodies.add(entry, 1);
   return DELIVERY.stored;
+}
+
+function isTurnedAway(core: Core, queue: QueueState, envelope: Envelope): boolean {
+  const { job, groupKey } = envelope;
+  if (job?.followUp !== undefined) return turnsMessageAway(core, queue, job.followUp.options);
+  const slot = queue.keepsGroups && groupKey !== undefined ? undefined : slotToJoin(envelope);
+  return slot === undefined
+    ? turnsAway(queue, groupKey ?? NO_GROUP_KEY)
+    : turnsMessageAway(core, queue, { slot });
 }
 
 /** A sealed partition recognises a duplicate follow-up message even after its group has left, as it does for a send. */

@@ -5,7 +5,13 @@
  * message goes to the oldest partition on its route that is not known to be sealed.
  */
 import type { GroupId } from "@kqueuey/base";
-import { type OutboxMessage, type Partition, routeOfSlot, usablePartitions } from "@kqueuey/queue";
+import {
+  type OutboxMessage,
+  type Partition,
+  routeOfSlot,
+  slotToJoin,
+  usablePartitions,
+} from "@kqueuey/queue";
 
 /** A message group or a slot. */
 interface RoutingKey {
@@ -89,10 +95,10 @@ function routingKeyIn(
   { isByGroup }: Partition,
   { envelope }: OutboxMessage,
 ): RoutingKey | undefined {
-  const { isFifo, groupKey, job } = envelope;
+  const { isFifo, groupKey } = envelope;
   if (isFifo || (isByGroup === true && groupKey !== undefined))
     return { name: `group ${groupKey?.join() ?? ""}`, route: groupKey?.[0] ?? 0 };
-  const slot = job?.followUp?.options.slot;
+  const slot = slotToJoin(envelope);
   return slot === undefined ? undefined : { name: `slot ${slot}`, route: routeOfSlot(slot) };
 }
 

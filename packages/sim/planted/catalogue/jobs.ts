@@ -97,6 +97,25 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "retried-dead-letter-replaces-a-newer-message",
+    promise: "a retried dead letter rejoins its slot, and never replaces a newer message",
+    patches: [
+      {
+        file: "queue/src/jobs/moved-jobs.ts",
+        find: "if (moved === undefined) return true;",
+        replace: "if (moved === undefined) return false;",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: tuned({
+      clients: { operators: 2 },
+      rates: { release: 5_000 },
+      jobRates: { slot: 10_000 },
+      hasDeadLetters: true,
+    }),
+    seedsMax: 3,
+  },
+  {
     name: "slot-keeps-its-older-payload",
     promise: "the newest payload of a slot is delivered",
     patches: [

@@ -106,8 +106,8 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/moves/move.ts",
-        find: "const next = nextMovable(source, cursor, task.horizon);",
-        replace: "const next = nextMovable(source, cursor, Number.POSITIVE_INFINITY);",
+        find: "nextMovable(source, cursor, task.horizon);",
+        replace: "nextMovable(source, cursor, Number.POSITIVE_INFINITY);",
       },
     ],
     caughtBy: ["audited-moves", "counters"],

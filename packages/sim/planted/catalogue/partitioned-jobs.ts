@@ -82,7 +82,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/courier/destinations.ts",
-        find: "job?.followUp?.options.slot",
+        find: "slotToJoin(envelope)",
         replace: "undefined",
       },
     ],

@@ -39,7 +39,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "      return ms === 0 ? SETTLED.ok : extend(core, page, { slot, ms });",
+        find: "      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });",
         replace:
           "      return ms < EXTEND_REVIVES ? SETTLED.ok : extend(core, page, { slot, ms });",
       },
@@ -54,8 +54,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;",
-        replace: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.outbox;",
+        find: "STATE.delayed || isBackingOff",
+        replace: "STATE.outbox || isBackingOff",
       },
     ],
     caughtBy: ["responses", "counters"],
@@ -69,8 +69,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/operations/settle.ts",
-        find: "  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;",
-        replace: "  return page.state(slot) !== STATE.delayed;",
+        find: "    page.queue.fifo === undefined &&\n",
+        replace: "",
       },
     ],
     caughtBy: ["responses", "counters"],

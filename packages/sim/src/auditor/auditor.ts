@@ -34,7 +34,7 @@ import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { callerKeyOf, hasUnclaimedKey, RequestTable } from "./request-table.ts";
 import { Rules } from "./rules.ts";
-import { Transfers } from "./transfers.ts";
+import { carriesOptions, Transfers } from "./transfers.ts";
 
 /** The effect of one log entry according to the model. */
 export interface AuditedIndex {
@@ -139,7 +139,6 @@ export class Auditor {
   #isInitialised = false;
   #level = 1;
   #now = 0;
-  #wallMs = 0;
 
   /** The auditor of a data group needs the auditor of group 0. */
   constructor(group = 0, metadata?: Auditor) {
@@ -210,7 +209,7 @@ export class Auditor {
       return;
     }
     this.#now = Math.max(this.#now, read.clusterTimeMs);
-    this.#wallMs = read.wallMs;
+    this.rules.wallMs = read.wallMs;
     const at = { index: entry.index, now: this.#now };
     this.#requests.advance(this.#now);
     this.moves.advanceTime(this.rules.advanceTime(at), at);
@@ -263,8 +262,9 @@ export class Auditor {
       case "syncQueue":
         return this.#sync(command, at);
       case "schedule":
-        return this.schedules.execute(command, at.index, this.#wallMs);
+        return this.schedules.execute(command, at.index, this.rules.wallMs);
       case "transfer":
+        if (carriesOptions(command)) this.#raiseLevel(UNIFORM_LEVEL);
         this.#transfers.execute(command, at);
         return done(true);
       case "confirmSync":

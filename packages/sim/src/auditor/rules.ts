@@ -7,8 +7,9 @@ import type { MessageId, MessageStatus, Settled } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { DeadLetterPolicy } from "./attribute-reader.ts";
 import type { AuditedLease, AuditedSend, SettleKind } from "./entry-reader.ts";
-import { carriedJob, jobFor } from "./jobs/job-model.ts";
+import { jobFor } from "./jobs/job-model.ts";
 import { JobRules, storeResult } from "./jobs/job-rules.ts";
+import { resumeJob, suspendedJob } from "./jobs/moved-jobs.ts";
 import {
   type Departure,
   endLease,
@@ -85,6 +86,8 @@ export class Rules {
   hasPartitions = false;
   /** Whether the group has feature level 6, from which results do not depend on where queues are stored. */
   isUniform = false;
+  /** The leader's wall clock in the current entry. */
+  wallMs = 0;
   /** The deleted queues that had messages in transit. */
   readonly remnants: Map<number, Queue> = new Map();
   /** The ids of the queues that were deleted. A retired partition is not among them. */
@@ -387,7 +390,11 @@ export class Rules {
     assert(target !== undefined, "a dead letter must have a target queue");
     this.jobs.handOver(message, at, () => leave(message, "dead-lettered", at));
     this.touched.add(message.queue);
-    const deadLetter = { ...message, source: message.queue.publicId, job: carriedJob(message.job) };
+    const deadLetter = {
+      ...message,
+      source: message.queue.publicId,
+      job: suspendedJob(this, message),
+    };
     // In a FIFO queue, retention restarts on arrival.
     const keepsAge = target.fifo === undefined && message.enqueuedSecond * 1_000 <= at.now;
     const now = keepsAge ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
@@ -404,7 +411,7 @@ export class Rules {
     if (message.state === "leased") endLease(message, "dead-lettered", at.now);
     this.jobs.handOver(message, at, () => {
       setState(message, "outbox");
-      message.job = carriedJob(message.job);
+      message.job = suspendedJob(this, message);
     });
     queue.fifo?.groups.leave(message);
     const history =
@@ -425,7 +432,7 @@ export class Rules {
     message.token = 0;
     message.expiresAt = 0;
     message.queue.fifo?.groups.rejoin(message);
-    setState(message, "ready");
+    resumeJob(this, message, at);
     this.touched.add(message.queue);
   }
 
@@ -450,9 +457,9 @@ export class Rules {
       count: 0,
       failure: "",
       enqueuedSecond,
-      job: carriedJob(message.job),
+      job: suspendedJob(this, message),
     };
-    setState(this.append(target, moved, at), "ready");
+    resumeJob(this, this.append(target, moved, at), at);
   }
 
   purge(queue: Queue, fate: "purged" | "deleted" | "retired", at: Moment): boolean {

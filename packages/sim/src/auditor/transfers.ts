@@ -6,8 +6,9 @@ import { messageIdOf } from "../workload/response.ts";
 import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
 import { carriedJob } from "./jobs/job-model.ts";
 import { JobStore } from "./jobs/job-store.ts";
+import { resumeJob } from "./jobs/moved-jobs.ts";
 import type { Moment } from "./model.ts";
-import { type Departure, leave, setState } from "./model.ts";
+import { type Departure, leave } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
 import type { Rules } from "./rules.ts";
 
@@ -82,7 +83,8 @@ export class Transfers {
   #store(envelope: Envelope, at: Moment): void {
     const queue = this.#rules.queues.get(envelope.target);
     if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo) return;
-    if (queue.turnsAway(envelope.job?.followUp ?? envelope, at)) return;
+    const slot = envelope.source === 0 ? (envelope.job?.movedSlot?.name ?? "") : "";
+    if (queue.turnsAway(envelope.job?.followUp ?? { slot, ...envelope }, at)) return;
     const id = messageIdOf(envelope.originQueue, envelope.originSequence);
     const { body, bytes, offset, job } = envelope;
     if (job?.followUp !== undefined) {
@@ -101,11 +103,11 @@ export class Transfers {
       enqueuedSecond: Math.floor((at.now - (envelope.isFifo ? 0 : envelope.ageMs)) / 1_000),
       delayedUntil: 0,
       ...envelope,
-      job: carriedJob(job),
+      job: carriedJob(job && !this.#rules.isUniform ? { ...job, ttlMs: 0 } : job),
     };
     const message = this.#rules.append(queue, arrival, at);
     message.isFromOtherGroup = true;
-    setState(message, "ready");
+    resumeJob(this.#rules, message, at);
   }
 
   #settleShipment(
@@ -151,4 +153,10 @@ export class Transfers {
       this.#moves.end(task, "failed queue-gone", at);
     }
   }
+}
+
+/** Whether a delivery has a moved slot, which only a source at feature level 6 sends. */
+export function carriesOptions(command: TransferCommand): boolean {
+  if (command.step !== "deliver") return false;
+  return command.envelopes.some(({ job }) => job?.movedSlot !== undefined);
 }

@@ -34,6 +34,8 @@ export interface FailedAttempt {
 
 /** The job record that travels with a message to another Raft group. */
 export interface ShippedJob {
+  readonly ttlMs?: number;
+  readonly movedSlot?: { readonly name: string; readonly leftAtMs: number };
   readonly priority: Priority;
   readonly keepResultMs: number;
   readonly attempts: readonly FailedAttempt[];
@@ -114,6 +116,7 @@ const KEY_BYTES = 16;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 /** Added to the priority of a job record that has further fields. */
 const HAS_FIELDS = 4;
+const MOVED_SLOT = 2;
 
 /** Returns undefined if the kind does not belong to job control. `readBody` reads a body record from `reader`. */
 export function readJobCommand(
@@ -185,8 +188,9 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
   const first = reader.u8();
   const priority = PRIORITIES[first % HAS_FIELDS] ?? "normal";
   if (first < HAS_FIELDS) return { priority, keepResultMs: 0, attempts: [], followUp: undefined };
-  // The time to live, the slot and the progress report stay in the source queue, so their fields are skipped.
-  reader.skip(10);
+  // The expiry, the place in the slot and the progress report stay in the source queue, so their fields are skipped.
+  const ttlMs = reader.u32();
+  reader.skip(6);
   const keepResultMs = reader.u32();
   reader.text();
   reader.skip(12);
@@ -196,7 +200,11 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
     reader.skip(6);
     return { number, failure: reader.text() };
   });
-  if (reader.u8() === 0) return { priority, keepResultMs, attempts, followUp: undefined };
+  const job = { priority, ttlMs, keepResultMs, attempts, followUp: undefined };
+  const tag = reader.u8();
+  if (tag === 0) return job;
+  if (tag === MOVED_SLOT)
+    return { movedSlot: { name: reader.text(), leftAtMs: reader.u48() }, ...job };
   reader.skip(1);
   return { priority, keepResultMs, attempts, followUp: readOptions(reader) };
 }

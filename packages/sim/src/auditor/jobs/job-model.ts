@@ -10,6 +10,8 @@ export interface Job {
   readonly ttlMs: number;
   readonly keepResultMs: number;
   readonly slot: string;
+  /** The slot that the message has left, and the wall-clock time at which it first did. */
+  readonly movedSlot?: { readonly name: string; readonly leftAtMs: number } | undefined;
   /** When the first of the sends that this message has replaced was applied. */
   readonly firstSentAt: number;
   /** When a message that waits for the in-flight message of its slot is due. */
@@ -106,5 +108,6 @@ export function jobFor(options: Partial<Job>): Job | undefined {
 
 /** Returns what a message keeps when it moves to another queue. */
 export function carriedJob(job: Partial<Job> | undefined): Job | undefined {
-  return job && jobFor({ ...job, ttlMs: 0, slot: "" });
+  const kept = job && jobFor({ ...job, slot: "" });
+  return job?.movedSlot === undefined ? kept : { ...PLAIN_JOB, ...kept, movedSlot: job.movedSlot };
 }

@@ -17,12 +17,15 @@ export const retriedDeadLetters: JobCheck = {
       retried.filter(({ fate }) => fate !== undefined),
       ({ id }) => id,
     );
-    // No snapshot shows a message that was purged by the entry that stored it.
+    // No snapshot shows a message that was purged, or replaced in its slot, by the entry that stored it.
     const unseen = countBy(
       queues
         .flatMap(({ records }) => records)
         .filter(
-          (each) => each.source === 0 && each.fate === "purged" && each.arrivedAt === each.leftAt,
+          (each) =>
+            each.source === 0 &&
+            (each.fate === "purged" || each.fate === "replaced") &&
+            each.arrivedAt === each.leftAt,
         ),
       ({ id }) => id,
     );
