@@ -37,7 +37,7 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   retryJitterPercent: { min: 0, max: 100 },
   inFlight: { min: 0, max: 1_000_000 },
   rateCount: { min: 1, max: 1_000_000 },
-  ratePerMs: { min: 1, max: 86_400_000 },
+  ratePerMs: { min: 1, max: 2_678_400_000 },
   ratePerSecond: { min: 0, max: 100_000 },
   rateBurst: { min: 1, max: 1_000_000 },
   groupOverrides: { min: 0, max: 1_000 },

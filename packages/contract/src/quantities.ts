@@ -58,7 +58,7 @@ export function parseRateText(text: string): Parsed<CountPerPeriod> {
   if (count <= rateCount.max && perMs.value <= ratePerMs.max && perSecond <= ratePerSecond.max) {
     return { ok: true, value: { count, perMs: perMs.value } };
   }
-  const reason = `must be at most ${ratePerSecond.max}/s, with at most ${rateCount.max} per period and a period of at most 1d`;
+  const reason = `must be at most ${ratePerSecond.max}/s, with at most ${rateCount.max} per period and a period of at most 31d`;
   return { ok: false, reason };
 }
 

@@ -133,6 +133,7 @@ export {
   type GroupOverride,
   hasGroupLimits,
   hasLimits,
+  hasLongRatePeriod,
   type JobAttributes,
   type Limit,
   type Rate,
@@ -298,7 +299,13 @@ export {
   splitSend,
 } from "./partitions/addressing.ts";
 export { type GroupHold, type GroupSelection, isSeal } from "./partitions/group-holds.ts";
-export { claimedFingerprint, type KeyClaim, keyClaimOf } from "./partitions/key-claim.ts";
+export {
+  claimedFingerprint,
+  type KeyClaim,
+  keyClaimOf,
+  keyReleaseOf,
+  REVOCATIONS_MAX,
+} from "./partitions/key-claim.ts";
 export { keyRouteIn, routeOfKey, routeOfSlot } from "./partitions/key-routes.ts";
 export {
   decodePartitions,
@@ -326,6 +333,7 @@ export {
   readQueueCounts,
 } from "./snapshot/queue-counts.ts";
 export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";
+export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
 export type {
   Lane,
   OutboxMessage,

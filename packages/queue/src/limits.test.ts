@@ -69,7 +69,7 @@ it("the limits equal those of every released version", () => {
     ATTEMPT_HISTORIES_MAX: 100_000,
     LIMIT_COUNT_MAX: 1_000_000,
     DUE_MS_MAX: 366 * DAY,
-    RATE_PERIOD_MS_MAX: DAY,
+    RATE_PERIOD_MS_MAX: 31 * DAY,
     GROUP_OVERRIDES_MAX: 1_000,
     GROUP_HOLD_MS_MAX: DAY,
     BUCKETS_MAX: 4_000_000,

@@ -130,8 +130,8 @@ export const ATTEMPTS_MAX = 10;
 export const ATTEMPT_HISTORIES_MAX = 100_000;
 /** The highest in-flight limit, and the highest count and burst of a rate limit. */
 export const LIMIT_COUNT_MAX = 1_000_000;
-/** The longest period of a rate limit: one day. */
-export const RATE_PERIOD_MS_MAX = 86_400_000;
+/** The longest period of a rate limit: 31 days. */
+export const RATE_PERIOD_MS_MAX = 2_678_400_000;
 /** The maximum number of message groups with a limit of their own, per queue. */
 export const GROUP_OVERRIDES_MAX = 1_000;
 /** The longest hold of a message group: one day. */

@@ -296,8 +296,7 @@ export class QueueMachine {
 
   /** Whether a command with this request id hash is known, either in the replicated state or in the request archive. */
   isKnownRequestHash(hash: Uint8Array): boolean {
-    const { requests } = this.#core;
-    return requests.findHash(hash) !== undefined || requests.archive.find(hash) !== undefined;
+    return this.#core.requests.findAnywhere(hash) !== undefined;
   }
 
   /**

@@ -39,8 +39,6 @@ test("concurrent ensureQueue calls apply all requested attributes, and an immuta
     plain.send({ body: "1", groupId: "g" }),
     plain.send({ body: "2", groupId: "g", deduplicationId: "2" }),
   ]);
-  expect(String(without.status === "rejected" && without.reason)).toContain(
-    "a message to b.fifo needs a deduplicationId",
-  );
-  expect(identified).toMatchObject({ status: "fulfilled", value: { sequence: 1 } });
+  expect(without).toMatchObject({ status: "fulfilled", value: { sequence: 1 } });
+  expect(identified).toMatchObject({ status: "fulfilled", value: { sequence: 2 } });
 });

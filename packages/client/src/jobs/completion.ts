@@ -76,14 +76,6 @@ export class FollowUps {
   #convert(queue: string, input: NewMessage): FollowUp {
     const isFifo = isFifoQueueName(queue);
     const message = toOutgoingMessage(input, { name: queue, isFifo, timers: this.#timers });
-    if (!isFifo && message.deduplicationId !== undefined) {
-      const text = `a follow-up message for the standard queue ${queue} cannot have a key: it is sent exactly once without one`;
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
-    if (message.job?.keepResultMs !== undefined) {
-      const text = "a follow-up message cannot have keepResultMs, because its id is not returned";
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
     const bytes = this.#bytes + message.bytes;
     const { max } = RELAXED_LIMITS.batchBytes;
     if (bytes > max) {

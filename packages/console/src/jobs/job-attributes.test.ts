@@ -52,7 +52,7 @@ test("an emptied field turns its job attribute off", () => {
 
 test.each([
   [{ "limit-rate": "fast" }, "Queue limit: The rate must be a whole number per period"],
-  [{ "limit-rate": "1/2d" }, "a period of at most 1d"],
+  [{ "limit-rate": "1/32d" }, "a period of at most 31d"],
   [{ "groupLimit-burst": "5" }, "Limit per group: A burst needs a rate."],
   [{ "limit-in-flight": "1.5" }, "must be a whole number from 0 to 1,000,000"],
   [{ overrides: "acme" }, "Group acme: Write rate=10/s"],

@@ -5,6 +5,7 @@
 
 import { ByteReader } from "@kqueuey/base";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
+import { isKeyedFollowUp } from "../transfer/keyed-follow-up.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
 import { RECEIVE_WORKER, receiveFlags } from "./command.ts";
 import { needsUniformLevel } from "./job-attributes.ts";
@@ -95,9 +96,10 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
   return readSendJobs(new ByteReader(command, fields), false).some(isRetainedFromDue) ? 7 : 6;
 }
 
-/** A `complete` needs version 7 if the retention period of a follow-up message counts from its due time. */
+/** A `complete` needs version 7 if a follow-up message is keyed, or is retained from its due time. */
 export function completeVersion(command: Uint8Array, fields: number): number {
-  return readComplete(new ByteReader(command, fields)).messages.some(isRetainedFromDue) ? 7 : 6;
+  const { messages } = readComplete(new ByteReader(command, fields));
+  return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
 }
 
 function isRetainedFromDue(message: Pick<LocatedJob, "options"> | undefined): boolean {

@@ -111,7 +111,20 @@ export function hasGroupLimits(jobs: JobAttributes | undefined): boolean {
 
 /** Whether the attributes have a field that needs feature level 6, even one that is turned off. */
 export function needsUniformLevel(jobs: JobAttributes | undefined): boolean {
-  return UNIFORM_FIELDS.some((name) => jobs?.[name] !== undefined);
+  return UNIFORM_FIELDS.some((name) => jobs?.[name] !== undefined) || hasLongRatePeriod(jobs);
+}
+
+/** The longest period of a rate limit below feature level 6: one day. */
+const EARLIER_RATE_PERIOD_MS_MAX = 86_400_000;
+
+/** Whether a rate limit has a period that needs feature level 6. */
+export function hasLongRatePeriod({
+  limit,
+  groupLimit,
+  groupOverrides = [],
+}: JobAttributes = {}): boolean {
+  const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
+  return limits.some((each) => (each?.rate?.perMs ?? 0) > EARLIER_RATE_PERIOD_MS_MAX);
 }
 
 /** Appends job attributes. Ranges are checked only when they are decoded. */

@@ -1,5 +1,9 @@
 /** A segment of the request archive: generations that share an index, expire together and are compacted together. */
-import { type ArchivedGeneration, IndexedRecords } from "./archived-generation.ts";
+import {
+  type ArchivedGeneration,
+  IndexedRecords,
+  type RecordFilter,
+} from "./archived-generation.ts";
 
 /**
  * A segment with this many chunks, at most 40 MiB, takes no further generation. Smaller segments would be cheaper to
@@ -40,9 +44,9 @@ export class ArchiveSegment {
     return hasRoom && !this.isCompacting && startedAt === this.period.startedAt;
   }
 
-  find(hash: Uint8Array): Uint8Array | undefined {
+  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
     for (let i = this.indexes.length - 1; i >= 0; i--) {
-      const record = this.indexes[i]?.find(hash);
+      const record = this.indexes[i]?.find(hash, isHidden);
       if (record !== undefined) return record;
     }
     return undefined;

@@ -32,6 +32,9 @@ export interface ArchivedGeneration {
   readonly chunks: readonly Uint8Array[];
 }
 
+/** Selects the records that a lookup passes over. A deduplication key that was released has several records. */
+export type RecordFilter = (record: Uint8Array) => boolean;
+
 /** Chunks of archived records with an index by hash. */
 export class IndexedRecords {
   readonly chunks: Uint8Array[] = [];
@@ -51,9 +54,19 @@ export class IndexedRecords {
     return this.chunks.length === CHUNKS_MAX;
   }
 
-  find(hash: Uint8Array): Uint8Array | undefined {
-    const position = this.#index.find(hash);
-    if (position < 0) return undefined;
+  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
+    const position = this.#index.find(
+      hash,
+      isHidden &&
+        ((at) => {
+          const record = this.#recordAt(at);
+          return record !== undefined && isHidden(record);
+        }),
+    );
+    return position < 0 ? undefined : this.#recordAt(position);
+  }
+
+  #recordAt(position: number): Uint8Array | undefined {
     const chunk = must(this.chunks[Math.floor(position / CHUNK_BYTES)], "the chunk of a record");
     return readOutcome(new ByteReader(chunk, (position % CHUNK_BYTES) + HASH_BYTES));
   }

@@ -7,7 +7,12 @@
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { ArchiveSegment, type Period } from "./archive-segment.ts";
-import { type ArchivedGeneration, INDEX_ENTRY_BYTES, skipRecord } from "./archived-generation.ts";
+import {
+  type ArchivedGeneration,
+  INDEX_ENTRY_BYTES,
+  type RecordFilter,
+  skipRecord,
+} from "./archived-generation.ts";
 import { bytesToEvict } from "./fair-share.ts";
 import { CHUNK_BYTES } from "./record-index.ts";
 
@@ -55,9 +60,9 @@ export class GenerationStore {
     for (const { generations } of this.#segments) yield* generations;
   }
 
-  find(hash: Uint8Array): Uint8Array | undefined {
+  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
     for (let i = this.#segments.length - 1; i >= 0; i--) {
-      const record = this.#segments[i]?.find(hash);
+      const record = this.#segments[i]?.find(hash, isHidden);
       if (record !== undefined) return record;
     }
     return undefined;

@@ -47,15 +47,16 @@ export class RecordIndex {
     return this.#slots * 4;
   }
 
-  /** Returns the position (chunk * `CHUNK_BYTES` + offset) of the record with this hash, or -1. */
-  find(hash: Uint8Array): number {
+  /** Returns the position (chunk * `CHUNK_BYTES` + offset) of a record with this hash that is not hidden, or -1. */
+  find(hash: Uint8Array, isHidden?: (position: number) => boolean): number {
     const { slots } = this.#tableOf(hash, 0);
     const tag = byteAt(hash, 4) & 0x3f;
     for (let at = homeOf(hash, 0, slots.length); ; at = at + 1 === slots.length ? 0 : at + 1) {
       const slot = slots[at] ?? 0;
       if (slot === 0) return -1;
       const position = (slot & POSITION_MASK) - 1;
-      if (slot >>> 26 === tag && this.#isAt(position, hash)) return position;
+      if (slot >>> 26 === tag && this.#isAt(position, hash) && isHidden?.(position) !== true)
+        return position;
     }
   }
 

@@ -14,7 +14,11 @@ import { ByteReader, type ByteWriter } from "@kqueuey/base";
 import { findCommandSpec } from "../commands/command-spec.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../limits.ts";
 import type { ArchiveSegment } from "./archive-segment.ts";
-import { type ArchivedGeneration, RecordChunker } from "./archived-generation.ts";
+import {
+  type ArchivedGeneration,
+  RecordChunker,
+  type RecordFilter,
+} from "./archived-generation.ts";
 import { createKeyArchive } from "./dedup-key-archive.ts";
 import { GenerationStore, STEP_BYTES } from "./generation-store.ts";
 import { isKeyHash } from "./request-hash.ts";
@@ -92,12 +96,12 @@ export class RequestArchive {
   }
 
   /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
-  find(hash: Uint8Array): Uint8Array | undefined {
+  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
     for (const { from } of this.#pending) {
       const record = from.find(hash);
-      if (record !== undefined) return unlessSafeToRepeat(record);
+      if (record !== undefined && isHidden?.(record) !== true) return unlessSafeToRepeat(record);
     }
-    return (isKeyHash(hash) ? this.#keys : this.#calls).find(hash);
+    return (isKeyHash(hash) ? this.#keys : this.#calls).find(hash, isHidden);
   }
 
   /**
@@ -243,8 +247,13 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
     if (isSafeToRepeat(outcome)) source.skipped += 1;
-    else if (isKeyHash(hash)) keyed.add(hash, outcome);
-    else calls.add(hash, outcome);
+    else if (!isKeyHash(hash)) calls.add(hash, outcome);
+    else if (!isSuperseded(outcome, source.from.find(hash))) keyed.add(hash, outcome);
   }
   return reader.position;
+}
+
+/** A key can be released and used again. Only its latest record in each generation is archived, which bounds lookups. */
+function isSuperseded(record: Uint8Array, latest: Uint8Array = record): boolean {
+  return latest.some((byte, at) => byte !== record[at]);
 }

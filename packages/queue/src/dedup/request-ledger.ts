@@ -8,6 +8,7 @@
  *
  * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
  */
+
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { REQUEST_HASH } from "../commands/command.ts";
 import type { SessionId } from "../ids.ts";
@@ -21,13 +22,17 @@ import {
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../snapshot/units.ts";
 import { wordAt } from "./key-index.ts";
+import { markHashOf, messageOfRecord } from "./key-marks.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
+import { isKeyHash } from "./request-hash.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 18;
 const REQUESTS_UNIT_VERSION = 1;
 const SESSION_UNIT_VERSION = 1;
 const TABLE_SLOTS_MIN = 256;
+/** Exceeds every position within a generation. */
+const GENERATION_POSITIONS = 2 ** 32;
 
 /** Up to 60 KiB of one generation's records. Each chunk is a checkpoint unit. */
 class Chunk extends TrackedUnit {
@@ -67,23 +72,39 @@ class Generation {
 
   /** Returns a view of the retry record, which is valid until the next record is added, or undefined. */
   find(hash: Uint8Array): Uint8Array | undefined {
-    if (this.#records === 0) return undefined;
+    const position = this.positionOf(hash);
+    return position === undefined ? undefined : this.#recordAt(position - 1, hash);
+  }
+
+  /** Returns a positive number that grows with each new record, or undefined if the hash has no record. */
+  positionOf(hash: Uint8Array): number | undefined {
+    const slot = this.#slotOf(hash);
+    return slot < 0 ? undefined : this.#table[slot * 2];
+  }
+
+  #slotOf(hash: Uint8Array): number {
+    if (this.#records === 0) return -1;
     const word = wordAt(hash, 0);
     const mask = this.#table.length / 2 - 1;
     for (let slot = word & mask; ; slot = (slot + 1) & mask) {
       const reference = this.#table[slot * 2] ?? 0;
-      if (reference === 0) return undefined;
+      if (reference === 0) return -1;
       if (this.#table[slot * 2 + 1] !== word) continue;
-      const record = this.#recordAt(reference - 1, hash);
-      if (record !== undefined) return record;
+      if (this.#recordAt(reference - 1, hash) !== undefined) return slot;
     }
   }
 
-  /** Indexes the record at `offset` of the chunk with index `chunk`. */
-  index(chunk: number, offset: number, word: number): void {
+  /** Indexes the record at `offset` of the chunk with index `chunk`. It supersedes the record of a released key. */
+  index(chunk: number, offset: number, hash: Uint8Array): void {
+    const reference = chunk * 0x1_0000 + offset + 1;
+    const superseded = isKeyHash(hash) ? this.#slotOf(hash) : -1;
+    if (superseded >= 0) {
+      this.#table[superseded * 2] = reference;
+      return;
+    }
     this.#records += 1;
     if (this.#records * 4 > (this.#table.length / 2) * 3) this.#grow();
-    this.#put(chunk * 0x1_0000 + offset + 1, word);
+    this.#put(reference, wordAt(hash, 0));
   }
 
   #put(reference: number, word: number): void {
@@ -197,7 +218,31 @@ export class RequestLedger {
   }
 
   findHash(hash: Uint8Array): Uint8Array | undefined {
-    return this.#current.find(hash) ?? this.#previous.find(hash);
+    const record = this.#current.find(hash) ?? this.#previous.find(hash);
+    const mark = record && releaseMarkOf(hash, record);
+    // A mark is younger than the record that it hides, so the ledger has it too.
+    return mark !== undefined && this.orderOf(mark) !== undefined ? undefined : record;
+  }
+
+  /** Looks up a hash in the ledger and in the archive. The archive is not replicated, so no command may depend on it. */
+  findAnywhere(hash: Uint8Array): Uint8Array | undefined {
+    return this.findHash(hash) ?? this.#findInArchive(hash);
+  }
+
+  /** Returns a positive number that is higher for a later record, or undefined if the ledger does not have the hash. */
+  orderOf(hash: Uint8Array): number | undefined {
+    const position = this.#current.positionOf(hash);
+    return position === undefined
+      ? this.#previous.positionOf(hash)
+      : GENERATION_POSITIONS + position;
+  }
+
+  #findInArchive(hash: Uint8Array): Uint8Array | undefined {
+    if (!isKeyHash(hash)) return this.archive.find(hash);
+    return this.archive.find(hash, (record) => {
+      const mark = releaseMarkOf(hash, record);
+      return mark !== undefined && (this.orderOf(mark) ?? this.archive.find(mark)) !== undefined;
+    });
   }
 
   /**
@@ -206,8 +251,9 @@ export class RequestLedger {
    */
   findArchived(hash: Uint8Array): Uint8Array | undefined {
     if (this.#current.find(hash) !== undefined) return undefined;
-    const record = this.#previous.find(hash);
-    return record === undefined ? this.archive.find(hash) : unlessSafeToRepeat(record);
+    if (this.#previous.positionOf(hash) === undefined) return this.#findInArchive(hash);
+    const record = this.findHash(hash);
+    return record && unlessSafeToRepeat(record);
   }
 
   /** Stores the retry record for an id that `find` did not know. */
@@ -243,7 +289,7 @@ export class RequestLedger {
     chunk.records.u16(outcome.length);
     chunk.records.raw(outcome);
     generation.bytes += length;
-    generation.index(generation.chunks.length - 1, offset, wordAt(hash, 0));
+    generation.index(generation.chunks.length - 1, offset, hash);
   }
 
   #recordSession(id: Uint8Array, outcome: Uint8Array, index: number): void {
@@ -329,17 +375,17 @@ export class RequestLedger {
     const generation = number >= this.#currentFrom ? this.#current : this.#previous;
     const chunk = new Chunk(number);
     const records = bytes.subarray(1);
+    chunk.records.raw(records);
+    generation.chunks.push(chunk);
     const reader = new ByteReader(records);
     while (reader.remaining > 0 && reader.ok) {
       const offset = reader.position;
       const hash = reader.raw(16);
       reader.skip(reader.u16());
-      if (reader.ok) generation.index(generation.chunks.length, offset, wordAt(hash, 0));
+      if (reader.ok) generation.index(generation.chunks.length - 1, offset, hash);
     }
     if (!reader.ok) return false;
-    chunk.records.raw(records);
     chunk.saved = true;
-    generation.chunks.push(chunk);
     generation.bytes += records.length;
     return true;
   }
@@ -363,4 +409,10 @@ export class RequestLedger {
     this.#sessions.set(id, session);
     return true;
   }
+}
+
+/** Returns the hash of the mark that would hide a record, if it is the record of a deduplication key. */
+function releaseMarkOf(hash: Uint8Array, record: Uint8Array): Uint8Array | undefined {
+  const message = isKeyHash(hash) ? messageOfRecord(record) : undefined;
+  return message && markHashOf("released", message);
 }

@@ -12,6 +12,7 @@ import { detach, putDue } from "../pages/state-transitions.ts";
 import { raiseLevel, restartRetryWindow } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
+import { recordCancellation } from "./cancelled-keys.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
 import { hasExpired, isSuccessor, type Located, locate, startTimeToLive } from "./job-index.ts";
@@ -53,6 +54,7 @@ function change(
   switch (action) {
     case "cancel":
       countEvent(queue, "cancelled");
+      recordCancellation(core, found);
       removeWaiting(core, found);
       return "cancelled";
     case "reschedule":

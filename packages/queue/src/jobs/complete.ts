@@ -6,6 +6,7 @@
  * A rejection makes finished work run again, so from feature level 6 the state of a target never causes one. Follow-up
  * messages may exceed its maximum length, and wait in the outbox while it is at a hard limit.
  */
+
 import { type Completion, readComplete } from "../commands/job-commands.ts";
 import { copyOptions } from "../commands/message-options.ts";
 import { SETTLED, type StoredMessage } from "../commands/outcome.ts";
@@ -18,6 +19,7 @@ import { checkLease, hasLeaseEnded } from "../operations/settle.ts";
 import { linkLast } from "../order/fifo.ts";
 import { deleteMessage, detach } from "../pages/state-transitions.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
+import { isKeyedFollowUp } from "../transfer/keyed-follow-up.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { attachJob, type Located, locate, storeResult } from "./job-index.ts";
@@ -85,10 +87,11 @@ function localTarget(
 ): QueueState | undefined {
   const queue = core.queues.get(id);
   if (queue === undefined || queue.sealedAtMs !== undefined) return undefined;
+  const own = messages.filter(({ target }) => target === id);
+  if (own.some(isKeyedFollowUp)) return undefined;
   if (core.level < UNIFORM_LEVEL) return queue;
   // The messages must not overtake those that have had to wait.
   if (source.lanes?.has(id) === true) return undefined;
-  const own = messages.filter(({ target }) => target === id);
   return exceedsHardLimits(queue, own) ? undefined : queue;
 }
 

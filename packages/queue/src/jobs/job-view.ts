@@ -13,6 +13,7 @@ import { NO_REFERENCE } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import { RegistryView } from "../schedules/registry-view.ts";
 import type { ScheduleSet } from "../schedules/schedule-registry.ts";
+import { messagesOfKey, wasCancelledBefore } from "./cancelled-keys.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
 import { firstSequenceOf, reportsForeignIds, resultKeyOf } from "./job-index.ts";
@@ -186,6 +187,17 @@ export class JobsView {
     const queue = this.#core.queues.get(queueId);
     const key = queue && resultKeyOf(this.#core, queue, message);
     return key !== undefined && queue?.jobs?.results.get(key) !== undefined;
+  }
+
+  /** Whether a message of a standard queue was cancelled before the call with this request id began. */
+  wasCancelledBefore(message: StoredMessage, callHash: Uint8Array): boolean {
+    return wasCancelledBefore(this.#core, message, callHash);
+  }
+
+  /** Returns the messages that a standard queue or partition remembers for a deduplication key. */
+  messagesOfKey(queueId: QueueId, keyHash: Uint8Array): readonly StoredMessage[] {
+    const queue = this.#core.queues.get(queueId);
+    return queue === undefined ? [] : messagesOfKey(this.#core, queue, keyHash);
   }
 
   /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */

@@ -1,10 +1,12 @@
 /** Applies sends to FIFO queues. Each message is appended to its group unless its deduplication id is already known. */
+
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Original, StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { fifoMarkOf } from "../dedup/key-marks.ts";
 import { encodeOriginals } from "../dedup/originals.ts";
 import type { WindowLog } from "../dedup/window-log.ts";
 import { sequence as asSequence, queueId, type Sequence } from "../ids.ts";
@@ -178,16 +180,24 @@ export function recordDeduplication(
 export function lookUpDuplicate(core: Core, queue: QueueState, keys: FifoKeys): number | undefined {
   const recorded = queue.fifo?.deduplications;
   if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {
-    const original = recorded && findOriginal(core, recorded, keys);
+    const original = recorded && findOriginal(core, queue, recorded, keys);
     if (original !== undefined || queue.sealedAtMs === undefined) return original;
   }
   scopeKeyToGroup(keys);
-  return recorded && findOriginal(core, recorded, keys);
+  return recorded && findOriginal(core, queue, recorded, keys);
 }
 
-function findOriginal(core: Core, recorded: WindowLog, keys: FifoKeys): number | undefined {
+function findOriginal(
+  core: Core,
+  queue: QueueState,
+  recorded: WindowLog,
+  keys: FifoKeys,
+): number | undefined {
   const original = recorded.find(keys.deduplication, core.now - (keys.ageMs ?? 0))?.u48();
   if (original === undefined) return undefined;
+  const id = recordedId(queue, keys.deduplication);
+  // A cancellation has released the key.
+  if (id !== undefined && recorded.find(fifoMarkOf(id), 0) !== undefined) return undefined;
   const apartMs = ageOfRecord(core, recorded, keys.deduplication) - (keys.ageMs ?? 0);
   return Math.abs(apartMs) < FIFO_WINDOW_MS ? original : undefined;
 }

@@ -9,13 +9,15 @@
  *
  *     claimKey  u32 fingerprint of the routing keys, or 0 for a revocation
  */
+
 import { ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import { commandSpec } from "../commands/command-spec.ts";
 import { encodeOptions } from "../commands/message-options.ts";
-import type { Outcome } from "../commands/outcome.ts";
+import type { Outcome, StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
+import { markHashOf } from "../dedup/key-marks.ts";
 import { withContent } from "../dedup/request-hash.ts";
 import { type QueueId, sequence } from "../ids.ts";
 import { type Call, queueOf, reject } from "../operations/call.ts";
@@ -36,6 +38,9 @@ export interface KeyClaim {
   /** The request id of the next round's claim. */
   readonly nextClaimHash: Uint8Array;
 }
+
+/** How often the claim of one deduplication key can be revoked before the key expires. */
+export const REVOCATIONS_MAX = 16;
 
 /** Takes the place of the fingerprint in a revocation. */
 const REVOKED = 0;
@@ -70,6 +75,19 @@ export function keyClaimOf(command: Uint8Array, keyHash: Uint8Array, round = 0):
     revocation: claimCommand(queueId, sendHash, REVOKED),
     nextClaimHash: withContent(keyHash, round + 1),
   };
+}
+
+/** Returns every request id under which the message of a deduplication key can be stored. */
+export function sendHashesOf(keyHash: Uint8Array): Uint8Array[] {
+  const claims = Array.from({ length: REVOCATIONS_MAX + 1 }, (_, round) =>
+    withContent(keyHash, round),
+  );
+  return [keyHash, ...claims.map((claim) => withContent(claim, CLAIMED_CONTENT))];
+}
+
+/** Returns the command that releases the key of a cancelled message. Like a revocation, it only records its id. */
+export function keyReleaseOf(message: StoredMessage): Uint8Array {
+  return claimCommand(message.queueId, markHashOf("released", message), REVOKED);
 }
 
 function claimCommand(queueId: QueueId, hash: Uint8Array, fingerprint: number): Uint8Array {

@@ -75,6 +75,19 @@ export type InspectQuery =
       readonly queueId: QueueId;
     }
   | {
+      /** Selects the messages that were cancelled before a call began. Needs feature level 6. */
+      readonly kind: "cancelled";
+      readonly among: readonly StoredMessage[];
+      /** The request id of the call's first command, or 16 zero bytes. */
+      readonly callHash: Uint8Array;
+    }
+  | {
+      /** Lists the messages that a standard queue remembers for a deduplication key. Needs feature level 6. */
+      readonly kind: "keyed";
+      readonly queueId: QueueId;
+      readonly keyHash: Uint8Array;
+    }
+  | {
       /** Lists messages for which a partition keeps results. Needs feature level 6. */
       readonly kind: "results";
       readonly queueId: QueueId;
@@ -244,5 +257,6 @@ export type InspectResult =
       readonly activity?: GroupActivity;
     }
   | { readonly kind: "fates"; readonly fates: string }
+  // The queries `cancelled` and `keyed` have this result too.
   | { readonly kind: "results"; readonly messages: readonly StoredMessage[] }
   | ({ readonly kind: "history" } & GroupHistory);

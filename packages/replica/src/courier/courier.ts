@@ -5,6 +5,7 @@
  * Everything that matters for safety is in the two state machines. The courier keeps only timers and the steps that it
  * has begun, so a new leader continues from the replicated state alone.
  */
+
 import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
 import type {
   Lane,
@@ -31,9 +32,10 @@ import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import { FullLanes } from "./full-lanes.ts";
+import { KeyedSender } from "./keyed-sender.ts";
 import { RetryPauses } from "./retry-pauses.ts";
 import { RoomReporter } from "./room-reporter.ts";
-import { encodeDelivery, planShipment } from "./shipment-plan.ts";
+import { encodeDelivery, planKeyedSends, planShipment } from "./shipment-plan.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
 const POLL_EVERY_MS = 100;
@@ -74,6 +76,7 @@ export class Courier {
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new RetryPauses();
   readonly #rooms: RoomReporter;
+  readonly #keyed: KeyedSender;
   readonly #fullLanes = new FullLanes();
   readonly #destinations = new Destinations();
   /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
@@ -88,6 +91,16 @@ export class Courier {
 
   constructor(deps: CourierDeps) {
     this.#deps = deps;
+    this.#keyed = new KeyedSender({
+      node: deps.node,
+      duplicates: deps.duplicates,
+      isStopped: () => this.#isStopped,
+      partitionsOf: (queue) => this.#target(queue)?.partitions,
+      call: (group, request, done) => this.#call(group, request, done),
+      propose: (command, operations, ended) => this.#propose(command, operations, ended),
+      pause: (queue) => this.#queuePauses.record(queue, this.#nowMs),
+      failed: (failure) => deps.failed(failure),
+    });
     this.#rooms = new RoomReporter({
       catalogue: () => deps.node.metadata()?.transfers,
       call: (group, request, done) => this.#call(group, request, done),
@@ -112,6 +125,7 @@ export class Courier {
     for (const group of transfers.inFlight) {
       if (!this.#busy.has(group) && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
     }
+    this.#sendKeyed();
     for (const [where, lanes] of this.#sortLanes()) {
       if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
       else if (where !== "unknown") this.#ship(where, lanes);
@@ -123,12 +137,27 @@ export class Courier {
     this.#isStopped = true;
   }
 
+  /** Starts the sends of the lanes that begin with keyed follow-up messages. */
+  #sendKeyed(): void {
+    const { transfers } = this.#deps.machine();
+    const statusOf = this.#deps.bodyStatuses();
+    for (const lane of transfers.lanes) {
+      if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
+        continue;
+      const messages = planKeyedSends(transfers.messages(lane), statusOf);
+      const where = this.#deps.node.metadata()?.transfers.locate(lane.target);
+      if (messages.length > 0 && typeof where === "number")
+        this.#keyed.start(lane, where, messages);
+    }
+  }
+
   /** Groups the lanes by where their target queues are. */
   #sortLanes(): ReadonlyMap<QueueWhereabouts, readonly Lane[]> {
     const catalogue = this.#deps.node.metadata()?.transfers;
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of this.#deps.machine().transfers.lanes) {
       if (
+        this.#keyed.isBusy(lane) ||
         this.#queuePauses.isPaused(lane.target, this.#nowMs) ||
         this.#fullLanes.isPaused(lane, this.#nowMs)
       )

@@ -20,11 +20,15 @@ export class DroppedDuplicates {
     { originals = [] }: Extract<Outcome, { kind: "delivered" }>,
   ): void {
     for (const { position, ...original } of originals) {
-      const envelope = shipment[position]?.envelope;
-      if (envelope === undefined) continue;
-      this.#originals ??= new RecentMap(REMEMBERED_MAX);
-      this.#originals.set(`${envelope.originQueue} ${envelope.originSequence}`, original);
+      const message = shipment[position];
+      if (message !== undefined) this.replaceId(message, original);
     }
+  }
+
+  /** Records the id that the target has for an outbox message. */
+  replaceId({ envelope }: OutboxMessage, stored: StoredMessage): void {
+    this.#originals ??= new RecentMap(REMEMBERED_MAX);
+    this.#originals.set(`${envelope.originQueue} ${envelope.originSequence}`, stored);
   }
 
   /** Returns the reply with the id of each duplicate replaced by that of its original. */

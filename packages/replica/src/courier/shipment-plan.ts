@@ -4,7 +4,7 @@
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxMessage, TransferView } from "@kqueuey/queue";
-import { encodeDeliver, SHIPMENT_MESSAGES_MAX } from "@kqueuey/queue";
+import { encodeDeliver, isKeyedFollowUp, SHIPMENT_MESSAGES_MAX } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 
@@ -14,6 +14,11 @@ export const SHIPMENT_BYTES_MAX: number = 1024 * 1024;
 const HELD_BACK_MAX = 5_000;
 /** The maximum number of messages for other groups that one plan skips in a lane. */
 const PASSED_OVER_MAX = 1_000;
+
+/** The maximum number of keyed follow-up messages that a lane sends at a time. */
+const KEYED_SENDS_MAX = 100;
+
+type StatusOf = (message: OutboxMessage) => BodyStatus;
 
 /** The messages to ship, and the discarded messages that were found on the way. */
 export interface ShipmentPlan {
@@ -30,7 +35,7 @@ export function planShipment(
   lanes: readonly Lane[],
   options: {
     readonly turn: number;
-    statusOf(message: OutboxMessage): BodyStatus;
+    readonly statusOf: StatusOf;
     /** Returns true if a message must go to a partition in another group. All messages of a FIFO group agree. */
     goesElsewhere?(message: OutboxMessage): boolean;
   },
@@ -45,7 +50,7 @@ export function planShipment(
     const heldBack = new HeldBack();
     const end = messages.length + share;
     let passedOver = 0;
-    for (const message of transfers.messages(lane)) {
+    for (const message of untilKeyed(transfers.messages(lane), options.statusOf)) {
       if (options.goesElsewhere?.(message) === true) {
         passedOver += 1;
         if (passedOver === PASSED_OVER_MAX) break;
@@ -62,6 +67,46 @@ export function planShipment(
     }
   }
   return plan;
+}
+
+/** Yields the messages of a lane that precede the first keyed follow-up message that can be sent. */
+function* untilKeyed(lane: Iterable<OutboxMessage>, statusOf: StatusOf): Iterable<OutboxMessage> {
+  for (const message of lane) {
+    if (isKeyedFollowUp(message.envelope.job?.followUp) && statusOf(message) === "intact") return;
+    yield message;
+  }
+}
+
+/**
+ * Takes the keyed follow-up messages at the head of a lane (see keyed-sender.ts). They are sent concurrently, so the
+ * list ends before a repeated key or slot, for which the order decides the result.
+ */
+export function planKeyedSends(
+  lane: Iterable<OutboxMessage>,
+  statusOf: StatusOf,
+): readonly OutboxMessage[] {
+  const messages: OutboxMessage[] = [];
+  const names = new Set<string>();
+  let [bytes, visited] = [0, 0];
+  for (const message of lane) {
+    visited += 1;
+    if (
+      visited > HELD_BACK_MAX ||
+      messages.length === KEYED_SENDS_MAX ||
+      bytes >= SHIPMENT_BYTES_MAX
+    )
+      break;
+    if (statusOf(message) !== "intact") continue;
+    const followUp = message.envelope.job?.followUp;
+    if (followUp === undefined || !isKeyedFollowUp(followUp)) break;
+    const key = followUp.options.deduplicationKey?.join() ?? "";
+    const { slot = key } = followUp.options;
+    if (names.has(key) || names.has(slot)) break;
+    names.add(key).add(slot);
+    bytes += message.bytes;
+    messages.push(message);
+  }
+  return messages;
 }
 
 /** Encodes the `deliver` for a shipment. `records` has one element for each message that is not undefined. */

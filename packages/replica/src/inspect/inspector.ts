@@ -85,6 +85,19 @@ export class Inspector {
       case "fates":
         respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });
         return;
+      case "cancelled": {
+        const { jobs } = this.#deps.machine();
+        const messages = query.among.filter((each) =>
+          jobs.wasCancelledBefore(each, query.callHash),
+        );
+        respond({ kind: "results", messages });
+        return;
+      }
+      case "keyed": {
+        const messages = this.#deps.machine().jobs.messagesOfKey(query.queueId, query.keyHash);
+        respond({ kind: "results", messages });
+        return;
+      }
       case "results": {
         const { jobs } = this.#deps.machine();
         const messages =

@@ -16,6 +16,7 @@ import {
   type Partition,
   partitionsOnRoute,
   queueIdOf,
+  REVOCATIONS_MAX,
   requestIdBytes,
   routeOfKey,
   splitSend,
@@ -30,9 +31,6 @@ import {
   type PartitionedCall,
 } from "./partitioned-call.ts";
 import { SplitSend } from "./split-send.ts";
-
-/** How often the claim of one deduplication key can be revoked before the key expires. */
-const REVOCATIONS_MAX = 16;
 
 /** One send to a partitioned standard queue. */
 export class StandardSend {

@@ -47,6 +47,7 @@ import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 /** Added to the state of a message if its job record follows. It occurs only from feature level 5 on. */
 const HAS_JOB = 0x80;
 const EXPLAINED = 2;
+const REQUEST_HASH = copied(raw(16));
 const RESULT_IDS = list(u16, custom(writeStored, readStored), RESULT_IDS_MAX);
 const PEEK_FIELDS = {
   queueId: QUEUE_ID,
@@ -86,6 +87,8 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   finished: [24, FINISHED_QUERY_FIELDS],
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
+  cancelled: [40, { among: RESULT_IDS, callHash: REQUEST_HASH }],
+  keyed: [41, { queueId: QUEUE_ID, keyHash: REQUEST_HASH }],
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */

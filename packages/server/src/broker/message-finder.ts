@@ -6,7 +6,7 @@ import type { InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { type Holder, holdersOf } from "./partitions.ts";
-import type { QueueCalls } from "./queue-calls.ts";
+import type { MessageCalls, QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 
 /** One attempt of a call on a queue. */
@@ -102,7 +102,7 @@ function hasExpired({ response: { why } }: FoundMessage): boolean {
 
 /** Sends a read-only query to the leader of a group. */
 export async function inspect(
-  { engine }: QueueCalls,
+  { engine }: Pick<MessageCalls, "engine">,
   context: CallContext,
   { group }: Pick<QueueLocation, "group">,
   query: InspectQuery,

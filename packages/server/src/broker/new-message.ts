@@ -27,5 +27,7 @@ export interface NewMessage {
   readonly groupId?: string;
   /** 1 to 128 characters. Messages with the same id are stored only once, in both FIFO and standard queues. */
   readonly deduplicationId?: string;
+  /** Lets a FIFO queue accept the message without a deduplication id. The SQS API requires one, as Amazon SQS does. */
+  readonly isKeyOptional?: true;
   readonly job?: JobOptions | undefined;
 }

@@ -90,7 +90,10 @@ export function withRandomRequestId(command: Uint8Array): Uint8Array {
 }
 
 /** Returns the id for a deduplication key. It depends only on the queue and the key, not on the sender or the body. */
-export function deduplicationRequestId(queueId: QueueId, key: string): RequestId {
+export function deduplicationRequestId(
+  queueId: QueueId,
+  key: string,
+): Extract<RequestId, { kind: "hash" }> {
   const hash = digestOf(`${queueId}\0${key}`, ID_BYTES);
   return { kind: "hash", hash: asKeyHash(hash) };
 }

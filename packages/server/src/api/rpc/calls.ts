@@ -4,6 +4,7 @@
  * and the other entries proceed. Send, receive and tombstone requests have the shape of the contract's hand-written
  * codecs, which the broker also uses, so the hot path copies nothing.
  */
+
 import type {
   ExtendRequest,
   HotReceiveRequest,
@@ -44,7 +45,7 @@ import type {
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
-import { validateId, validateMessage } from "./message-validation.ts";
+import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
 import { checkTags } from "./tag-validation.ts";
 
 /** The caller of one call. The transport creates one per call. */
@@ -146,7 +147,8 @@ export async function send(
   return executeValidEntries(
     messages,
     (message) => validateMessage(message, LIMITS),
-    (valid) => broker.send(context, queue, valid),
+    (valid) =>
+      broker.send(context, queue, isFifoQueueName(queue) ? valid.map(withOptionalKey) : valid),
   );
 }
 

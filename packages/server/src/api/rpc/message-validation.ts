@@ -30,6 +30,11 @@ export function validateMessage(message: NewMessage, limits: Limits): KQueueyErr
   return attributes.length === 0 ? undefined : validateAttributes(attributes, limits);
 }
 
+/** Exempts a message for a FIFO queue from the SQS rule that it must have a deduplication id. */
+export function withOptionalKey(message: NewMessage): NewMessage {
+  return message.deduplicationId === undefined ? { isKeyOptional: true, ...message } : message;
+}
+
 /** Validates a group id, deduplication id or receive attempt id. Returns undefined if the id is valid or absent. */
 export function validateId(name: string, id: string | undefined): KQueueyError | undefined {
   if (id === undefined || isTextId(id)) return undefined;

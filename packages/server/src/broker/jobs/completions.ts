@@ -5,7 +5,7 @@
  */
 
 import { ByteWriter } from "@kqueuey/base";
-import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type {
   JobMessage,
   JobOutcome,
@@ -28,7 +28,7 @@ import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
-import { contentOfMessages, contentOfValues } from "../request-ids.ts";
+import { contentOfMessages, contentOfValues, deduplicationRequestId } from "../request-ids.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
@@ -115,7 +115,7 @@ export class Completions {
       messages.map(async ({ queue, message }) => {
         const target = targets.get(queue) ?? this.#checkTarget(call, queue, messages);
         targets.set(queue, target);
-        return { ...(await target), ...toJobMessage(message, sentAtMs, call.context.principal) };
+        return addressed(toJobMessage(message, sentAtMs, call.context.principal), await target);
       }),
     );
   }
@@ -191,6 +191,15 @@ export class Completions {
   }
 }
 
+/** The key of a message for a standard queue is the request id with which a send would store it. */
+function addressed(message: JobMessage, to: Target): FollowUp {
+  const { deduplicationId, groupId } = message;
+  if (to.isFifo || deduplicationId === undefined) return { ...to, ...message };
+  const deduplicationKey = deduplicationRequestId(to.target, deduplicationId).hash;
+  const groupKey = groupId === undefined ? undefined : message.groupKey;
+  return { ...to, ...message, deduplicationKey, groupKey };
+}
+
 function checkSizes({ result = NO_BYTES, messages }: Completion): void {
   const bytes = messages.reduce((sum, { message }) => sum + sizeWithAttributes(message), 0);
   const sizes = [
@@ -213,14 +222,10 @@ function validateFollowUp(
   location: QueueLocation,
   level: number,
 ): KQueueyError | undefined {
-  if (attributes.fifo === undefined && message.deduplicationId !== undefined) {
-    const text =
-      "a follow-up message for a standard queue cannot have a deduplication id, and is sent exactly once without one: remove it";
-    return new KQueueyError("INVALID_ARGUMENT", text);
-  }
-  if ((message.job?.keepResultMs ?? 0) !== 0) {
-    const text =
-      "a follow-up message cannot keep a result: remove keep_result_ms, or send the message in a call of its own";
+  const isKeyed = attributes.fifo === undefined && message.deduplicationId !== undefined;
+  if (level < UNIFORM_LEVEL && (isKeyed || (message.job?.keepResultMs ?? 0) !== 0)) {
+    const option = isKeyed ? "a deduplication id for a standard queue" : "a result";
+    const text = `a follow-up message with ${option} requires feature level ${UNIFORM_LEVEL}: upgrade all nodes, then run kqueuey cluster upgrade`;
     return new KQueueyError("INVALID_ARGUMENT", text);
   }
   return validateSingleMessage(message, attributes, location, level);

@@ -3,7 +3,6 @@
  * nothing to turn off is left out of the command, so it works at every feature level.
  */
 
-import { requireLevel } from "../settings/feature-level.ts";
 import { must } from "@kqueuey/base";
 import {
   excludedAttributes,
@@ -16,6 +15,7 @@ import {
 import {
   changeJobAttributes,
   hasGroupLimits,
+  hasLongRatePeriod,
   type QueueAttributeChanges as StoredChanges,
 } from "@kqueuey/queue";
 import { METADATA_GROUP, type PartitionDepth } from "@kqueuey/replica";
@@ -25,6 +25,7 @@ import type { QueueCall } from "../message-finder.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { Partitioning } from "../queues/queue-partitions.ts";
+import { requireLevel } from "../settings/feature-level.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
 import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
 import { readSchedules } from "./schedule-views.ts";
@@ -99,11 +100,14 @@ export async function jobChangesOf(
   return { jobs, partitioning: partitioningFor(jobs, { count, addsGroupLimit }, call) };
 }
 
-/** Returns the level to check attributes against. A new cluster may still be on its way to the level of the history. */
+/** Returns the level to check attributes against. A new cluster may still be on its way to the level that they need. */
 async function levelFor(engine: QueueCalls["engine"], jobs: Jobs["jobs"]): Promise<number> {
-  if (jobs?.historyMs === undefined) return featureLevelOf(engine);
+  const isLongRate = hasLongRatePeriod(jobs);
+  if (jobs?.historyMs === undefined && !isLongRate) return featureLevelOf(engine);
   await requireLevel(engine, UNIFORM_LEVEL, {
-    action: "keeping a history of finished messages",
+    action: isLongRate
+      ? "a rate limit with a period of more than a day"
+      : "keeping a history of finished messages",
     because: "older nodes cannot store it",
     code: "UNSUPPORTED",
   });

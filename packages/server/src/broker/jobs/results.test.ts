@@ -154,8 +154,6 @@ describe("completing a message", () => {
       [[followUp("small", "a", { delayMs: 1_000_000, retainsFromDue: false })], "retains messages"],
       [[followUp("q.fifo", "a")], "MessageGroupId"],
       [[followUp("q.fifo", "a", { groupId: "a", job: { slot: "s" } })], "do not support slots"],
-      [[followUp("q", "a", KEEP)], "cannot keep a result"],
-      [[followUp("q", "a", { deduplicationId: "k" })], "deduplication id"],
       [[followUp("q", "a", { job: { priority: "urgent" } })], "must be high, normal or low"],
       [numbered("m", 100).map((body) => followUp("q", body)), "the maximum is 100"],
       [[large, large, large, large, large], "the maximum is 4194304"],

@@ -3,6 +3,7 @@
  * of a call must not be told that it duplicates its own earlier attempt. The replicated state does not record which
  * call stored a deduplication id, so such a retry reports only the repeats within its own batch.
  */
+
 import { ByteWriter, RecentMap } from "@kqueuey/base";
 import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import {
@@ -10,12 +11,18 @@ import {
   fencingToken,
   hashAtPartition,
   ID_END,
+  keyReleaseOf,
   routeOfKey,
+  type StoredMessage,
   sequence,
+  UNIFORM_LEVEL,
   withContent,
 } from "@kqueuey/queue";
 import type { CallContext, SendResult } from "../broker.ts";
-import { holdersOnRoute } from "../partitions.ts";
+import { callEngine } from "../engine-call.ts";
+import { featureLevelOf } from "../jobs/job-level.ts";
+import { inspect, unexpectedResponse } from "../message-finder.ts";
+import { holdersOf, holdersOnRoute } from "../partitions.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { deduplicationRequestId } from "../request-ids.ts";
@@ -83,11 +90,50 @@ export class DuplicateDetector {
     });
     return !(await Promise.all(answers)).includes(false);
   }
+
+  /**
+   * Takes the earlier messages that have the keys of a call to a standard queue. Releases the keys of those that were
+   * cancelled before the call began, and resolves with these messages.
+   */
+  async releaseCancelledKeys(
+    { context, queue, location, requestId }: SendCall,
+    originals: readonly StoredMessage[],
+  ): Promise<readonly StoredMessage[]> {
+    const calls = this.#calls;
+    if (requestId.kind !== "hash" || featureLevelOf(calls.engine) < UNIFORM_LEVEL) return [];
+    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const known = new Set(holdersOf(location).map(({ queueId }) => queueId));
+    const isCurrent = originals.every(({ queueId }) => known.has(queueId));
+    const current = isCurrent
+      ? location
+      : await calls.directory.findAtLeader(queue, context.signal);
+    const released = holdersOf(current).map(async ({ group, queueId }) => {
+      const among = originals.filter((each) => each.queueId === queueId);
+      if (among.length === 0) return [];
+      const callHash = hashAtPartition(marker, location.queueId, queueId);
+      const response = await inspect(
+        calls,
+        context,
+        { group },
+        { kind: "cancelled", among, callHash },
+      );
+      if (response.kind !== "results") throw unexpectedResponse(response, queue);
+      const releases = response.messages.map((each) =>
+        callEngine(calls.engine, group, {
+          kind: "command",
+          command: keyReleaseOf(each),
+          caller: context.signal,
+        }),
+      );
+      await Promise.all(releases);
+      return response.messages;
+    });
+    return (await Promise.all(released)).flat();
+  }
 }
 
 function routeOfFirstKey({ queueId }: QueueLocation, key: string): number {
-  const id = deduplicationRequestId(queueId, key);
-  return id.kind === "hash" ? routeOfKey(id.hash) : 0;
+  return routeOfKey(deduplicationRequestId(queueId, key).hash);
 }
 
 /**

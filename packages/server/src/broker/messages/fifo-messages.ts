@@ -2,8 +2,11 @@
  * Validates FIFO messages and hashes group ids and deduplication ids into the fixed-size keys that the state machine
  * uses.
  */
+
 import { hash } from "node:crypto";
+import { assert, toHex } from "@kqueuey/base";
 import { errorWithReason, KQueueyError } from "@kqueuey/contract";
+import type { RequestId } from "@kqueuey/queue";
 import { type FifoMessage, type GroupedMessage, KEY_BYTES, type SendMessage } from "@kqueuey/queue";
 import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "../broker.ts";
 import { digestOf } from "../digests.ts";
@@ -13,16 +16,16 @@ export function validateFifoMessages(
   messages: readonly NewMessage[],
   fifo: NonNullable<QueueAttributes["fifo"]>,
 ): KQueueyError | undefined {
-  for (const { groupId, deduplicationId, delayMs } of messages) {
+  for (const { groupId, deduplicationId, delayMs, isKeyOptional } of messages) {
     if (groupId === undefined) {
       return invalid("The request must contain the parameter MessageGroupId.");
     }
-    if (deduplicationId === undefined && !fifo.contentBasedDeduplication) {
+    if (deduplicationId === undefined && !isKeyOptional && !fifo.contentBasedDeduplication) {
       return errorWithReason("deduplication-id-required", NO_DEDUPLICATION_ID);
     }
     if (delayMs !== undefined && delayMs > 0) {
       return invalid(
-        "FIFO queues do not support per-message delays: set the delay on the queue instead",
+        "FIFO queues do not support per-message delays, because a delayed message would hold up its whole group: set the delay on the queue, or use a standard queue",
       );
     }
   }
@@ -31,6 +34,17 @@ export function validateFifoMessages(
 
 function invalid(text: string): KQueueyError {
   return new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/** Gives each message without a deduplication id one that only a retry of the same call repeats. */
+export function withUniqueKeys(
+  messages: readonly NewMessage[],
+  requestId: RequestId,
+): readonly NewMessage[] {
+  if (messages.every(({ deduplicationId }) => deduplicationId !== undefined)) return messages;
+  assert(requestId.kind === "hash", "the broker gives every send a hashed request id");
+  const call = toHex(requestId.hash);
+  return messages.map((message, at) => ({ deduplicationId: `${call}-${at}`, ...message }));
 }
 
 /** Adds the group key and the deduplication key. The default deduplication id is the hex SHA-256 of the body. */

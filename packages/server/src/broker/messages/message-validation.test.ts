@@ -63,7 +63,7 @@ test("one invalid message rejects the whole FIFO batch", () => {
     "The request must contain the parameter MessageGroupId.",
     expect.stringMatching("MessageDeduplicationId provided explicitly"),
     undefined,
-    "FIFO queues do not support per-message delays: set the delay on the queue instead",
+    "FIFO queues do not support per-message delays, because a delayed message would hold up its whole group: set the delay on the queue, or use a standard queue",
   ]);
   expect(deduplicationId).toBe("1");
 });

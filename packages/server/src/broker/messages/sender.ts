@@ -7,7 +7,7 @@
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
-import type { QueueAttributes, SentOutcome } from "@kqueuey/queue";
+import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
 import { encodePackedSend, messageId, messageIdRun, sequence } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
@@ -31,7 +31,7 @@ import {
   withRetentionFromDue,
 } from "./due-retention.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
-import { sequenceNumberOf } from "./fifo-messages.ts";
+import { sequenceNumberOf, withUniqueKeys } from "./fifo-messages.ts";
 import { delayWarning, hasLongDelay } from "./message-limits.ts";
 import { sendCommandOf } from "./message-records.ts";
 
@@ -45,7 +45,19 @@ export interface SenderDeps {
 const VALIDATIONS_MAX = 100;
 
 /** A send call, and for a keyed message to a standard queue whether this is the call's first attempt. */
-type StoreCall = SendCall & { readonly isFirstAttempt?: Promise<boolean> };
+type StoreCall = SendCall & {
+  readonly isFirstAttempt?: Promise<boolean>;
+  /** Reports the message that has the key, if an earlier command may have stored it. */
+  readonly onKnownKey?: (original: StoredMessage) => void;
+};
+
+/** A message of a batch whose deduplication key its standard queue already had. */
+interface KnownKey {
+  readonly position: number;
+  readonly original: StoredMessage;
+  /** Sends the message again. */
+  readonly repeat: () => Promise<readonly SendResult[]>;
+}
 
 /** The messages that a send command has stored. */
 interface Stored {
@@ -158,12 +170,16 @@ export class Sender {
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
     const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
     const order = sent.location.partitions && new BatchOrder(ofOthers);
-    const ofEach = messages.flatMap((message) => {
+    const knownKeys: KnownKey[] = [];
+    const ofEach = messages.flatMap((message, position) => {
       const { deduplicationId: key } = message;
       if (key === undefined) return [];
       const requestId = deduplicationRequestId(queueId, key);
-      const start = (): Promise<readonly SendResult[]> =>
-        store({ ...sent, requestId, isFirstAttempt }, [message]);
+      const call = { ...sent, requestId, isFirstAttempt };
+      const onKnownKey = (original: StoredMessage): void => {
+        knownKeys.push({ position, original, repeat: () => store(call, [message]) });
+      };
+      const start = (): Promise<readonly SendResult[]> => store({ onKnownKey, ...call }, [message]);
       return [order === undefined ? start() : order.run(message, start)];
     });
     if (sent.location.partitions !== undefined)
@@ -182,10 +198,30 @@ export class Sender {
         }
       );
     });
+    if (knownKeys.length > 0) await this.#reuseKeys(sent, knownKeys, merged).catch(throwAsPartial);
     const [head] = merged;
     if (head?.ok === false && merged.every(isQueueFull)) throw head.error;
     // Below feature level 6, messages that replace each other in a slot can have one id without being duplicates.
     return markRepeats(merged, (at) => messages[at]?.deduplicationId ?? at);
+  }
+
+  /** Stores the messages whose keys belonged to cancelled messages, and replaces their results. */
+  async #reuseKeys(
+    sent: SendCall,
+    knownKeys: readonly KnownKey[],
+    results: SendResult[],
+  ): Promise<void> {
+    const originals = knownKeys.map(({ original }) => original);
+    const idOf = (message: StoredMessage): string => `${message.queueId} ${message.sequence}`;
+    const released = new Set(
+      (await this.#duplicates.releaseCancelledKeys(sent, originals)).map(idOf),
+    );
+    const repeats = knownKeys
+      .filter(({ original }) => released.has(idOf(original)))
+      .map(async ({ position, repeat }) => {
+        results[position] = must((await repeat())[0], "a result for each message");
+      });
+    await Promise.all(repeats);
   }
 
   async #store(
@@ -227,6 +263,8 @@ export class Sender {
           outcome.kind === "sent"
             ? storedBy(outcome, { storedBelow, isRetry })
             : storedEach(outcome.messages);
+        if (stored.count === 1 && (outcome.kind === "sentEach" || outcome.replayed))
+          sent.onKnownKey?.(stored.at(0));
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (stored.count === messages.length) {
           return this.#results(messages, { ...validation, messageErrors: undefined }, stored);
@@ -288,7 +326,12 @@ export class Sender {
       sentAtMs: this.#deps.wallMs(),
       sender: context.principal,
     };
-    return sendCommandOf(messages, header, this.#deps.crc32);
+    const needsKeys = attributes.fifo?.contentBasedDeduplication === false;
+    return sendCommandOf(
+      needsKeys ? withUniqueKeys(messages, requestId) : messages,
+      header,
+      this.#deps.crc32,
+    );
   }
 
   /** Returns one result per message, in order. */

@@ -169,6 +169,7 @@ export class JobOperations {
     if (message.state === "outbox") return "moving";
     switch (action) {
       case "cancel":
+        if (this.#rules.isUniform && message.source === 0) releaseKey(message);
         this.#rules.remove(message, "cancelled", at);
         return "cancelled";
       case "reschedule":
@@ -196,6 +197,11 @@ export class JobOperations {
     else this.#rules.putInOutbox(message, { target: message.source, purpose: "retry" }, at);
     return "retried";
   }
+}
+
+/** A FIFO queue forgets the deduplication id of a cancelled message. */
+function releaseKey({ queue: { fifo }, id }: Message): void {
+  for (const [key, sent] of fifo?.sends ?? []) if (sent.id === id) fifo?.sends.delete(key);
 }
 
 function settled(results: readonly Settled[]): AuditedOutcome {

@@ -1,0 +1,152 @@
+/**
+ * Delivers the follow-up messages that have a deduplication key for a standard queue. Each becomes an ordinary send,
+ * and leaves the outbox once that send has succeeded. The key makes the send safe to repeat after any failure.
+ *
+ * A lane keeps its order: a shipment ends before a keyed message, and only the keyed messages at its head are sent.
+ */
+import { ByteWriter, type GroupId } from "@kqueuey/base";
+import {
+  encodeKeyedFollowUp,
+  encodeRecall,
+  KEY_BYTES,
+  keyReleaseOf,
+  type Lane,
+  type OutboxMessage,
+  type Partition,
+  type StoredMessage,
+} from "@kqueuey/queue";
+import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { BudgetedRead } from "../receives/response-budget.ts";
+import type { DroppedDuplicates } from "./dropped-duplicates.ts";
+
+/** The collaborators of {@link KeyedSender}. */
+interface KeyedSenderDeps {
+  readonly node: {
+    readonly readResponseBodies: BudgetedRead;
+    released(records: readonly Uint8Array[]): void;
+    later(task: () => void): void;
+  };
+  readonly duplicates: DroppedDuplicates;
+  isStopped(): boolean;
+  partitionsOf(queue: number): readonly Partition[] | undefined;
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
+  propose(command: Uint8Array, operations: number, ended: () => void): void;
+  /** Delays the next attempt to reach a queue. */
+  pause(queue: number): void;
+  failed(failure: StoreFailure): void;
+}
+
+/** The send of one message. */
+interface Send {
+  readonly group: GroupId;
+  readonly target: number;
+  readonly command: Uint8Array;
+}
+
+/** Gets the message that has the key now, or undefined if the send has failed. */
+type OnSent = (stored: StoredMessage | undefined) => void;
+
+const NO_CALL = new Uint8Array(KEY_BYTES);
+
+/** The keyed sends of one period of leadership. */
+export class KeyedSender {
+  readonly #deps: KeyedSenderDeps;
+  readonly #busy = new Set<Lane>();
+
+  constructor(deps: KeyedSenderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether messages of the lane are being sent. Nothing else may take messages from the lane meanwhile. */
+  isBusy(lane: Lane): boolean {
+    return this.#busy.has(lane);
+  }
+
+  /** Sends messages from the head of a lane, whose target is in `group`. */
+  start(lane: Lane, group: GroupId, messages: readonly OutboxMessage[]): void {
+    const { node } = this.#deps;
+    this.#busy.add(lane);
+    node.readResponseBodies(
+      messages,
+      (result) => {
+        // Encode at once, because the records share memory with the log.
+        this.#sendAll(lane, group, messages, result.ok ? result.value : []);
+        node.later(() => {
+          if (result.ok) node.released(result.value);
+          else this.#deps.failed(result.failure);
+        });
+      },
+      { isObsolete: () => this.#deps.isStopped(), dropped: () => this.#busy.delete(lane) },
+    );
+  }
+
+  #sendAll(
+    lane: Lane,
+    group: GroupId,
+    messages: readonly OutboxMessage[],
+    records: readonly Uint8Array[],
+  ): void {
+    const delivered: OutboxMessage[] = [];
+    let left = messages.length;
+    for (const [position, message] of messages.entries()) {
+      const { envelope, target } = message;
+      const record = records[position] ?? LOST_BODY;
+      const onSent: OnSent = (stored) => {
+        if (stored !== undefined) {
+          delivered.push(message);
+          this.#deps.duplicates.replaceId(message, stored);
+        }
+        left -= 1;
+        if (left > 0) return;
+        if (delivered.length < messages.length) this.#deps.pause(target);
+        this.#remove(lane, delivered);
+      };
+      if (record === LOST_BODY) onSent(undefined);
+      else this.#send({ group, target, command: encodeKeyedFollowUp(envelope, record) }, onSent);
+    }
+  }
+
+  #send(send: Send, done: OnSent, mayReuseKey = true): void {
+    this.#deps.call(send.group, { kind: "command", command: send.command }, (reply) => {
+      const sent =
+        reply.kind === "outcome" && reply.outcome.kind === "sent" ? reply.outcome : undefined;
+      const stored =
+        reply.kind === "sentEach"
+          ? reply.messages[0]
+          : sent && { queueId: sent.queueId, sequence: sent.firstSequence };
+      if (stored === undefined || sent?.replayed === false || !mayReuseKey) done(stored);
+      else this.#reuseKey(send, stored, done);
+    });
+  }
+
+  /** Repeats a send if the message that had its key was cancelled. */
+  #reuseKey(send: Send, original: StoredMessage, done: OnSent): void {
+    const deps = this.#deps;
+    const partition = deps
+      .partitionsOf(send.target)
+      ?.find(({ queueId }) => queueId === original.queueId);
+    const { group } = partition ?? send;
+    const query = { kind: "cancelled", among: [original], callHash: NO_CALL } as const;
+    deps.call(group, { kind: "inspect", query }, (reply) => {
+      if (reply.kind !== "inspected" || reply.result.kind !== "results") done(undefined);
+      else if (reply.result.messages.length === 0) done(original);
+      else
+        deps.call(group, { kind: "command", command: keyReleaseOf(original) }, (released) => {
+          if (released.kind === "outcome" && released.outcome.kind === "sent")
+            this.#send(send, done, false);
+          else done(undefined);
+        });
+    });
+  }
+
+  #remove(lane: Lane, items: readonly OutboxMessage[]): void {
+    if (items.length === 0) {
+      this.#busy.delete(lane);
+      return;
+    }
+    const writer = new ByteWriter();
+    encodeRecall(writer, { reason: "discarded", items });
+    this.#deps.propose(writer.take(), items.length, () => this.#busy.delete(lane));
+  }
+}

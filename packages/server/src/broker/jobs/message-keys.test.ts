@@ -1,0 +1,98 @@
+/** Tests deduplication keys together with cancellation and follow-up messages. */
+import { describe, expect, test } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { context, message } from "../../../test/partition-bench.ts";
+
+const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
+
+describe.each([
+  ["a standard queue", "q", {}, {}],
+  ["a partitioned queue", "q", { partitions: 3 }, {}],
+  ["a slot of a partitioned queue", "q", { partitions: 3 }, { job: { slot: "s" } }],
+  ["a FIFO queue", "q.fifo", { fifo }, { groupId: "g" }],
+])("keys in %s", (_, queue, attributes, fields) => {
+  const keyed = { deduplicationId: "booking 7", ...fields };
+
+  test("a cancelled message frees its key for a new call, but not for a retry of its own send", async () => {
+    const bench = new JobBench();
+    await bench.create(queue, attributes);
+    for (const body of ["first", "second"]) {
+      const [sent] = await bench.send(queue, [message(body, keyed)], body);
+      expect(sent?.duplicate).toBeUndefined();
+      expect(await bench.cancel(queue, sent?.messageId ?? "")).toBe("cancelled");
+      await bench.send(queue, [message(body, keyed)], body);
+      expect(await bench.peek(queue)).toEqual([]);
+    }
+    bench.failOver(queue);
+    const id = await bench.sendOne(queue, "third", keyed);
+    expect(await bench.sendOne(queue, "duplicate", keyed)).toBe(id);
+    expect(await bench.texts(queue)).toEqual(["third"]);
+  });
+
+  test("follow-up messages and sends share their keys, also after a cancellation", async () => {
+    const bench = new JobBench();
+    await bench.create("source");
+    await bench.create(queue, attributes);
+    const followUp = async (body: string): Promise<readonly string[]> => {
+      await bench.sendOne("source", "step");
+      const { receiptHandle } = await bench.receiveOne("source");
+      const messages = [body, "repeat"].map((each) => ({ queue, message: message(each, keyed) }));
+      const completion = { receiptHandle, messages };
+      return (await bench.run((broker) => broker.complete(context(), "source", completion)))
+        .messageIds;
+    };
+    const sent = await bench.sendOne(queue, "sent", keyed);
+    expect(await followUp("duplicate")).toEqual([sent, sent]);
+    await bench.cancel(queue, sent);
+    const [id] = await followUp("next");
+    expect(await bench.sendOne(queue, "duplicate", keyed)).toBe(id);
+    expect(await bench.texts(queue)).toEqual(["next"]);
+  });
+});
+
+test("a key that has been archived is freed by a cancellation, and then belongs to the new message", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  const keyed = { deduplicationId: "k" };
+  const archive = async (): Promise<void> => {
+    for (let generation = 0; generation < 3; generation++) {
+      bench.cluster.advance(61_000);
+      await bench.set("q", { receiveWaitMs: generation });
+    }
+  };
+  const first = await bench.sendOne("q", "first", keyed);
+  await archive();
+  await bench.cancel("q", first);
+  await archive();
+  const second = await bench.sendOne("q", "second", keyed);
+  await archive();
+  expect(await bench.sendOne("q", "duplicate", keyed)).toBe(second);
+  expect(await bench.texts("q")).toEqual(["second"]);
+});
+
+test("keyed and other follow-up messages arrive in order, and keep their results", async () => {
+  const bench = new JobBench();
+  await bench.create("source");
+  await bench.create("q");
+  await bench.sendOne("source", "step");
+  const job = { keepResultMs: 60_000 };
+  const messages = ["a", "b", "c", "d"].map((body, at) => ({
+    queue: "q",
+    message: message(body, at % 2 === 0 ? { job } : { job, deduplicationId: body }),
+  }));
+  const { receiptHandle } = await bench.receiveOne("source");
+  const { messageIds } = await bench.run((broker) =>
+    broker.complete(context(), "source", { receiptHandle, messages }),
+  );
+  expect(await bench.texts("q")).toEqual(["a", "b", "c", "d"]);
+  for (const id of messageIds)
+    expect(await bench.result("q", id)).toMatchObject({ status: "done" });
+});
+
+test("FIFO messages without a key are all stored, but only once if their call is retried", async () => {
+  const bench = new JobBench();
+  await bench.create("q.fifo", { fifo, partitions: 2 });
+  const same = message("a", { groupId: "g", isKeyOptional: true });
+  for (const call of ["1", "1", "2"]) await bench.send("q.fifo", [same, same], call);
+  expect(await bench.texts("q.fifo")).toHaveLength(4);
+});
