@@ -269,4 +269,17 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     description:
       "A message becomes a dead letter after this many deliveries. No second queue is needed.",
   },
+  historyMs: {
+    type: "duration",
+    range: { min: 1_000, max: 2_592_000_000 },
+    off: 0,
+    within: "jobs",
+    feature: "history",
+    sqs: "KQueuey.History",
+    yaml: "history",
+    flag: "--history",
+    help: "keep a record of each finished message: 1s to 30d",
+    label: "History",
+    description: "How long the record of each finished message is kept.",
+  },
 };

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "f2e0e22d73608a6a",
+    schemas: "a2fae9165f1a28f5",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

@@ -1,4 +1,5 @@
 /** Renders the job control settings and state of queues and messages. Features that are not in use are left out. */
+
 import type {
   FailedAttempt,
   JobCounts,
@@ -10,7 +11,14 @@ import type {
 import { formatRateText, JOB_SCALARS, rateWithDefaults } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
 import { scalarPairs } from "./scalar-attributes.ts";
-import { formatCount, formatDuration, formatTime, renderPairs, renderTable } from "./table.ts";
+import {
+  escapeControls,
+  formatCount,
+  formatDuration,
+  formatTime,
+  renderPairs,
+  renderTable,
+} from "./table.ts";
 
 /** A label and its formatted value. */
 export type Pair = readonly [name: string, value: string];
@@ -104,6 +112,9 @@ export function renderJobDetails(job: JobDetails | undefined): string {
 
 function renderAttempts(attempts: readonly FailedAttempt[]): string {
   if (attempts.length === 0) return "";
+  const stack = attempts.findLast((attempt) => attempt.stack !== undefined)?.stack;
+  const trace =
+    stack === undefined ? "" : `\n${stack.split("\n").map(escapeControls).join("\n")}\n`;
   return `\n${renderTable(
     [{ title: "attempt", align: "right" }, { title: "failed at" }, { title: "error" }],
     attempts.map(({ number, failedAtMs, error }) => [
@@ -111,7 +122,7 @@ function renderAttempts(attempts: readonly FailedAttempt[]): string {
       formatTime(failedAtMs),
       error,
     ]),
-  )}`;
+  )}${trace}`;
 }
 
 function joinDefined(parts: readonly (string | undefined)[]): string {

@@ -1,5 +1,6 @@
 /** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
 import {
+  type HistoryCoverage,
   type PeekedMessage as PeekedMessageMessage,
   RELAXED_LIMITS,
   type QueueStats as StatsMessage,
@@ -31,7 +32,7 @@ import type { Admin } from "./admin.ts";
 
 const PEEK: RulesOf<PeekOptions> = {
   ...CALL_RULES,
-  state: oneOf("next", "ready", "delayed", "in_flight", "all", "dead_letters"),
+  state: oneOf("next", "ready", "delayed", "in_flight", "all", "dead_letters", "finished"),
   after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: integerInRange(RELAXED_LIMITS.peekMessages),
   bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
@@ -70,6 +71,7 @@ export class Inspector {
       messages: response.messages.map(peekedOf),
       nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
       queue: response.queue,
+      ...coverageOf(response.history),
     };
   }
 
@@ -88,6 +90,8 @@ export class Inspector {
       blockedBy: response.blockedBy,
       deadLetterQueue: response.deadLetterQueue,
       ...(response.job === undefined ? {} : { job: jobDetailsOf(response.job) }),
+      ...(response.record && { record: peekedOf(response.record) }),
+      ...coverageOf(response.history),
     };
   }
 
@@ -153,10 +157,15 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
   };
 }
 
+function coverageOf(history: HistoryCoverage | undefined): Pick<PeekedPage, "history"> {
+  if (history === undefined) return {};
+  return { history: { sinceMs: Number(history.sinceMs), evicted: Number(history.evicted) } };
+}
+
 const encoder = new TextEncoder();
 
 function peekedOf(message: PeekedMessageMessage): PeekedMessage {
-  const { messageId: id, body, firstReceivedAtMs, remainingMs } = message;
+  const { messageId: id, body, firstReceivedAtMs, remainingMs, finished } = message;
   const { state, bodyLength, traceHeader, sender, receiveCount } = message;
   const { groupId, deduplicationId, deadLetterSource, isLost, lastFailure } = message;
   return {
@@ -182,5 +191,14 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     lastError: lastFailure,
     lastFailure,
     ...(message.job === undefined ? {} : { job: jobDetailsOf(message.job) }),
+    ...(finished && {
+      finished: {
+        outcome: finished.outcome,
+        finishedAtMs: Number(finished.finishedAtMs),
+        waitMs: Number(finished.waitMs),
+        runMs: finished.runMs === undefined ? undefined : Number(finished.runMs),
+        worker: finished.worker,
+      },
+    }),
   };
 }

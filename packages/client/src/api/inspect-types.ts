@@ -3,7 +3,14 @@ import type { JobDetails } from "./job-types.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Selects the messages that {@link JobClient.peekMessages} returns. See {@link PeekOptions.state}. */
-export type PeekState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
+export type PeekState =
+  | "next"
+  | "ready"
+  | "delayed"
+  | "in_flight"
+  | "all"
+  | "dead_letters"
+  | "finished";
 
 /** Options of {@link JobClient.peekMessages}. */
 export interface PeekOptions extends CallOptions {
@@ -13,9 +20,10 @@ export interface PeekOptions extends CallOptions {
    * - `"next"` (default): the messages that receives would get now, in delivery order.
    * - `"ready"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
    * - `"dead_letters"`: the messages in the queue's dead-letter queue, except those of other queues that share it.
+   * - `"finished"`: the history of a queue that has `historyMs`, newest first, with up to 256 bytes of each body.
    */
   readonly state?: PeekState;
-  /** Returns only messages after this sequence. Pass `nextAfter` of the previous page. Not allowed with `"next"`. */
+  /** Continues after the previous page. Pass its `nextAfter`. Not allowed with `"next"`. */
   readonly after?: number;
   /** The page size, from 1 to 100. Default: 10. */
   readonly limit?: number;
@@ -30,6 +38,13 @@ export interface PeekedPage {
   readonly nextAfter: number | undefined;
   /** The queue that holds the messages: the requested queue or its dead-letter queue. */
   readonly queue: string;
+  /** For the state `"finished"`, how far back the history reaches. */
+  readonly history?: {
+    /** Every message that has finished after this Unix time, in milliseconds, has a record. */
+    readonly sinceMs: number;
+    /** The number of records that were evicted at a size limit, since the history was turned on or purged. */
+    readonly evicted: number;
+  };
 }
 
 /** A message that was inspected without being received. */
@@ -38,7 +53,7 @@ export interface PeekedMessage {
   readonly id: string;
   /** The message's position in the order in which the queue stored its messages. */
   readonly sequence: number;
-  /** One of `ready`, `delayed`, `in_flight` and `moving` (being moved to another queue). */
+  /** One of `ready`, `delayed`, `in_flight`, `moving` (being moved to another queue) and `finished`. */
   readonly state: string;
   /** The body, truncated to `bodyBytes`. */
   readonly body: Uint8Array;
@@ -68,6 +83,19 @@ export interface PeekedMessage {
   readonly lastFailure: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
+  /** How a message in the history finished. Such a message has no attributes, sender or deduplication id. */
+  readonly finished?: {
+    /** One of `done`, `dead` (dead-lettered), `cancelled` (or replaced), `expired` and `moved` (redriven or retried). */
+    readonly outcome: string;
+    /** When the message finished, as a Unix timestamp in milliseconds. */
+    readonly finishedAtMs: number;
+    /** The milliseconds from the send to the first receive, or to the end if there was none. It includes any delay. */
+    readonly waitMs: number;
+    /** The milliseconds from the last receive to the end of that attempt. */
+    readonly runMs: number | undefined;
+    /** The worker of the last attempt: `host:pid` for this client, and otherwise its access key and address. */
+    readonly worker: string | undefined;
+  };
 }
 
 /** Why a message is not being delivered right now, from {@link JobClient.explainMessage}. */
@@ -86,6 +114,10 @@ export interface Explanation {
   readonly remainingMs: number | undefined;
   /** The id of the message that blocks this message's group. */
   readonly blockedBy: string | undefined;
+  /** The newest record of a message that has left the queue, if the queue's history has one. */
+  readonly record?: PeekedMessage;
+  /** How far back the history reaches. It is present if the message has left a queue that keeps history. */
+  readonly history?: PeekedPage["history"];
   readonly deadLetterQueue: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;

@@ -26,6 +26,11 @@ export interface JobAttributes {
   /** Whether to deliver strictly by priority. By default every tenth delivery is the oldest message of any priority. */
   readonly strictPriority?: boolean | undefined;
   /**
+   * How long the record of each finished message is kept, from 1 second to 30 days. The value 0 turns the history off
+   * and deletes it. Read it with `peekMessages(queue, { state: "finished" })` or `explainMessage`.
+   */
+  readonly historyMs?: number | undefined;
+  /**
    * The number of deliveries after which a message is dead-lettered, from 1 to 1,000. If the queue has no `deadLetter`
    * queue, the cluster creates and manages one, which keeps each dead letter for 14 days.
    */
@@ -125,4 +130,6 @@ export interface FailedAttempt {
   readonly failedAtMs: number;
   /** The reason that the worker gave, or `lease expired`. */
   readonly error: string;
+  /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
+  readonly stack?: string;
 }

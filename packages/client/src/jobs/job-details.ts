@@ -14,10 +14,11 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     priority: priorityOf(message.priority),
     slot,
     expiresInMs: expiresInMs === undefined ? undefined : Number(expiresInMs),
-    attempts: message.attempts.map(({ number, failedAtMs, failure }) => ({
+    attempts: message.attempts.map(({ number, failedAtMs, failure, stack }) => ({
       number,
       failedAtMs: Number(failedAtMs),
       error: failure,
+      ...(stack !== undefined && { stack }),
     })),
     progress,
     keepsResult,

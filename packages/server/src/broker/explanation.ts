@@ -3,7 +3,7 @@
  * wait.
  */
 import type { Restriction } from "@kqueuey/queue";
-import type { Explanation } from "./inspect-api.ts";
+import type { Explanation, PeekedMessage } from "./inspect-api.ts";
 import type { JobDetails } from "./job-types.ts";
 
 /** The facts about a message and its queue from which an explanation is derived. */
@@ -11,7 +11,7 @@ export interface ExplanationFacts {
   /** Undefined if the message is in neither the queue nor its dead-letter queue. */
   readonly message:
     | {
-        readonly state: "ready" | "delayed" | "in_flight" | "moving";
+        readonly state: PeekedMessage["state"];
         readonly sequence: number;
         readonly receiveCount: number;
         readonly remainingMs: number | undefined;
@@ -24,7 +24,7 @@ export interface ExplanationFacts {
   readonly blocker:
     | {
         readonly messageId: string;
-        readonly state: "ready" | "delayed" | "in_flight" | "moving";
+        readonly state: PeekedMessage["state"];
         readonly remainingMs: number | undefined;
       }
     | undefined;
@@ -59,6 +59,14 @@ const GONE = {
   unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
 } as const;
 
+const FINISHED = {
+  done: "was acknowledged",
+  dead: "was dead-lettered",
+  cancelled: "was cancelled or replaced",
+  expired: "expired",
+  moved: "was moved to another queue",
+} as const;
+
 /** Picks the most relevant reason and describes it. */
 export function buildExplanation(facts: ExplanationFacts): Explanation {
   const { message, blocker, deadLetterQueue } = facts;
@@ -73,6 +81,30 @@ export function buildExplanation(facts: ExplanationFacts): Explanation {
     deadLetterQueue,
     ...(message?.job !== undefined && { job: message.job }),
   };
+}
+
+/** Adds what the queue's history knows about a message that has left the queue. */
+export function withHistory(
+  explanation: Explanation,
+  { record, history }: Pick<Explanation, "record" | "history">,
+  wallMs: number,
+): Explanation {
+  const extended = { ...explanation, record, history };
+  if (explanation.reason !== "gone" || history === undefined) return extended;
+  if (record?.finished === undefined) {
+    const reach = formatDuration(wallMs - history.sinceMs);
+    return {
+      ...extended,
+      text: `${explanation.text}; the history of the last ${reach} has no record of it`,
+    };
+  }
+  const { finished, receiveCount, job } = record;
+  const ago = formatDuration(wallMs - finished.finishedAtMs);
+  const receives =
+    receiveCount === 0 ? "without being received" : `after being received ${times(receiveCount)}`;
+  const since = finished.outcome === "dead" ? "; it is no longer in the dead-letter queue" : "";
+  const text = `finished: it ${FINISHED[finished.outcome]} ${ago} ago, ${receives}${since}`;
+  return { ...extended, text, receiveCount, job };
 }
 
 function diagnose(facts: ExplanationFacts): Diagnosis {

@@ -2,13 +2,20 @@
  * The read-only part of `Broker`: peeking at messages, explaining them and listing queue statistics. No call leases a
  * message.
  */
-import type { BodyAttribute } from "@kqueuey/queue";
+import type { BodyAttribute, FinishOutcome } from "@kqueuey/queue";
 import type { ActiveLimit } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
 import type { JobDetails } from "./job-types.ts";
 
 /** Selects the messages that a peek returns. */
-export type PeekedState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
+export type PeekedState =
+  | "next"
+  | "ready"
+  | "delayed"
+  | "in_flight"
+  | "all"
+  | "dead_letters"
+  | "finished";
 
 /** The parameters of a peek. */
 export interface PeekQuery {
@@ -28,7 +35,7 @@ export interface PeekQuery {
 export interface PeekedMessage {
   readonly messageId: string;
   readonly sequence: number;
-  readonly state: "ready" | "delayed" | "in_flight" | "moving";
+  readonly state: "ready" | "delayed" | "in_flight" | "moving" | "finished";
   /** The body, truncated to `bodyBytes`. */
   readonly body: Uint8Array;
   readonly bodyLength: number;
@@ -49,6 +56,23 @@ export interface PeekedMessage {
   readonly lastFailure: string | undefined;
   /** Absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails | undefined;
+  /** Set for the state "finished". */
+  readonly finished?: FinishedDetails | undefined;
+}
+
+/** How a message finished. The fields are those of the protobuf message. */
+interface FinishedDetails {
+  readonly outcome: FinishOutcome;
+  readonly finishedAtMs: number;
+  readonly waitMs: number;
+  readonly runMs: number | undefined;
+  readonly worker: string | undefined;
+}
+
+/** How far back the history of a queue reaches. */
+export interface HistoryCoverage {
+  readonly sinceMs: number;
+  readonly evicted: number;
 }
 
 /** One page of peeked messages. */
@@ -60,6 +84,8 @@ export interface PeekedPage {
   readonly examined?: number;
   /** The queue that holds the messages, which is the dead-letter queue for the state "dead_letters". */
   readonly queue: string;
+  /** Set for the state "finished". */
+  readonly history?: HistoryCoverage | undefined;
 }
 
 /** The machine-readable reason of an `Explanation`. */
@@ -91,6 +117,9 @@ export interface Explanation {
   readonly deadLetterQueue: string | undefined;
   /** Absent if the message has no job options and no recorded attempts, or if the caller may not read it. */
   readonly job?: JobDetails | undefined;
+  /** These two are set only if the message has left a queue that keeps history, and the caller may read that queue. */
+  readonly record?: PeekedMessage | undefined;
+  readonly history?: HistoryCoverage | undefined;
 }
 
 /** Filters, sorts and pages a listing of queue statistics. */

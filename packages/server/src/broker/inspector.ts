@@ -2,13 +2,15 @@
  * Implements the broker's read-only calls: peek, explain and queue statistics. It queries the leader of the queue's
  * Raft group, and converts internal ids and cluster times into names and durations.
  */
+
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder } from "@kqueuey/queue";
 import { messageId, readBodyRecord, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { type InspectedMessage, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { buildExplanation } from "./explanation.ts";
+import { ignoreNotFound } from "./engine-call.ts";
+import { buildExplanation, withHistory } from "./explanation.ts";
 import type {
   Explanation,
   InspectApi,
@@ -20,7 +22,9 @@ import type {
   QueueStatsQuery,
 } from "./inspect-api.ts";
 import type { JobDetails } from "./job-types.ts";
+import { FinishedMessages, withStack } from "./jobs/finished-messages.ts";
 import { featureLevelOf } from "./jobs/job-level.ts";
+import type { QueueCall } from "./message-finder.ts";
 import { findMessage, inspect, parseMessageId, unexpectedResponse } from "./message-finder.ts";
 import { keyOf } from "./messages/fifo-messages.ts";
 import { searchMessages } from "./messages/message-search.ts";
@@ -31,7 +35,7 @@ import type { QueueLocation } from "./queue-directory.ts";
 import type { QueuePauses } from "./queues/queue-pauses.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queues/queue-stats.ts";
 
-const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
+const ORDERS: Readonly<Record<Exclude<PeekedState, "finished">, PeekOrder>> = {
   next: "next",
   ready: "ready",
   delayed: "delayed",
@@ -56,11 +60,13 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
   readonly #deps: InspectorDeps;
+  readonly #finished: FinishedMessages;
 
   constructor(calls: QueueCalls, pauses: QueuePauses, deps: InspectorDeps) {
     this.#calls = calls;
     this.#pauses = pauses;
     this.#deps = deps;
+    this.#finished = new FinishedMessages(calls, () => deps.wallMs());
   }
 
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
@@ -82,6 +88,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     return this.#calls.onQueue(context, from, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, from, location);
+      if (state === "finished") return this.#finished.peek({ context, queue, location }, query);
       const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
         const query = {
           ...selection,
@@ -129,7 +136,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
           context.signal,
         ));
       const isReadable = mayRead(deadLetterQueue ?? queue);
-      return buildExplanation({
+      const explanation = buildExplanation({
         ...why,
         message: isReadable
           ? message
@@ -145,7 +152,36 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         waiting,
         lastReceiveAgoMs,
       });
+      if (!mayRead(queue)) return explanation;
+      const source = message?.deadLetterSource;
+      const sought = { id: bytes, where, source: source && mayRead(source) ? source : undefined };
+      return this.#addHistory({ context, queue, location }, explanation, sought);
     });
+  }
+
+  /** Adds the record of a message that has left the queue, and the stack trace of any message that has failed. */
+  async #addHistory(
+    call: QueueCall,
+    explanation: Explanation,
+    { id, where, source }: { id: Uint8Array; where: QueueLocation; source: string | undefined },
+  ): Promise<Explanation> {
+    const { reason, job } = explanation;
+    if (reason === "gone" || reason === "dead_letter") {
+      const past = await this.#finished.find(call, id);
+      if (past === undefined) return explanation;
+      const traced = { ...explanation, job: job && withStack(job, past.traces) };
+      return withHistory(traced, past, this.#deps.wallMs());
+    }
+    if (job === undefined || job.attempts.length === 0) return explanation;
+    const own = await this.#finished.findTrace(call, [where], id);
+    // A dead letter has left its stack trace in the history of its source.
+    const location = source === undefined ? undefined : this.#calls.directory.findLocal(source);
+    const earlier =
+      location &&
+      (await this.#finished
+        .findTrace({ ...call, location }, holdersOf(location), id)
+        .catch(ignoreNotFound));
+    return { ...explanation, job: withStack(job, [...own, ...(earlier ?? [])]) };
   }
 
   async listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {

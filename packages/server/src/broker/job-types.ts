@@ -36,6 +36,7 @@ export interface FailedAttempt {
   readonly number: number;
   /** Wall clock, ms. */
   readonly failedAtMs: number;
+  readonly stack?: string;
   readonly failure: string;
 }
 

@@ -15,16 +15,18 @@ const MODIFICATION_TIMES = /^(modifiedAtMs|LastModifiedTimestamp)$/;
 const ESTIMATES = /^((sent|received|deleted|failed)PerSecond|workers)$/;
 /** Timestamps and remaining times, in milliseconds. */
 const TIMES =
-  /AtMs$|^(remainingMs|expiresInMs|nextRunsMs|lastRunMs|kqueuey\.tick)$|(Sent|Receive|Started)Timestamp$/;
+  /AtMs$|^(sinceMs|remainingMs|expiresInMs|nextRunsMs|lastRunMs|kqueuey\.tick)$|(Sent|Receive|Started)Timestamp$/;
 /** The cluster stores the age of a message in whole seconds, and each Raft group rounds it by its own clock. */
 const AGE_ERROR_MS_MAX = 2_000 + DRIFT_MS_MAX;
+/** The fields that depend on that age. A message in the history may have finished with its retention period. */
+const AGES = /^(oldestMs|lastExpiredAtMs|finishedAtMs|waitMs|runMs)$/;
 
 /** Whether a field may have different values on the reference and on a cluster. */
 export function mayDiffer(field: string, expected: unknown, actual: unknown): boolean {
   if (IDENTIFIERS.test(field)) return typeof expected === typeof actual;
   if (LAYOUT.test(field) || ESTIMATES.test(field)) return true;
   const distance = Math.abs(Number(expected) - Number(actual));
-  if (field === "oldestMs" || field === "lastExpiredAtMs") return distance <= AGE_ERROR_MS_MAX;
+  if (AGES.test(field)) return distance <= AGE_ERROR_MS_MAX;
   if (TIMES.test(field)) return distance <= DRIFT_MS_MAX;
   // The other timestamps of SQS are in seconds.
   return field.endsWith("Timestamp") && distance <= 1;
@@ -36,7 +38,10 @@ export function mayDifferWithPartitions(
   expected: unknown,
   actual: unknown,
 ): boolean {
-  return MODIFICATION_TIMES.test(field) || mayDiffer(field, expected, actual);
+  // Once an empty partition is removed, a history is known to be complete only since its successors were created.
+  return (
+    field === "sinceMs" || MODIFICATION_TIMES.test(field) || mayDiffer(field, expected, actual)
+  );
 }
 
 /** Sorts messages so that only the promised order remains: that within each message group of a FIFO queue. */

@@ -1,4 +1,5 @@
 /** `kqueuey message explain`: explains why a message is not being delivered. */
+
 import type { Explanation } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
@@ -8,8 +9,10 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { renderRecord } from "../../render/finished-messages.ts";
 import { renderJobDetails } from "../../render/jobs.ts";
 import { escapeControls } from "../../render/table.ts";
+import { bodyPreview, messageToJson } from "./peek.ts";
 
 /** Registers `kqueuey message explain`. */
 export function addMessageExplain(parent: Command, context: CliContext): void {
@@ -18,7 +21,7 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
     .summary("explain why a message is not being delivered")
     .description(
       "Explains in one sentence why a message is not being delivered, and suggests a next step if " +
-        "there is one. It also lists the message's job options and failed attempts. The message is not consumed.",
+        "there is one. It also lists the message's job options and failed attempts, and how it finished if the queue keeps history. The message is not consumed.",
     )
     .argument("<queue>", "the queue that the message was sent to")
     .argument("<id>", "the message id, as printed by send, receive and peek");
@@ -30,8 +33,9 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
       client.explainMessage(queue, id, { signal: context.signal }),
     );
     const next = nextStep(queue, id, explanation);
-    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderJobDetails(explanation.job)}`;
-    print(context, options, { json: { messageId: id, ...explanation, next }, text });
+    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderRecord(explanation.record, bodyPreview)}${renderJobDetails(explanation.job)}`;
+    const record = explanation.record && messageToJson(explanation.record);
+    print(context, options, { json: { messageId: id, ...explanation, record, next }, text });
   });
 }
 

@@ -1,4 +1,5 @@
 /** `kqueuey message peek`: lists messages without receiving them. */
+
 import type { Client, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
 import { type Command, Option } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
@@ -9,6 +10,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { renderFinished } from "../../render/finished-messages.ts";
 import { summarizeJob } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
@@ -28,6 +30,7 @@ const STATES: Readonly<Record<string, PeekState>> = {
   "in-flight": "in_flight",
   dead: "dead_letters",
   all: "all",
+  finished: "finished",
 };
 const LIMIT_MAX = 1_000;
 /** The maximum number of messages in one response. */
@@ -47,7 +50,10 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
     )
     .argument("<queue>", "queue name")
     .addOption(
-      new Option("--state <state>", "which messages to list; dead lists the queue's dead letters")
+      new Option(
+        "--state <state>",
+        "which messages to list; dead lists the queue's dead letters, and finished its history",
+      )
         .choices(Object.keys(STATES))
         .default("next"),
     )
@@ -67,6 +73,7 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
     "kqueuey message peek orders",
     "kqueuey message peek orders --state in-flight --limit 100",
     "kqueuey message peek orders --state dead --json | jq -r '.messages[].body'",
+    "kqueuey message peek orders --state finished",
   ]).action((queue: string, options: Options) => peek(context, queue, options));
 }
 
@@ -80,9 +87,11 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
       signal: context.signal,
     }),
   );
-  const { messages, nextAfter, queue: peekedQueue } = page;
-  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter };
-  print(context, options, { json, text: renderPage(page, options) });
+  const { messages, nextAfter, queue: peekedQueue, history } = page;
+  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter, history };
+  const text =
+    history === undefined ? renderPage(page, options) : renderFinished(page, bodyPreview);
+  print(context, options, { json, text });
 }
 
 /** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */

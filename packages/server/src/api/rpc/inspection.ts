@@ -13,7 +13,12 @@ import type {
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
-import type { PeekedMessage, PeekedState, QueueStats } from "../../broker/inspect-api.ts";
+import type {
+  HistoryCoverage,
+  PeekedMessage,
+  PeekedState,
+  QueueStats,
+} from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
 import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
@@ -26,6 +31,7 @@ const STATES: readonly PeekedState[] = [
   "in_flight",
   "all",
   "dead_letters",
+  "finished",
 ];
 const PEEK_DEFAULT = 10;
 const BODY_BYTES_DEFAULT = 1_024;
@@ -51,6 +57,7 @@ export const INSPECTION_HANDLERS: Handlers<
     const { nextAfter, queue } = page;
     return {
       messages: page.messages.map(toPeekedMessage),
+      history: page.history && toCoverage(page.history),
       examined: page.examined,
       queue,
       nextAfter: nextAfter === undefined ? undefined : BigInt(nextAfter),
@@ -70,6 +77,8 @@ export const INSPECTION_HANDLERS: Handlers<
       blockedBy,
       deadLetterQueue,
       job: explanation.job && toJobDetails(explanation.job),
+      record: explanation.record && toPeekedMessage(explanation.record),
+      history: explanation.history && toCoverage(explanation.history),
     };
   },
   listQueueFigures: listQueueStats,
@@ -129,12 +138,16 @@ function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"
   const after = Number(request.after);
   checkRange("limit", limit, RELAXED_LIMITS.peekMessages);
   checkRange("body_bytes", bodyBytes, RELAXED_LIMITS.peekBodyBytes);
-  checkRange("after", after, { min: 0, max: 2 ** 48 - 1 });
+  checkRange("after", after, { min: 0, max: 2 ** (state === "finished" ? 53 : 48) - 1 });
   if (state === "next" && (after > 0 || isFiltered)) {
     const text = `${after > 0 ? "after" : "a filter"} requires a state other than "next", which cannot be paginated`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   return { state, limit, bodyBytes, after, search, groupId };
+}
+
+function toCoverage({ sinceMs, evicted }: HistoryCoverage): Record<keyof HistoryCoverage, bigint> {
+  return { sinceMs: BigInt(sinceMs), evicted: BigInt(evicted) };
 }
 
 function wholeMs(ms: number): bigint {
@@ -143,7 +156,7 @@ function wholeMs(ms: number): bigint {
 
 function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof PeekedMessageSchema> {
   const { messageId, state, body, bodyLength, sender, receiveCount, isLost } = message;
-  const { traceHeader, firstReceivedAtMs, remainingMs } = message;
+  const { traceHeader, firstReceivedAtMs, remainingMs, finished } = message;
   const { groupId, deduplicationId, deadLetterSource, lastFailure } = message;
   const text = textOf(body, bodyLength);
   return {
@@ -165,6 +178,12 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
     deadLetterSource,
     lastFailure,
     job: message.job && toJobDetails(message.job),
+    finished: finished && {
+      ...finished,
+      finishedAtMs: BigInt(finished.finishedAtMs),
+      waitMs: BigInt(finished.waitMs),
+      runMs: finished.runMs === undefined ? undefined : BigInt(finished.runMs),
+    },
   };
 }
 

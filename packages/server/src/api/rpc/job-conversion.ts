@@ -15,7 +15,8 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
   return {
     priority,
     keepsResult,
-    attempts: job.attempts.map(({ number, failedAtMs, failure }) => ({
+    attempts: job.attempts.map(({ number, failedAtMs, failure, stack }) => ({
+      stack,
       number,
       failedAtMs: BigInt(Math.round(failedAtMs)),
       failure,

@@ -134,3 +134,15 @@ test("a queue that was partitioned at level 5 refuses slots and group limits, an
   await bench.sendOne("q", "new", inSlot);
   expect(await bench.texts("q")).toEqual(["new"]);
 });
+
+test("a history is refused at level 5, and covers the messages of that level after the upgrade", async () => {
+  const bench = await atLevelFour();
+  await raiseLevel(bench, JOBS_LEVEL);
+  const id = await bench.sendOne("old", "job");
+  await expect(bench.set("old", { jobs: { historyMs: 60_000 } })).rejects.toMatchObject(REFUSAL);
+  await bench.set("old", { jobs: { historyMs: 0, maxMessages: 5 } });
+  await raiseLevel(bench, UNIFORM_LEVEL);
+  await bench.set("old", { jobs: { historyMs: 60_000 } });
+  await bench.texts("old");
+  expect((await bench.explain("old", id)).record).toMatchObject({ bodyLength: 3 });
+});

@@ -1,10 +1,12 @@
 /** Generates the native calls that only read, and the step that ends a round and reads every queue. */
+
 import type { PeekedMessage, PeekState } from "../../../../../packages/client/src/index.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Generator, Target } from "./choices.ts";
+import { readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
 
@@ -108,7 +110,10 @@ async function readQueues(caller: Caller): Promise<object> {
       peekAll(caller, name, { state: "all", limit: 100 }).catch(describeFailure),
       caller.client.describeQueue(name).catch(describeFailure),
     ]);
-    return [name, { messages, description }];
+    const keepsHistory =
+      "attributes" in description && description.attributes.historyMs !== undefined;
+    const finished = keepsHistory ? await readHistory(caller, name) : undefined;
+    return [name, { messages, description, finished }];
   };
   return Object.fromEntries(await Promise.all(queues.map(read)));
 }

@@ -1,9 +1,11 @@
 /** The table of all generators, and the steps with which every program starts and ends. */
+
 import { ACTION_NAMES } from "../../../../../packages/server/src/api/sqs/actions/registry.ts";
 import { OPERATIONS } from "../../../../../packages/server/src/broker/operations.ts";
 import type { Step } from "../step.ts";
 import { DRAIN_ROUNDS } from "../timing.ts";
 import type { Choices, Generator } from "./choices.ts";
+import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
 import { MESSAGE_GENERATORS, receiveAll } from "./messages.ts";
@@ -31,6 +33,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   ...SQS_MESSAGE_GENERATORS,
   ...SQS_QUEUE_GENERATORS,
   ...SCENARIO_GENERATORS,
+  history: HISTORY,
 };
 
 /** The operations and SQS actions that the product has. Each must have an effect in some program of the full suite. */

@@ -1,0 +1,74 @@
+/** Renders the records in a queue's history. */
+import type { PeekedMessage, PeekedPage } from "@kqueuey/client";
+import { formatShortDuration } from "./progress.ts";
+import { formatCount, formatTime, renderPairs, renderTable } from "./table.ts";
+
+type Preview = (message: PeekedMessage) => string;
+
+/** Renders a page of records, and says how far back the history reaches. */
+export function renderFinished(
+  { messages, queue, history, nextAfter }: PeekedPage,
+  preview: Preview,
+): string {
+  const { sinceMs = 0, evicted = 0 } = history ?? {};
+  const lost =
+    evicted === 0 ? "" : `; ${formatCount(evicted)} older records were evicted at its size limit`;
+  const reach = `the history of ${queue} reaches back to ${formatTime(sinceMs)}${lost}\n`;
+  if (messages.length === 0) return `${reach}no finished messages\n`;
+  const titles = [
+    "message id",
+    "outcome",
+    "finished",
+    "waited",
+    "ran",
+    "received",
+    "worker",
+    "body",
+  ];
+  const table = renderTable(
+    titles.map((title) => ({ title })),
+    messages.map((message) => {
+      const { outcome = "", finishedAtMs = 0, waitMs, runMs, worker = "" } = message.finished ?? {};
+      const times = [
+        `${formatShortDuration(Date.now() - finishedAtMs)} ago`,
+        formatElapsed(waitMs),
+        formatElapsed(runMs),
+      ];
+      return [
+        message.id,
+        outcome,
+        ...times,
+        formatCount(message.receiveCount),
+        worker,
+        preview(message),
+      ];
+    }),
+  );
+  const more =
+    nextAfter === undefined
+      ? ""
+      : `\nthere are older records: continue with --after ${nextAfter}\n`;
+  return `${reach}\n${table}${more}`;
+}
+
+/** Renders the record of one message, if it has one. */
+export function renderRecord(record: PeekedMessage | undefined, preview: Preview): string {
+  if (record?.finished === undefined) return "";
+  const { outcome, finishedAtMs, waitMs, runMs, worker = "" } = record.finished;
+  const pairs = [
+    ["outcome", outcome],
+    ["finished", formatTime(finishedAtMs)],
+    ["waited", formatElapsed(waitMs)],
+    ["ran", formatElapsed(runMs)],
+    ["worker", worker],
+    ["group", record.groupId ?? ""],
+    ["body", preview(record)],
+  ] as const;
+  return `\n${renderPairs(pairs.filter(([, value]) => value !== ""))}`;
+}
+
+function formatElapsed(ms: number | undefined): string {
+  if (ms === undefined) return "";
+  if (ms < 1_000) return `${ms}ms`;
+  return ms < 60_000 ? `${(ms / 1_000).toFixed(1)}s` : formatShortDuration(ms);
+}

@@ -1,0 +1,55 @@
+/** Tests the history of finished messages across restores, dead-letter queues and permissions. */
+import { encodeUtf8 } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { context } from "../../../test/partition-bench.ts";
+import { backUp, restoreCluster } from "../../backup/testing/group-backups.ts";
+
+const HISTORY = { jobs: { historyMs: 3_600_000 } };
+
+test("a restored cluster has the records of its backup, including the most recent ones", async () => {
+  const bench = new JobBench();
+  await bench.create("q", HISTORY);
+  const ids = new Map<string, string>();
+  for (const body of ["first", "second"]) ids.set(body, await bench.sendOne("q", body));
+  for (const id of ids.values()) await bench.cancel("q", id);
+  const file = await backUp(bench.cluster);
+  const copy = new JobBench(
+    await restoreCluster(file, { nodes: 2, startMs: bench.cluster.nowMs() }),
+  );
+  copy.settle();
+  for (const [body, id] of ids)
+    expect((await copy.explain("q", id)).record?.body).toEqual(encodeUtf8(body));
+});
+
+test("a worker without a name is identified by its access key and address, for callers that may receive", async () => {
+  const bench = new JobBench();
+  await bench.create("q", HISTORY);
+  const id = await bench.sendOne("q", "job");
+  const caller = { ...context(), principal: "mailer", from: "192.0.2.7" };
+  await bench.run((broker) =>
+    broker.receive(caller, "q", { maxMessages: 1, visibilityTimeoutMs: 0 }),
+  );
+  await bench.cancel("q", id);
+  expect((await bench.explain("q", id)).record?.finished?.worker).toBe("mailer@192.0.2.7");
+  const hidden = await bench.run((broker) =>
+    broker.explainMessage(context(), "q", id, () => false),
+  );
+  expect([hidden.record, hidden.history]).toEqual([undefined, undefined]);
+  expect(hidden.text).toMatch(/^gone/);
+});
+
+test("a dead letter has its truncated stack trace in both queues", async () => {
+  const bench = new JobBench();
+  await bench.createWithDeadLetters(HISTORY);
+  const id = await bench.sendOne("q", "job");
+  await bench.release("q", await bench.receiveOne("q"), {
+    failure: "broken",
+    stack: "é".repeat(2_000),
+  });
+  bench.settle();
+  for (const queue of ["q", "dead"])
+    expect((await bench.explain(queue, id)).job?.attempts).toMatchObject([
+      { stack: "é".repeat(1_024) },
+    ]);
+});
