@@ -61,8 +61,8 @@ export interface JobsSpec {
   readonly feature?: JobFeature;
 }
 
-/** A feature that W8b or W8c uses: three priorities in turn, or a rate limit that is not reached. */
-export type JobFeature = "priorities" | "limit";
+/** A feature of W8b, W8c or W8g: three priorities in turn, a rate limit that is not reached, or a history. */
+export type JobFeature = "priorities" | "limit" | "history";
 
 /** W8d to W8f: measure KQueuey's rate limits and schedules. */
 export interface JobControlSpec {

@@ -124,6 +124,7 @@ export function workloads(): readonly Workload[] {
       "limit",
     ),
     ...jobControl(),
+    jobs({ name: "jobs-history", alias: "W8g" }, "jobs with a history of finished jobs", "history"),
   ];
 }
 

@@ -1,6 +1,7 @@
 /**
  * The driver for BullMQ on Redis. It sends a batch with `addBulk` and receives with a high-concurrency Worker whose
- * jobs complete when the workload acknowledges them. Completed jobs are removed, as is usual at this volume.
+ * jobs complete when the workload acknowledges them. Completed jobs are removed, as is usual at this volume, except
+ * in the workload with a history.
  */
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
@@ -39,7 +40,7 @@ export class BullmqDriver implements Driver {
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
-    const opts = { removeOnComplete: true };
+    const opts = { removeOnComplete: this.#feature !== "history" };
     await this.#queue?.addBulk(
       bodies.map((body, i) => ({
         name: "m",

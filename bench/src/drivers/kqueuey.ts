@@ -33,7 +33,10 @@ export class KqueueyDriver implements Driver {
   }
 
   async open(name: string, feature?: JobFeature): Promise<void> {
-    const attributes = feature === "limit" ? { limit: { rate: { count: UNREACHED_RATE } } } : {};
+    const attributes = {
+      ...(feature === "limit" && { limit: { rate: { count: UNREACHED_RATE } } }),
+      ...(feature === "history" && { historyMs: 86_400_000 }),
+    };
     this.#hasPriorities = feature === "priorities";
     await this.#client.createQueue(name, { attributes });
     this.#queue = this.#client.queue(name);

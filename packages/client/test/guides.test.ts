@@ -45,3 +45,7 @@ test("the idempotency guide's example stores a repeated send only once", async (
 test("the partitioning guide's example creates a partitioned queue", async () => {
   expect(await printedBy("guides/partitions.md", 1)).toEqual(["6"]);
 });
+
+test("the history guide's example reads an empty history", async () => {
+  expect(await printedBy("guides/history.md", 0)).toEqual([]);
+});

@@ -1,4 +1,4 @@
-/** The history of one queue or partition, and what the histories of a Raft group share. See docs/internals/history.md. */
+/** The history of one queue, and what the histories of a Raft group share. See docs/internals/history.md. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import type { QueueId } from "../ids.ts";

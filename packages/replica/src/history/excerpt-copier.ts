@@ -1,5 +1,5 @@
 /**
- * Copies the excerpts of finished messages into their history. The state machine cannot read bodies, so the leader reads
+ * Copies excerpts of finished messages into their history. The state machine cannot read bodies, so the leader reads
  * them and proposes the excerpts, one round at a time. The state says what is missing, so any leader can continue.
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";

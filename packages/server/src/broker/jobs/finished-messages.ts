@@ -17,7 +17,7 @@ import { featureLevelOf } from "./job-level.ts";
 type FinishedRecord = FinishedPage["records"][number];
 type Traces = FinishedPage["traces"];
 
-/** A stack trace is stored just before its failure. Attempt numbers alone are ambiguous, because a redrive resets them. */
+/** A stack trace is stored just before its failure. The times must match, because a redrive resets attempt numbers. */
 const TRACE_TO_FAILURE_MS_MAX = 60_000;
 
 /** What a history knows about one message. */
