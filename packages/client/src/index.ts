@@ -75,6 +75,7 @@ export type {
   JobQueue,
   JobResult,
   JobStatus,
+  KeyTarget,
   MessageTarget,
   Queue,
   RescheduleOutcome,

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "a2fae9165f1a28f5",
+    schemas: "39eaf7de5e7cd945",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

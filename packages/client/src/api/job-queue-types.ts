@@ -84,9 +84,13 @@ export interface JobQueue<
    */
   messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It never interrupts a handler. */
-  cancel(target: MessageTarget, options?: CallOptions): Promise<CancelOutcome>;
+  cancel(target: MessageTarget | KeyTarget, options?: CallOptions): Promise<CancelOutcome>;
   /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
-  reschedule(target: MessageTarget, to: DueTime, options?: CallOptions): Promise<RescheduleOutcome>;
+  reschedule(
+    target: MessageTarget | KeyTarget,
+    to: DueTime,
+    options?: CallOptions,
+  ): Promise<RescheduleOutcome>;
   /**
    * Returns one dead letter to the queue that it came from, with its receive count reset. Call it on that queue or on
    * the dead-letter queue.
@@ -149,6 +153,11 @@ type IfDeclared<Result, Then, Otherwise> = [Result] extends [symbol]
 
 /** A message id, or the slot whose waiting message is meant. */
 export type MessageTarget = string | { readonly slot: string };
+
+/** Selects a message by the `key` with which it was sent. */
+export interface KeyTarget {
+  readonly key: string;
+}
 
 /** A delay from now, or a time by this machine's clock. */
 export type DueTime = { readonly delayMs: number } | { readonly at: Date };

@@ -5,6 +5,7 @@ import type {
   Completion,
   DueTime,
   JobResult,
+  KeyTarget,
   MessageTarget,
   RescheduleOutcome,
   ResultOptions,
@@ -68,12 +69,12 @@ export abstract class JobMethods {
   /** Applies the handle's schema, if it has one. Throws, or rejects with, INVALID_MESSAGE. */
   abstract serialise(message: NewMessage): NewMessage | Promise<NewMessage>;
 
-  cancel(target: MessageTarget, options: CallOptions = {}): Promise<CancelOutcome> {
+  cancel(target: MessageTarget | KeyTarget, options: CallOptions = {}): Promise<CancelOutcome> {
     return cancelMessage(this.#jobs.calls, target, options);
   }
 
   reschedule(
-    target: MessageTarget,
+    target: MessageTarget | KeyTarget,
     to: DueTime,
     options: CallOptions = {},
   ): Promise<RescheduleOutcome> {

@@ -50,8 +50,10 @@ test("a delay can be 366 days, and a job that is brought forward is retained fro
   await client.ensureQueue("q");
   const queue = client.queue("q");
   await expect(queue.send({ body: "a", delayMs: 366 * DAY_MS + 1 })).rejects.toThrow("delayMs");
-  const { messageId } = await queue.send({ body: "a", delayMs: 366 * DAY_MS });
-  expect(await queue.reschedule(messageId, { delayMs: 0 })).toBe("rescheduled");
+  await queue.send({ body: "a", key: "k", delayMs: 366 * DAY_MS });
+  // The queue forgets the key meanwhile, and has to search for it.
+  await kq.advance("10d");
+  expect(await queue.reschedule({ key: "k" }, { delayMs: 0 })).toBe("rescheduled");
   await kq.advance("97h");
   expect(await client.describeQueue("q")).toMatchObject({ available: 0, delayed: 0 });
 });

@@ -3,6 +3,7 @@ import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import type {
   CancelOutcome,
   DueTime,
+  KeyTarget,
   MessageTarget,
   RescheduleOutcome,
   RetryOutcome,
@@ -13,6 +14,7 @@ import {
   CALL_RULES,
   checkMessageId,
   checkOptions,
+  checkValues,
   invalidValue,
   isId,
 } from "../validation/arguments.ts";
@@ -24,7 +26,7 @@ const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 /** Implements `JobQueue.cancel`. */
 export async function cancelMessage(
   calls: JobCalls,
-  target: MessageTarget,
+  target: MessageTarget | KeyTarget,
   given: CallOptions,
 ): Promise<CancelOutcome> {
   const options = checkOptions("cancel", given, CALL_RULES);
@@ -36,7 +38,7 @@ export async function cancelMessage(
 /** Implements `JobQueue.reschedule`. */
 export async function rescheduleMessage(
   calls: JobCalls,
-  target: MessageTarget,
+  target: MessageTarget | KeyTarget,
   to: DueTime,
   given: CallOptions,
 ): Promise<RescheduleOutcome> {
@@ -67,14 +69,19 @@ export async function retryMessage(
   return knownOutcome(outcome, ["retried", "not_dead_letter", ...UNCHANGED]);
 }
 
-function targetOf(target: MessageTarget): { case: "messageId" | "slot"; value: string } {
+function targetOf(target: MessageTarget | KeyTarget): {
+  case: "messageId" | "slot" | "deduplicationId";
+  value: string;
+} {
   if (typeof target === "string") return { case: "messageId", value: target };
-  if (!isRecord(target) || target.slot === undefined) {
-    throw invalidValue("the target", target, 'a message id, or a slot such as { slot: "user-7" }');
-  }
-  const expected = isId(target.slot);
-  if (expected !== undefined) throw invalidValue("slot", target.slot, expected);
-  return { case: "slot", value: target.slot };
+  const { slot, key }: { slot?: string; key?: string } = isRecord(target) ? target : {};
+  checkValues({ slot, key }, { slot: isId, key: isId });
+  if (slot !== undefined) return { case: "slot", value: slot };
+  if (key !== undefined) return { case: "deduplicationId", value: key };
+  const expected =
+    'a message id, or a slot such as { slot: "user-7" }, or { key }, because a call changes one message: ' +
+    "find the ids of several with peekMessages";
+  throw invalidValue("the target", target, expected);
 }
 
 function delayUntil(to: DueTime, { timers }: JobCalls): number {

@@ -7,7 +7,10 @@ import type { CallContext } from "./call-context.ts";
 import type { NewMessage } from "./new-message.ts";
 
 /** Names a message by its id, or the waiting message of a slot. */
-export type MessageTarget = { readonly messageId: string } | { readonly slot: string };
+export type MessageTarget =
+  | { readonly messageId: string }
+  | { readonly slot: string }
+  | { readonly key: string };
 
 /** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
 export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";

@@ -2,6 +2,7 @@
 import type {
   CancelOutcome,
   DueTime,
+  KeyTarget,
   MessageTarget,
   RescheduleOutcome,
   RetryOutcome,
@@ -22,6 +23,7 @@ import { EXIT_CODE } from "../../errors/exit-code.ts";
 
 interface Options extends ClusterOptions {
   readonly slot?: string;
+  readonly key?: string;
   readonly delay?: number;
   readonly at?: Date;
 }
@@ -30,6 +32,7 @@ type Outcome = CancelOutcome | RescheduleOutcome | RetryOutcome;
 
 const ID = "the message id, as printed by send, receive and peek";
 const SLOT = "select the waiting message of this slot instead of giving an id";
+const KEY = "select the message that was sent with this deduplication key";
 const EXAMPLE_ID = "0b5d50be-f5df-84f0-97aa-bb784e8820a1";
 const EXITS = `Exits with ${EXIT_CODE.refused} if nothing was changed.`;
 
@@ -43,7 +46,8 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
     )
     .argument("<queue>", "the queue that holds the message, or that dead-lettered it")
     .argument("[id]", ID)
-    .option("--slot <name>", SLOT);
+    .option("--slot <name>", SLOT)
+    .addOption(new Option("--key <key>", KEY).conflicts("slot"));
   addClusterOptions(command, [
     `kqueuey message cancel orders ${EXAMPLE_ID}`,
     "kqueuey message cancel reminders --slot user-7",
@@ -67,6 +71,7 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
     .argument("<queue>", "queue name")
     .argument("[id]", ID)
     .option("--slot <name>", SLOT)
+    .addOption(new Option("--key <key>", KEY).conflicts("slot"))
     .option(
       "--delay <time>",
       "the new delay from now; 0 makes the message available at once",
@@ -109,10 +114,11 @@ export function addMessageRetry(parent: Command, context: CliContext): void {
   );
 }
 
-function targetOf(id: string | undefined, { slot }: Options): MessageTarget {
-  if (id !== undefined && slot === undefined) return id;
+function targetOf(id: string | undefined, { slot, key }: Options): MessageTarget | KeyTarget {
+  if (id !== undefined && (slot ?? key) === undefined) return id;
+  if (id === undefined && key !== undefined) return { key };
   if (id === undefined && slot !== undefined) return { slot };
-  throw new UsageError("give either a message id or --slot");
+  throw new UsageError("give either a message id or --slot or --key");
 }
 
 function dueTimeOf({ delay, at }: Options): DueTime {
@@ -124,11 +130,15 @@ function dueTimeOf({ delay, at }: Options): DueTime {
 function report(
   context: CliContext,
   options: Options,
-  change: { readonly queue: string; readonly target: MessageTarget; readonly outcome: Outcome },
+  change: {
+    readonly queue: string;
+    readonly target: MessageTarget | KeyTarget;
+    readonly outcome: Outcome;
+  },
 ): void {
   const { queue, target, outcome } = change;
   const isById = typeof target === "string";
-  const subject = isById ? `message ${target}` : `the message in slot ${target.slot}`;
+  const subject = isById ? `message ${target}` : describeTarget(target);
   const why = whyUnchanged(queue, target, outcome);
   print(context, options, {
     json: { queue, ...(isById ? { messageId: target } : target), outcome },
@@ -137,7 +147,17 @@ function report(
   if (why !== undefined) throw new CommandExit(EXIT_CODE.refused);
 }
 
-function whyUnchanged(queue: string, target: MessageTarget, outcome: Outcome): string | undefined {
+function describeTarget(target: { readonly slot: string } | KeyTarget): string {
+  return "slot" in target
+    ? `the message in slot ${target.slot}`
+    : `the message with key ${target.key}`;
+}
+
+function whyUnchanged(
+  queue: string,
+  target: MessageTarget | KeyTarget,
+  outcome: Outcome,
+): string | undefined {
   const words = `${queue} ${typeof target === "string" ? target : "ID"}`;
   switch (outcome) {
     case "cancelled":

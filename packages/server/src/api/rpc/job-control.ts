@@ -105,8 +105,13 @@ function fromTarget(target: CancelMessageRequest["target"]): MessageTarget {
       return { messageId: target.value };
     case "slot":
       return { slot: target.value };
+    case "deduplicationId":
+      return { key: target.value };
     case undefined:
-      throw new KQueueyError("INVALID_ARGUMENT", "the request must have a message_id or a slot");
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "the request must have a deduplication_id, a message_id or a slot",
+      );
   }
 }
 

@@ -40,6 +40,7 @@ import { isFirstTryAt } from "../request-ids.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, kindOf } from "./job-options.ts";
+import { findIdOfKey } from "./key-lookup.ts";
 
 /** A request to change one message. */
 interface MessageChange {
@@ -116,6 +117,7 @@ export class MessageChanges {
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
     return this.#calls.onQueue(context, queue, (location) => {
       const call = { context, queue, location, change, sent: new Map<QueueId, number>() };
+      if ("key" in target) return this.#changeByKey(call, target.key);
       return "slot" in target
         ? this.#changeBySlot(call, target.slot)
         : this.#changeById(call, parseMessageId(target.messageId));
@@ -131,6 +133,12 @@ export class MessageChanges {
       ifAppliedToDeletedQueue<JobResult>("gone"),
     );
     return outcomeOf(call, result);
+  }
+
+  async #changeByKey(call: ChangeCall, key: string): Promise<ChangeOutcome> {
+    const id = await findIdOfKey(this.#calls, call, key);
+    if (id !== undefined) return this.#changeById(call, id);
+    return outcomeOf(call, (await this.#earlierResult(call)) ?? "gone");
   }
 
   async #changeById(call: ChangeCall, id: Uint8Array): Promise<ChangeOutcome> {
@@ -245,7 +253,9 @@ export class MessageChanges {
   #requestId({ context, queue, change, sent }: ChangeCall, { queueId }: Holder): RequestId {
     const { action, target, delayMs } = change;
     const which =
-      "slot" in target ? [target.slot] : [target.messageId, queueId, sent.get(queueId) ?? 0];
+      "slot" in target
+        ? [target.slot]
+        : ["key" in target ? target : target.messageId, queueId, sent.get(queueId) ?? 0];
     return this.#calls.ids.make(context, JSON.stringify([action, delayMs, ...which]), queue);
   }
 }

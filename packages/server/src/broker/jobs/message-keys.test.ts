@@ -29,6 +29,25 @@ describe.each([
     expect(await bench.texts(queue)).toEqual(["third"]);
   });
 
+  test("a key selects its message for a cancellation, and a retry of the call gets the same outcome", async () => {
+    const bench = new JobBench();
+    await bench.create(queue, attributes);
+    const cancel = (call: string) =>
+      bench.run((broker) =>
+        broker.cancelMessage(context(call), queue, { key: keyed.deduplicationId }),
+      );
+    expect(await cancel("1")).toBe("gone");
+    await bench.sendOne(queue, "first", keyed);
+    expect([await cancel("2"), await cancel("2"), await cancel("3")]).toEqual([
+      "cancelled",
+      "cancelled",
+      "gone",
+    ]);
+    await bench.sendOne(queue, "second", keyed);
+    await cancel("2");
+    expect(await bench.texts(queue)).toEqual(["second"]);
+  });
+
   test("follow-up messages and sends share their keys, also after a cancellation", async () => {
     const bench = new JobBench();
     await bench.create("source");
