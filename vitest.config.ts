@@ -105,6 +105,7 @@ export default defineConfig({
             "packages/sim/planted/**/*.test.ts",
             "test/{fuzz,mutation,soak}/src/**/*.test.ts",
             "scripts/**/*.test.ts",
+            "examples/*/src/*.test.ts",
           ],
           exclude: [
             ...LOADED_BY_VITE,

@@ -8,15 +8,7 @@ import { createClient, type JobClient, type JobQueue } from "@kqueuey/client";
 import { DemoCluster } from "@kqueuey/example-cities/cluster";
 import { type Check, checkHold, checkRate } from "./checks.ts";
 import { type Failure, Receiver } from "./receiver.ts";
-import {
-  type Customer,
-  DIGESTS,
-  setUp,
-  startWorkers,
-  UNDELIVERABLE,
-  WEBHOOKS,
-  type Webhook,
-} from "./webhooks.ts";
+import { type Customer, remind, setUp, startWorkers, type Webhook } from "./webhooks.ts";
 
 /** The customers, each with the number of orders to report to it. */
 const CUSTOMERS = [
@@ -57,7 +49,7 @@ async function main(): Promise<boolean> {
   const receiver = new Receiver(FAILURES);
   const client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   try {
-    const checks = await run({ cluster, client, receiver, webhooks: client.queue(WEBHOOKS) });
+    const checks = await run({ cluster, client, receiver, webhooks: client.queue("webhooks") });
     console.log();
     for (const { text, isOk } of checks) console.log(`  ${isOk ? "ok    " : "FAILED"}  ${text}`);
     return checks.every(({ isOk }) => isOk);
@@ -74,27 +66,19 @@ async function run(demo: Demo): Promise<Check[]> {
   const customers: Customer[] = CUSTOMERS.map((each) => ({ url: `${base}/${each.name}`, ...each }));
   await setUp(client, customers);
   const orders = await sendOrders(demo);
-  await sendReminders(demo);
+  await remind(client, "bakery", "invoice-7");
   const startedMs = performance.now();
-  startWorkers(client, customers, (error) => console.log(`An attempt failed: ${String(error)}`));
+  startWorkers(client, customers);
 
   await until("half of the orders", () => receiver.accepted().size >= orders.size / 2);
   await failover(demo);
   const backoff = await redeliverPostponed(demo, orders.get(POSTPONED) ?? "");
-  const schedule = await runNightlySchedule(demo);
-  await until(
-    "the queues to drain",
-    async () => (await count(client, DIGESTS)) + (await count(client, WEBHOOKS)) === 0,
-  );
-  // Follow-up messages for another Raft group arrive a little after the acknowledgement.
-  await until("the digests", () => digested(receiver).size === CUSTOMERS.length);
-  await until("the dead letter", async () => (await count(client, UNDELIVERABLE)) > 0);
+  await until("all but the reminder", async () => (await count(client)) === 1);
   return [
-    ...(await checkDeliveries(demo, [...orders.keys()])),
+    ...(await checkDeliveries(demo, orders)),
     ...customers.map((customer) => checkRate(customer, receiver.deliveries, startedMs)),
     checkHold(receiver.deliveries, HOLD_SECONDS * 1_000),
     backoff,
-    schedule,
   ];
 }
 
@@ -103,7 +87,7 @@ async function sendOrders({ webhooks }: Demo): Promise<Map<string, string>> {
   const sends = CUSTOMERS.flatMap(({ name, orders }) =>
     Array.from({ length: orders }, async (_, at): Promise<[string, string]> => {
       const id = `${name}-order-${at + 1}`;
-      const { messageId } = await webhooks.send({ data: { id, type: "order" }, groupId: name });
+      const { messageId } = await webhooks.send({ data: { id }, groupId: name });
       return [id, messageId];
     }),
   );
@@ -111,24 +95,8 @@ async function sendOrders({ webhooks }: Demo): Promise<Map<string, string>> {
   return new Map(await Promise.all(sends));
 }
 
-/** Plans a payment reminder for two customers. One pays, and the other's reminder is brought forward. */
-async function sendReminders({ webhooks }: Demo): Promise<void> {
-  for (const name of ["bakery", "florist"]) {
-    const id = `${name}-reminder`;
-    await webhooks.send({
-      data: { id, type: "reminder" },
-      groupId: name,
-      slot: id,
-      delayMs: HOUR_MS,
-    });
-  }
-  const cancelled = await webhooks.cancel({ slot: "bakery-reminder" });
-  const rescheduled = await webhooks.reschedule({ slot: "florist-reminder" }, { delayMs: 0 });
-  console.log(`The bakery's reminder is ${cancelled}, and the florist's is ${rescheduled}`);
-}
-
 async function failover({ cluster, client }: Demo): Promise<void> {
-  const { raftGroup = 0 } = await client.describeQueue(WEBHOOKS);
+  const { raftGroup = 0 } = await client.describeQueue("webhooks");
   const leader = await cluster.leader(raftGroup);
   console.log(`kill -9 ${cluster.killNode(leader)}: node ${leader}, the leader`);
   await until("a new leader", async () => (await cluster.leader(raftGroup)) !== leader);
@@ -139,59 +107,29 @@ async function failover({ cluster, client }: Demo): Promise<void> {
 
 /** Shows that a webhook waits for a day after its customer asked for that, and then delivers it early. */
 async function redeliverPostponed({ client, webhooks }: Demo, messageId: string): Promise<Check> {
-  const explain = () => client.explainMessage(WEBHOOKS, messageId);
+  const explain = () => client.explainMessage("webhooks", messageId);
   await until("the postponed webhook", async () => (await explain()).reason === "delayed");
   const hours = ((await explain()).remainingMs ?? 0) / HOUR_MS;
   const outcome = await webhooks.reschedule(messageId, { delayMs: 0 });
-  const text = `after the failover, a retry was still due in ${hours.toFixed(1)} hours, and was brought forward`;
+  const text = `after the failover, a postponed webhook was still due in ${hours.toFixed(1)} hours, and was brought forward`;
   return { text, isOk: hours > 23 && outcome === "rescheduled" };
 }
 
-async function runNightlySchedule({ client }: Demo): Promise<Check> {
-  const digests = client.queue(DIGESTS);
-  await digests.runSchedule("nightly");
-  console.log("Running the nightly schedule now, which sends each customer a digest");
-  const [nextMs] = (await digests.getSchedule("nightly"))?.nextRunsMs ?? [];
-  const next = new Date(nextMs ?? 0).toLocaleString("sv", { timeZone: "Europe/Berlin" });
-  return {
-    text: `the nightly schedule runs next at ${next} in Berlin`,
-    isOk: next.endsWith("03:00:00"),
-  };
+async function checkDeliveries(demo: Demo, orders: Map<string, string>): Promise<Check[]> {
+  const accepted = demo.receiver.accepted();
+  const lost = [...orders.keys()].filter((id) => id !== REFUSED && !accepted.has(id)).length;
+  const checks = [{ text: `${lost} of ${orders.size} order webhooks were lost`, isOk: lost === 0 }];
+  for (const id of Object.keys(FAILURES)) {
+    const { record } = await demo.client.explainMessage("webhooks", orders.get(id) ?? "");
+    const outcome = record?.finished?.outcome;
+    const text = `the history shows ${id} as ${outcome} in attempt ${record?.receiveCount}`;
+    checks.push({ text, isOk: outcome === (id === REFUSED ? "dead" : "done") });
+  }
+  return checks;
 }
 
-async function checkDeliveries(
-  { client, receiver }: Demo,
-  orders: readonly string[],
-): Promise<Check[]> {
-  const accepted = receiver.accepted();
-  const missing = orders.filter((id) => id !== REFUSED && !accepted.has(id));
-  const { messages: dead } = await client.peekMessages(UNDELIVERABLE);
-  return [
-    {
-      text: `${missing.length} of ${orders.length} order webhooks were lost`,
-      isOk: missing.length === 0,
-    },
-    {
-      text: "only the webhook that got HTTP 410 is in the dead-letter queue",
-      isOk: dead.length === 1 && dead[0]?.text?.includes(REFUSED) === true,
-    },
-    {
-      text: "the cancelled reminder was not delivered, and the rescheduled one was",
-      isOk: !accepted.has("bakery-reminder") && accepted.has("florist-reminder"),
-    },
-  ];
-}
-
-/** Returns the customers that have got a digest. */
-function digested({ deliveries }: Receiver): Set<string> {
-  return new Set(
-    deliveries.filter(({ type }) => type === "digest").map(({ customer }) => customer),
-  );
-}
-
-/** Returns the number of messages in a queue. */
-async function count(client: JobClient, queue: string): Promise<number> {
-  const { available, inFlight, delayed } = await client.describeQueue(queue);
+async function count(client: JobClient): Promise<number> {
+  const { available, inFlight, delayed } = await client.describeQueue("webhooks");
   return available + inFlight + delayed;
 }
 

@@ -54,11 +54,11 @@ export class Receiver {
   }
 
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { id, type }: Webhook = JSON.parse(await text(request));
+    const { id }: Webhook = JSON.parse(await text(request));
     const { status = 204, retryAfter, isPermanent = false } = this.#failures.get(id) ?? {};
     if (!isPermanent) this.#failures.delete(id);
     const customer = request.url?.slice(1) ?? "";
-    this.deliveries.push({ id, type, customer, status, atMs: performance.now() });
+    this.deliveries.push({ id, customer, status, atMs: performance.now() });
     if (retryAfter !== undefined) response.setHeader("retry-after", retryAfter);
     response.writeHead(status).end();
   }

@@ -15,6 +15,7 @@ test("the webhooks demo kills its leader midway, loses no webhook and keeps ever
   expect(output).toMatch(/kill -9 \d+: node \d, the leader/);
   expect(output).toMatch(/ok +0 of 450 order webhooks were lost/);
   expect(output.match(/ok .* within its limit/g)).toHaveLength(4);
+  expect(output).toMatch(/ok +the history shows florist-order-9 as dead/);
   expect(output).not.toContain("FAILED");
   expect(error).toBeNull();
 });
