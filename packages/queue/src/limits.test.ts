@@ -40,6 +40,7 @@ it("the limits equal those of every released version", () => {
     TEXTS_BYTES_MAX: 24 * KIB,
     HOUSEKEEPING_STEPS_MAX: KIB,
     GROUP_STEPS_MAX: 512,
+    FIFO_EXPIRY_BYTES_MAX: 256 * KIB,
     SESSIONS_MAX: 2 * KIB,
     SESSION_WINDOW: 64,
     IDEMPOTENCY_WINDOW_MS: MINUTE,

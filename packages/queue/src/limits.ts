@@ -69,6 +69,8 @@ export const TEXTS_BYTES_MAX: number = 24 * 1024;
 export const HOUSEKEEPING_STEPS_MAX = 1_024;
 /** The maximum number of limited message groups that one log entry passes over, and the number that it brings back. */
 export const GROUP_STEPS_MAX = 512;
+/** A log entry stops freeing the expired records of FIFO queues after this many bytes. */
+export const FIFO_EXPIRY_BYTES_MAX: number = 256 * 1024;
 /** The maximum number of sessions. Opening another evicts the least recently used one. */
 export const SESSIONS_MAX = 2_048;
 /** How many sequence numbers, counting back from a session's highest, keep their outcomes. */

@@ -73,6 +73,8 @@ export interface UnitDeps {
   takeUnit(): number;
 }
 
+const NO_LIMIT = Number.POSITIVE_INFINITY;
+
 /** Keyed records that expire after `FIFO_WINDOW_MS`. */
 export class WindowLog implements KeyOwner {
   readonly #deps: UnitDeps;
@@ -139,21 +141,32 @@ export class WindowLog implements KeyOwner {
     this.#index.set(key, this.#position(this.#chunks.length - 1, offset));
   }
 
-  /** Frees the chunks whose records have all expired, and further chunks while the size exceeds `bytesMax`. */
-  expire(now: number, bytesMax: number = Number.POSITIVE_INFINITY): void {
-    for (;;) {
-      const chunk = this.#chunks[0];
-      if (chunk === undefined) return;
-      if (chunk.lastAt + FIFO_WINDOW_MS > now && this.#bytes <= bytesMax) return;
+  /**
+   * Frees the chunks whose records have all expired, and further chunks while the size exceeds `bytesMax`. It stops
+   * once it has freed `freedMax` bytes, and returns the number of bytes that it has freed.
+   */
+  expire(now: number, bytesMax: number = NO_LIMIT, freedMax: number = NO_LIMIT): number {
+    const before = this.#bytes;
+    for (
+      let [chunk] = this.#chunks;
+      chunk && before - this.#bytes < freedMax;
+      [chunk] = this.#chunks
+    ) {
+      if (chunk.lastAt + FIFO_WINDOW_MS > now && this.#bytes <= bytesMax) break;
       this.#dropFirst();
     }
+    return before - this.#bytes;
   }
 
   /** Like `expire`, but keeps expired chunks for another `graceMs` while the log is no larger than `graceBytes`. */
-  expireWithGrace(now: number, graceMs: number, graceBytes: number): void {
-    while (this.#bytes > graceBytes && (this.#chunks[0]?.lastAt ?? now) + FIFO_WINDOW_MS <= now)
-      this.#dropFirst();
-    this.expire(now - graceMs);
+  expireWithGrace(
+    now: number,
+    graceMs: number,
+    graceBytes: number,
+    freedMax: number = NO_LIMIT,
+  ): number {
+    const freed = this.expire(now, NO_LIMIT, Math.min(freedMax, this.#bytes - graceBytes));
+    return freed + this.expire(now - graceMs, NO_LIMIT, freedMax - freed);
   }
 
   /** Removes the log's checkpoint units. The log must not be used afterwards. */

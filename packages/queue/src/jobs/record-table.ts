@@ -66,6 +66,7 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
   readonly #records: Map<Key, Item> = new Map();
   /** In the order of their unit numbers. */
   readonly #chunks: RecordChunk[] = [];
+  #bytes = 0;
 
   constructor(deps: UnitDeps, id: TableId, total: ByteTotal) {
     this.#deps = deps;
@@ -78,7 +79,7 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
   }
 
   get bytes(): number {
-    return this.#chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
+    return this.#bytes;
   }
 
   get(key: Key): Item | undefined {
@@ -155,6 +156,7 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
   }
 
   #resize(change: number): void {
+    this.#bytes += change;
     this.#total.bytes += change;
     this.#total.onResize?.(this.#id.queueId, change);
   }

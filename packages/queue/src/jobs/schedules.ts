@@ -87,7 +87,7 @@ export function applyPutSchedule(core: Core, call: Call): void {
   const progress = keepsTick ? { ...before, version: call.index } : restarted(core, set, name);
   const record = new ScheduleRecord(name, definition, progress);
   const growth = record.bytes - (known?.bytes ?? 0);
-  if (exceedsSize(core, growth) || (!known && set.schedules.size >= SCHEDULES_MAX)) {
+  if (exceedsSize(core, set, growth) || (!known && set.schedules.size >= SCHEDULES_MAX)) {
     reject(core, call, "limit-reached");
     return;
   }
@@ -97,12 +97,17 @@ export function applyPutSchedule(core: Core, call: Call): void {
   finishJob(core, call, known === undefined ? "created" : "updated");
 }
 
-/** The registry has room for what group 0 and the data groups that have queues could store at feature level 5. */
-function exceedsSize({ level, jobs, schedules, catalogue }: Core, growth: number): boolean {
+/**
+ * The registry has room for what group 0 and the data groups that have queues could store at feature level 5. A queue
+ * may use only as much as it leaves free, so that it cannot take the room of all the others.
+ */
+function exceedsSize(core: Core, own: ScheduleSet, growth: number): boolean {
+  const { level, jobs, schedules, catalogue } = core;
   if (level < UNIFORM_LEVEL) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
   // A pending run can outlive its schedule.
   const bytes = Math.max(schedules.scheduleTotal.bytes, schedules.runTotal.bytes) + growth;
-  return growth > 0 && bytes > SCHEDULES_BYTES_MAX * (1 + catalogue.remotes.counts.size);
+  const free = SCHEDULES_BYTES_MAX * (1 + Math.max(1, catalogue.remotes.counts.size)) - bytes;
+  return growth > 0 && own.schedules.bytes + growth > free;
 }
 
 function hasSameTiming(one: Uint8Array, other: Uint8Array): boolean {

@@ -138,12 +138,18 @@ function completeWithTask(call: Call, task: MoveTask): void {
 /** Runs one step of each task that is due, moving at most `steps` messages in total. */
 export function stepMoves(core: Core, steps: number): void {
   let left = steps;
+  let due = 0;
+  for (const { running } of core.moves.running)
+    if (running && nextStepOf(running) <= core.now) due += 1;
   for (const tasks of core.moves.running) {
     const task = tasks.running;
     if (task === undefined || nextStepOf(task) > core.now) continue;
     if (left === 0) return;
     core.moves.touch(tasks);
-    left = stepTask(core, { tasks, task }, left);
+    // Without a share for each task, a fast one would use up the steps of every entry until it has finished.
+    const share = core.level >= UNIFORM_LEVEL ? Math.ceil(left / due) : left;
+    left -= share - stepTask(core, { tasks, task }, share);
+    due -= 1;
   }
 }
 

@@ -18,7 +18,7 @@ import { expireHistories } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { runJobTimers } from "../jobs/job-timers.ts";
 import { retryExpiredLease } from "../jobs/retry.ts";
-import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
+import { FIFO_EXPIRY_BYTES_MAX, HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { stepMoves } from "../moves/move.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
 import { STATE } from "../pages/page.ts";
@@ -151,14 +151,20 @@ function enforceRetention(core: Core, steps: number): number {
     }
     core.retentionDue = due;
   }
-  core.retentionSecond = second;
+  if (expireFifoRecords(core)) core.retentionSecond = second;
+  return left;
+}
+
+/** Frees expired deduplication and receive attempt records. Returns false if the next entry has to continue. */
+function expireFifoRecords(core: Core): boolean {
+  let left = core.level >= UNIFORM_LEVEL ? FIFO_EXPIRY_BYTES_MAX : Number.POSITIVE_INFINITY;
   for (const id of core.queueOrder) {
     const queue = core.queues.get(id);
     if (queue?.fifo === undefined) continue;
-    expireDeduplications(core, queue);
-    queue.fifo.attempts.expire(core.now);
+    left -= expireDeduplications(core, queue, left);
+    left -= queue.fifo.attempts.expire(core.now, Number.POSITIVE_INFINITY, left);
   }
-  return left;
+  return left > 0;
 }
 
 /**

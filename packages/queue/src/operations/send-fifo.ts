@@ -141,11 +141,14 @@ function sendOne(
   return sequence;
 }
 
-/** Frees the deduplication records that neither a send nor a late follow-up message needs. */
-export function expireDeduplications(core: Core, queue: QueueState): void {
+/**
+ * Frees up to about `bytesMax` of the deduplication records that neither a send nor a late follow-up message needs, and
+ * returns their size.
+ */
+export function expireDeduplications(core: Core, queue: QueueState, bytesMax: number): number {
   const graceMs = core.level >= UNIFORM_LEVEL ? GRACE_MS : 0;
   const graceBytes = queue.isFollowUpTarget ? FOLLOW_UP_GRACE_BYTES : GRACE_BYTES;
-  queue.fifo?.deduplications.expireWithGrace(core.now, graceMs, graceBytes);
+  return queue.fifo?.deduplications.expireWithGrace(core.now, graceMs, graceBytes, bytesMax) ?? 0;
 }
 
 /** Records the deduplication key of a new message, as `lookUpDuplicate` has left it. */

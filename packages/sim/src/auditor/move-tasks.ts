@@ -129,9 +129,10 @@ export class MoveTasks {
   /** Advances the tasks that are due, in source queue order, and moves at most `steps` messages. */
   advanceTime(steps: number, at: Moment): void {
     let left = steps;
-    for (const task of this.#running()) {
+    const due = this.#running().filter((task) => nextStepOf(task) <= at.now);
+    for (const [position, task] of due.entries()) {
       const dueAt = nextStepOf(task);
-      if (dueAt > at.now) continue;
+      const share = this.#rules.isUniform ? Math.ceil(left / (due.length - position)) : left;
       if (left === 0) return;
       this.touched.add(task);
       if (at.now > dueAt + LATE_MS) task.late.push({ dueAt, takenAt: at.now });
@@ -140,7 +141,7 @@ export class MoveTasks {
       task.steppedAt = at.now;
       task.awaited = 0;
       if (at.now - task.startedAt > DURATION_MS_MAX) this.end(task, "failed too-long", at);
-      else left = this.#step(task, left, at);
+      else left -= share - this.#step(task, share, at);
     }
   }
 

@@ -146,7 +146,7 @@ export class Schedules {
     if (outcome.kind === "rejected") {
       if (outcome.reason === "moved") throw new OutdatedLocationError(queue);
       if (outcome.reason !== "limit-reached") throw rejectionError(outcome.reason, queue);
-      const text = `queue ${queue} has reached the limit of 100,000 schedules, or the cluster that of 128 MiB of schedules per Raft group: delete some`;
+      const text = `queue ${queue} has reached the limit of 100,000 schedules, or its share of the cluster's memory for schedules: delete some`;
       throw new KQueueyError("LIMIT_REACHED", text);
     }
     const { result } = asJobOutcome(outcome);
