@@ -103,6 +103,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory, more than 90 % of its limit."
           description: The process is killed if it exceeds the limit. Raise the limit, or find out why the queues are not draining.
+      - alert: KQueueyHeapHigh
+        expr: kqueuey_heap_used_bytes > 0.8 * kqueuey_heap_limit_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of heap, more than 80 % of its limit."
+          description: The process stops if its heap is full. Raise the memory limit, or find out why the queues are not draining.
+      - alert: KQueueyJobMemoryHigh
+        expr: kqueuey_job_memory_bytes > 0.7 * kqueuey_job_memory_limit_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of job state, more than 70 % of its budget."
+          description: From 80 %, the largest queues lose results or refuse sends. Run more workers, remove dead letters, or raise the memory limit.
       - alert: KQueueyMemoryLimitLow
         expr: kqueuey_memory_limit_bytes < kqueuey_memory_budget_bytes or kqueuey_memory_limit_bytes < kqueuey_heap_limit_bytes
         for: 5m
@@ -163,7 +177,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster evicted {{ $labels.kind }} records early because they reached their memory limit."
-          description: The busiest queues may store a repeated send again, or lose results. Partition them, send in batches, or keep results for a shorter time.
+          description: The busiest queues may store a repeated send again, exceed a group limit, or lose results and failed attempts. Partition them, send in batches, or keep results for a shorter time.
       - alert: KQueueyBackupOld
         expr: time() - max by (job, cluster, namespace, service) (kqueuey_last_backup_timestamp_seconds) > 26 * 3600
         for: 10m

@@ -147,6 +147,7 @@ export {
   encodeSendJobs,
   type JobMessage,
 } from "./commands/job-commands.ts";
+export { encodeLimitMemory, type MemoryLimit } from "./commands/limit-memory-command.ts";
 export {
   MESSAGE_ID_BYTES,
   messageId,
@@ -231,6 +232,7 @@ export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
 export { RESTRICTIONS, type Restriction } from "./jobs/delivery-limits.ts";
 export type { Attempt } from "./jobs/job.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./jobs/job-events.ts";
+export type { JobMemory } from "./jobs/job-memory.ts";
 export {
   type JobCounts,
   NO_JOB_COUNTS,

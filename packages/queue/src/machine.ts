@@ -33,6 +33,7 @@ import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { queueAllowance } from "./jobs/delivery-limits.ts";
 import { JobsView } from "./jobs/job-view.ts";
+import type { Detail } from "./jobs/memory-cap.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
 import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
 import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
@@ -365,10 +366,11 @@ export class QueueMachine {
 
   /** The numbers of records that were evicted at a size limit since this machine was created or loaded. */
   get earlyEvictions(): Readonly<
-    Record<"request" | "deduplication" | "result" | "history", number>
+    Record<Detail | "request" | "deduplication" | "result" | "history", number>
   > {
     const { calls, keys } = this.#core.requests.archive.evicted;
     return {
+      ...this.#core.jobs.dropped,
       request: calls,
       deduplication: keys,
       result: this.#core.jobs.results.evicted,

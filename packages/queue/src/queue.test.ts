@@ -140,7 +140,7 @@ describe("QueueState", () => {
     queue.countsInTable.set(1, 70).set(2, 70);
     queue.failures.set(1, "a time-out");
     queue.outbox = 3;
-    const tables = 16 + 2 * 64 + 384 + 3 * 8;
+    const tables = 16 + 2 * 64 + 90 + 3 * 8;
     expect(queue.tableBytes).toBe(tables);
     queue.fifo = new FifoState(core, ID);
     expect(queue.tableBytes).toBe(tables + queue.fifo.bytes);

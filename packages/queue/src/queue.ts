@@ -16,6 +16,7 @@ import { type HistoryDeps, MessageHistory } from "./history/message-history.ts";
 import type { IdRun } from "./id-runs.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
+import { FailureReasons } from "./jobs/failure-reasons.ts";
 import type { JobEventCounts } from "./jobs/job-events.ts";
 import { type JobDeps, QueueJobs } from "./jobs/queue-jobs.ts";
 import type { FairState } from "./order/fair-state.ts";
@@ -46,11 +47,11 @@ const JOB_VERSIONS = 16;
 const REMNANT_FLAG = 1;
 /** Stores `isFollowUpTarget`, from feature level 6. The other bits of the field are reserved. */
 const FOLLOW_UP_TARGET_FLAG = 2;
+/** Stores `isCapped`, from feature level 6. */
+const CAPPED_FLAG = 0x10;
 /** Says that `reviewFrom` follows the flags, from feature level 6. */
 const REVIEW_FLAG = 0x20;
 const TABLE_ENTRY_BYTES = 64;
-/** The estimated memory of the longest failure reason. */
-const FAILURE_ENTRY_BYTES = 384;
 
 /** A page of a queue's messages. */
 export type QueuePage = Page<QueueState>;
@@ -96,6 +97,8 @@ export class QueueState implements Unit {
   isFollowUpTarget = false;
   /** The parked groups from this number on have not been reviewed since the group limit changed. 0 means none. */
   reviewFrom = 0;
+  /** Whether the queue's job state must not grow, because a node is short of memory. See jobs/memory-cap.ts. */
+  isCapped = false;
   /** The sequence number of the next message. */
   nextSequence = 1;
   /** The fencing token of the next lease. */
@@ -113,7 +116,7 @@ export class QueueState implements Unit {
   /** Receive counts of 63 and more, by sequence number. */
   readonly countsInTable: Map<number, number> = new Map();
   /** The last failure reason of each failed message, by sequence number. */
-  readonly failures: Map<number, string> = new Map();
+  readonly failures: FailureReasons = new FailureReasons();
   /** The estimated memory of the job records in the pages. Not replicated. */
   jobRecordBytes = 0;
   /** Set for a FIFO queue. */
@@ -179,8 +182,7 @@ export class QueueState implements Unit {
 
   /** The size in bytes of the queue's lookup structures. The sizes of map entries are estimates. */
   get tableBytes(): number {
-    const counts =
-      this.countsInTable.size * TABLE_ENTRY_BYTES + this.failures.size * FAILURE_ENTRY_BYTES;
+    const counts = this.countsInTable.size * TABLE_ENTRY_BYTES + this.failures.bytes;
     const order = this.fifo?.bytes ?? this.fair?.bytes ?? 0;
     return this.pages.bytes + this.outbox * 8 + counts + order + (this.jobs?.bytes ?? 0);
   }
@@ -226,6 +228,7 @@ export class QueueState implements Unit {
     writer.u53(this.nextOutboxNumber);
     writer.u16(
       (this.deleted ? REMNANT_FLAG : 0) |
+        (this.isCapped ? CAPPED_FLAG : 0) |
         (this.reviewFrom > 0 ? REVIEW_FLAG : 0) |
         (this.isFollowUpTarget ? FOLLOW_UP_TARGET_FLAG : 0),
     );
@@ -307,11 +310,12 @@ function decodeFlags(reader: ByteReader, queue: QueueState): boolean {
     queue.reviewFrom = reader.u32();
     if (queue.reviewFrom === 0) return false;
   }
+  queue.isCapped = (flags & CAPPED_FLAG) !== 0;
   queue.deleted = (flags & REMNANT_FLAG) !== 0;
   queue.isFollowUpTarget = (flags & FOLLOW_UP_TARGET_FLAG) !== 0;
   if (queue.deleted && (queue.outbox === 0 || queue.outbox !== queue.stored)) return false;
   if (queue.isFollowUpTarget && queue.attributes.fifo === undefined) return false;
-  return (flags & ~(REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG | REVIEW_FLAG)) === 0;
+  return (flags & ~(REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG | CAPPED_FLAG | REVIEW_FLAG)) === 0;
 }
 
 function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {

@@ -119,6 +119,7 @@ settleRuns                      25     4202315f  7              1           []  
 adoptSchedules                  15     ae4c05bb  7              1           []            3
 dropSchedules                   13     e9c862f0  7              1           []            3
 claimKey                        32     03d88387  7              1           []            3
+limitMemory                     17     723de007  7              1           []            3
 holdGroups                      32     93171efd  7              1           []            3
 `;
 
@@ -175,6 +176,7 @@ settleRuns        57             done                yes
 adoptSchedules    58             done                yes
 dropSchedules     59             done                yes
 claimKey          1              sent                yes
+limitMemory       80             done                yes
 holdGroups        52             done                yes
 `;
 

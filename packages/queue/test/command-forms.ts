@@ -4,6 +4,7 @@
  */
 
 import { groupId, logIndex } from "@kqueuey/base";
+import { encodeLimitMemory } from "../src/commands/limit-memory-command.ts";
 import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
 import { encodeReportRoom } from "../src/commands/transfer-commands.ts";
 import {
@@ -172,6 +173,9 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   adoptSchedules: adoptSchedules([]),
   dropSchedules: dropSchedules([]),
   claimKey: keyClaimOf(command({ op: "send", queue, messages }), keyOf("a")).claim,
+  limitMemory: encoded((writer) =>
+    encodeLimitMemory(writer, queueId(queue), { isCapped: true, evictBytes: 2 }),
+  ),
   holdGroups: encoded((writer) =>
     encodeHoldGroups(writer, {
       queueId: queueId(queue),

@@ -20,6 +20,7 @@ const ROUTINE_FRAMES: ReadonlySet<Frame["kind"]> = new Set([
   "conditions",
   "groups",
   "health",
+  "memory",
 ]);
 
 /** What {@link IdleDetector} reads from the engine. */

@@ -556,6 +556,7 @@ export class NodeEngine {
     return new FrameDispatcher({
       router: this.#router,
       health: this.health,
+      jobMemory: this.#replicas.jobMemory,
       features: this.#features,
       peers: this.#peers,
       addressBook: this.#addressBook,

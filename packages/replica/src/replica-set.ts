@@ -9,6 +9,7 @@ import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { EnginePorts, Net } from "./api/ports.ts";
 import type { ReplicaDeps } from "./api/replica-deps.ts";
 import { writeAnchor } from "./clock/clock-anchor.ts";
+import { JobMemoryMonitor } from "./health/job-memory-monitor.ts";
 import { LostEntriesDetector } from "./health/lost-entries.ts";
 import type { PeerStatusTracker } from "./health/peer-status.ts";
 import { SlowDiskLog } from "./health/write-monitor.ts";
@@ -29,6 +30,8 @@ import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createGroupSenders } from "./routing/group-senders.ts";
 import type { GroupTable } from "./routing/group-table.ts";
 import { filePortsOf, loadMachine, type RecoveredReplica } from "./startup/open-replica.ts";
+import { LEVEL_6 } from "./wire/features.ts";
+import { controlFrame } from "./wire/frame.ts";
 
 /** The parts of the engine that all replicas share. */
 export interface ReplicaSetDeps {
@@ -60,6 +63,7 @@ export interface ReplicaSetDeps {
 /** The replicas of one node. */
 export class ReplicaSet {
   readonly budgets: SharedBudgets = new SharedBudgets();
+  readonly jobMemory: JobMemoryMonitor;
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
@@ -84,6 +88,18 @@ export class ReplicaSet {
     this.#config = config;
     this.#deps = deps;
     const { ports, events } = deps;
+    this.jobMemory = new JobMemoryMonitor(config.limits.jobBytesMax, {
+      measure: () => {
+        const replicas = [...this.values(), ...this.superseded()];
+        return new Map(replicas.map(({ group, machine }) => [group, machine.jobs.memory()]));
+      },
+      otherMembers: (group) => this.otherMembers(group),
+      report: (usage) => {
+        const frame = controlFrame({ kind: "memory", ...usage });
+        for (const peer of deps.otherNodes())
+          if (deps.understands(peer, LEVEL_6)) ports.net.send(peer, "main", frame);
+      },
+    });
     this.#ticks = new TickSource({
       calendar: ports.calendar,
       crc32: ports.crc32,
@@ -226,6 +242,7 @@ export class ReplicaSet {
 
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.jobMemory.tick(nowMs);
     this.#scheduler.tick(nowMs, wallMs);
   }
 
@@ -281,6 +298,7 @@ export class ReplicaSet {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
       budgets: this.budgets,
+      jobMemory: this.jobMemory,
       ticks: this.#ticks,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
       released: (records) => responseBudget.release(records),

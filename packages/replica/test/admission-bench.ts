@@ -73,6 +73,12 @@ export class AdmissionBench {
           peakReceives: () => 0,
           lastReceiveMs: () => undefined,
         },
+        memory: {
+          check: () => undefined,
+          refuse: () => undefined,
+          onSendSettled: () => undefined,
+          onSendLost: () => undefined,
+        },
         holdCopier: { delays: () => false, watch: (_command, pending) => pending },
         schedules: { reply: (ticket, _command, reply) => ticket.reply(reply) },
         reconciler: {

@@ -19,6 +19,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { ReplicaDeps, ReplicaLimits } from "../src/api/replica-deps.ts";
 import type { Ticket } from "../src/api/ticket.ts";
+import { JobMemoryMonitor } from "../src/health/job-memory-monitor.ts";
 import { TickSource } from "../src/jobs/tick-source.ts";
 import { SharedBudgets } from "../src/leader/shared-budgets.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
@@ -279,6 +280,11 @@ export class ReplicaHarness {
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
+      jobMemory: new JobMemoryMonitor(undefined, {
+        measure: () => new Map(),
+        otherMembers: () => [],
+        report: () => undefined,
+      }),
       budgets: new SharedBudgets(),
       ticks: this.#ticks,
       droppedIncarnation: 0,

@@ -70,6 +70,16 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyMessagesExpired"],
   ],
   [
+    "a full heap",
+    [{ ...LEADER, kqueuey_heap_used_bytes: "9x30", kqueuey_heap_limit_bytes: "10x30" }],
+    ["KQueueyHeapHigh"],
+  ],
+  [
+    "job state near its budget",
+    [{ ...LEADER, kqueuey_job_memory_bytes: "8x30", kqueuey_job_memory_limit_bytes: "10x30" }],
+    ["KQueueyJobMemoryHigh"],
+  ],
+  [
     "an evicted result",
     [{ ...LEADER, 'kqueuey_early_evictions_total kind="result"': "0x10 1x20" }],
     ["KQueueyEarlyEvictions"],

@@ -68,6 +68,7 @@ import {
   readReleaseJobs,
   readSendJobs,
 } from "./job-commands.ts";
+import { readLimitMemory } from "./limit-memory-command.ts";
 import { readRecoverGroup } from "./recover-command.ts";
 import {
   fireScheduleVersion,
@@ -389,6 +390,13 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     version: 7,
     target: "queue",
     walk: (reader) => readHoldGroups(reader).length,
+    bodies: "none",
+    replay: "done",
+  },
+  limitMemory: {
+    version: 7,
+    target: "queue",
+    walk: one(readLimitMemory),
     bodies: "none",
     replay: "done",
   },

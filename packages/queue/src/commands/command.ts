@@ -68,6 +68,7 @@ export const COMMAND = {
   adoptSchedules: 58,
   dropSchedules: 59,
   reportRoom: 62,
+  limitMemory: 80,
   storeExcerpts: 70,
   storeTraces: 71,
 } as const;

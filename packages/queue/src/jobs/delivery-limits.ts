@@ -7,6 +7,7 @@ import { BUCKETS_MAX } from "../limits.ts";
 import type { GroupTable } from "../order/group-table.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
 import { countEvent } from "./job-events.ts";
+import { dropsDetail } from "./memory-cap.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
 import { nextTokenAt, takeTokens, tokensIn } from "./rate-bucket.ts";
 import { GroupBucket, keyText } from "./records.ts";
@@ -137,7 +138,7 @@ export function chargeGroup(core: Core, queue: QueueState, group: number): void 
   const rate = limitOfKey(queue, key)?.rate;
   if (rate === undefined) return;
   const jobs = jobsOf(core, queue);
-  const bucket = openBucket(jobs, key);
+  const bucket = openBucket(core, queue, key);
   if (bucket === undefined) return;
   takeTokens(bucket, rate, core.now, 1);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
@@ -151,7 +152,7 @@ export function holdGroup(core: Core, queue: QueueState, group: number, time: nu
 /** Like `holdGroup`, for a message group that may have no messages in the queue. */
 export function holdKey(core: Core, queue: QueueState, key: Key, time: number): void {
   const jobs = jobsOf(core, queue);
-  const bucket = openBucket(jobs, keyText(key));
+  const bucket = openBucket(core, queue, keyText(key));
   if (bucket === undefined) return;
   bucket.heldUntil = Math.max(bucket.heldUntil, time);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
@@ -162,13 +163,14 @@ export function holdKey(core: Core, queue: QueueState, key: Key, time: number): 
 }
 
 /** Returns a group's bucket, ready to be changed. Returns undefined if the queue has too many. */
-function openBucket(jobs: QueueJobs, key: string): GroupBucket | undefined {
+function openBucket(core: Core, queue: QueueState, key: string): GroupBucket | undefined {
+  const jobs = jobsOf(core, queue);
   const known = jobs.buckets.get(key);
   if (known !== undefined) {
     jobs.buckets.touch(known);
     return known;
   }
-  if (jobs.buckets.size >= BUCKETS_MAX) return undefined;
+  if (dropsDetail(core, queue, "bucket", jobs.buckets.size >= BUCKETS_MAX)) return undefined;
   const bucket = new GroupBucket(key);
   jobs.buckets.add(bucket);
   return bucket;

@@ -18,6 +18,7 @@ import {
 import { FairState } from "../order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../queue.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "./job.ts";
+import { dropsDetail } from "./memory-cap.ts";
 import type { QueueJobs } from "./queue-jobs.ts";
 import { type Ending, type ResultKey, ResultRecord } from "./records.ts";
 
@@ -50,6 +51,7 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
   const dropsAttempts = job.attempts.length > 0 && jobs.histories >= ATTEMPT_HISTORIES_MAX;
   // Only a message from another queue can arrive with attempts.
   page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
+  if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
   if (job.attempts.length > 0 && !dropsAttempts) jobs.histories += 1;
   if (job.priority !== "normal") {
     jobs.isPrioritized = true;
@@ -156,7 +158,8 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   const job = page.job(slot) ?? PLAIN_JOB;
   const jobs = jobsOf(core, page.queue);
   const last = job.attempts.at(-1);
-  if (last === undefined && jobs.histories >= ATTEMPT_HISTORIES_MAX) return;
+  const isAtLimit = last === undefined && jobs.histories >= ATTEMPT_HISTORIES_MAX;
+  if (dropsDetail(core, page.queue, "attempt", isAtLimit)) return;
   if (last === undefined) jobs.histories += 1;
   // A message usually fails for the same reason again, and its attempts then share one string.
   const text = last?.failure === failure ? last.failure : failure;

@@ -17,6 +17,7 @@ import { messagesOfKey, wasCancelledBefore } from "./cancelled-keys.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
 import { firstSequenceOf, reportsForeignIds, resultKeyOf } from "./job-index.ts";
+import { growsSchedules, type JobMemory, measureJobMemory } from "./job-memory.ts";
 import type { EndedMessage } from "./queue-jobs.ts";
 import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
 
@@ -137,6 +138,16 @@ export class JobsView {
       slots: jobs?.slots.size ?? 0,
       results: jobs?.results.size ?? 0,
     };
+  }
+
+  /** Estimates the memory of each queue's job state. */
+  memory(): readonly JobMemory[] {
+    return measureJobMemory(this.#core);
+  }
+
+  /** Whether a validated `putSchedule` would add a schedule to the queue, or make one larger. */
+  growsSchedules(queueId: QueueId, command: Uint8Array): boolean {
+    return growsSchedules(this.#schedulesOf(queueId), command);
   }
 
   /** Returns the events that this replica has counted in a queue, or undefined if there were none. */

@@ -97,7 +97,7 @@ export class PageJobs {
 }
 
 /** Returns the memory of a text's characters. V8 uses two bytes for each unless all of them fit in one. */
-function textBytes(text: string): number {
+export function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
 }
 

@@ -7,6 +7,7 @@ import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
 import type { Unit } from "../snapshot/units.ts";
+import type { Detail } from "./memory-cap.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import { type ByteTotal, RecordTable } from "./record-table.ts";
 import {
@@ -40,6 +41,8 @@ export class GroupJobs {
   readonly ticks: DueBound = { dueAt: Number.POSITIVE_INFINITY };
   readonly results: ResultBudget = new ResultBudget();
   readonly schedules: ByteTotal = { bytes: 0 };
+  /** The numbers of details that were dropped at a limit since the state was loaded. */
+  readonly dropped: Record<Detail, number> = { attempt: 0, failure: 0, progress: 0, bucket: 0 };
   ended: EndedMessage[] = [];
 }
 

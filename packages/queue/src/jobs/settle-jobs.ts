@@ -24,6 +24,7 @@ import { holdGroup } from "./delivery-limits.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
 import { type Located, locate, recordFailedAttempt } from "./job-index.ts";
+import { dropsDetail, storeFailure } from "./memory-cap.ts";
 import { restartRetention } from "./retention.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 
@@ -35,7 +36,7 @@ export function applyExtendJobs(core: Core, call: Call): void {
     if (result !== SETTLED.ok || found === undefined || progress === "") return result;
     const { page, slot } = found;
     // An extension of 0 ms ends the lease.
-    if (page.state(slot) === STATE.leased)
+    if (page.state(slot) === STATE.leased && !dropsDetail(core, queue, "progress"))
       page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), progress });
     return result;
   });
@@ -89,7 +90,7 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
   core.touch(page);
   if (lease.isPostponed === true) return postpone(core, found, lease);
-  page.setFailure(slot, failure);
+  storeFailure(core, page, slot, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");
     recordFailedAttempt(core, found, failure);

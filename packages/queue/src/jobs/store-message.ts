@@ -59,11 +59,11 @@ const keys = { group: groupKey, deduplication: deduplicationKey, ageMs: 0 };
 
 /** Whether storing these messages could exceed a hard limit of the state machine. */
 export function exceedsHardLimits(
-  { fifo, jobs }: QueueState,
+  { fifo, jobs, isCapped }: QueueState,
   messages: readonly Pick<NewMessage, "options">[],
 ): boolean {
   if (fifo === undefined) {
-    const free = Math.max(0, SLOTS_MAX - (jobs?.slots.size ?? 0));
+    const free = isCapped ? 0 : Math.max(0, SLOTS_MAX - (jobs?.slots.size ?? 0));
     if (messages.length <= free) return false;
     return messages.filter(({ options: { slot } }) => slot && !jobs?.slots.has(slot)).length > free;
   }

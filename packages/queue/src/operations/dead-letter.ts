@@ -18,6 +18,7 @@ import { ExpiryRecord } from "../expiry-record.ts";
 import type { Job } from "../jobs/job.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-index.ts";
+import { arrivingJob, storeFailure } from "../jobs/memory-cap.ts";
 import { resumeJob, suspendedJob } from "../jobs/moved-jobs.ts";
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -226,8 +227,9 @@ export function appendMovedMessage(
     core.pool.ensureLeasePlane(page);
     page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
-  if (arrival.failure !== "") page.setFailure(slot, arrival.failure);
-  if (arrival.job !== undefined) attachJob(core, page, slot, arrival.job);
+  if (arrival.failure !== "") storeFailure(core, page, slot, arrival.failure);
+  const job = arrivingJob(core, queue, arrival.job);
+  if (job !== undefined) attachJob(core, page, slot, job);
   resumeJob(core, { page, slot });
 }
 

@@ -5,6 +5,7 @@ import type { Core } from "../core.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
 import { applyChangeMessage } from "../jobs/change-message.ts";
 import { applyComplete } from "../jobs/complete.ts";
+import { applyLimitMemory } from "../jobs/job-memory.ts";
 import { applyChangeSchedule, applyFireSchedule, applyPutSchedule } from "../jobs/schedules.ts";
 import { applySendJobs } from "../jobs/send-jobs.ts";
 import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../jobs/settle-jobs.ts";
@@ -86,6 +87,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   complete: applyComplete,
   changeMessage: applyChangeMessage,
   claimKey: applyClaimKey,
+  limitMemory: applyLimitMemory,
   holdGroups: applyHoldGroups,
   putSchedule: applyPutSchedule,
   changeSchedule: applyChangeSchedule,

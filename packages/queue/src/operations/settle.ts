@@ -12,6 +12,7 @@ import { STEP } from "../core.ts";
 import { recordFinished } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
+import { storeFailure } from "../jobs/memory-cap.ts";
 import { policyDelayMs } from "../jobs/retry.ts";
 import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
 import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
@@ -186,7 +187,7 @@ function release(core: Core, page: QueuePage, change: { slot: number; ms: number
 /** Stores the failure reason for the next consumer, replacing any earlier one. */
 function setFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
   core.touch(page);
-  page.setFailure(slot, failure);
+  storeFailure(core, page, slot, failure);
   core.chain.mix(failure.length);
 }
 

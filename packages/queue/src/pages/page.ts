@@ -30,6 +30,7 @@
 
 import { assert, type ByteWriter } from "@kqueuey/base";
 import { encodeReceivers, type Receiver } from "../history/page-receivers.ts";
+import type { FailureReasons } from "../jobs/failure-reasons.ts";
 import { encodeOptionalJob, type Job } from "../jobs/job.ts";
 import { PageJobs } from "../jobs/page-jobs.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
@@ -102,7 +103,7 @@ export interface PageOwner {
   /** Receive counts that are too large for a slot, by sequence number. */
   readonly countsInTable: Map<number, number>;
   /** The last failure reason of each failed message, by sequence number. */
-  readonly failures: Map<number, string>;
+  readonly failures: FailureReasons;
   jobRecordBytes: number;
 }
 

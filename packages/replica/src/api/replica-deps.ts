@@ -8,6 +8,7 @@ import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ClockAnchor } from "../clock/clock-anchor.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
+import type { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
 import type { TickSource } from "../jobs/tick-source.ts";
 import type { SharedBudgets } from "../leader/shared-budgets.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
@@ -21,6 +22,8 @@ export interface ReplicaLimits {
   readonly waitingPollsMax: number;
   /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;
+  /** The memory for the job state of all replicas on the node. It is unlimited by default. */
+  readonly jobBytesMax?: number;
   /** A checkpoint is due when this many bytes of entries have been written since the last one. */
   readonly checkpointEveryBytes: number;
   /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
@@ -35,6 +38,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
   readonly budgets: SharedBudgets;
+  readonly jobMemory: JobMemoryMonitor;
   readonly ticks: TickSource;
   /** The highest incarnation of any replica of this group that this process has dropped, or 0. */
   readonly droppedIncarnation: number;

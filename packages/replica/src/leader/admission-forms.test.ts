@@ -106,6 +106,7 @@ settleRuns                      6        6           admitted         direct
 adoptSchedules                  6        6           admitted         direct
 dropSchedules                   6        6           admitted         direct
 claimKey                        6        6           admitted         direct
+limitMemory                     6        6           admitted         direct
 holdGroups                      6        6           admitted         direct
 `;
 

@@ -40,6 +40,7 @@ import type { Reconciler } from "../metadata/reconciler.ts";
 import type { HoldCopier } from "../partitions/hold-copier.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
+import type { MemoryGuard } from "./memory-guard.ts";
 import type { PendingReads } from "./pending-reads.ts";
 import type { PendingCommand } from "./proposals.ts";
 import { isCollision, markerFor } from "./retry-marker.ts";
@@ -57,6 +58,7 @@ export interface RequestAdmissionDeps {
   readonly reconciler: Pick<Reconciler, "reply">;
   readonly schedules: Pick<ScheduleReplies, "reply">;
   readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
+  readonly memory: Pick<MemoryGuard, "check" | "refuse" | "onSendSettled" | "onSendLost">;
   role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isReady(): boolean;
@@ -289,22 +291,14 @@ export class RequestAdmission {
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
-    if (stores && this.#deps.isStorageFull()) {
-      // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
-      // that error only when no sends are in flight.
-      const isDefinite = this.#sendsInFlight === 0;
-      ticket.reply(
-        isDefinite
-          ? STORAGE_FULL
-          : failure("THROTTLED", "the cluster's disks are almost full: retry shortly"),
-      );
-      return;
-    }
+    if (stores && this.#lacksDiskSpace(ticket)) return;
+    if (queueId !== 0 && this.#lacksMemory(ticket, queueId, command)) return;
     if (request.isRetry === true) this.#markRetry(command);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
       settled: (outcome) => {
         if (stores) this.#sendsInFlight -= 1;
+        if (stores) this.#deps.memory.onSendSettled();
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
         if (isScheduleCommand(spec.kind))
           this.#deps.schedules.reply(ticket, command, { kind: "outcome", outcome });
@@ -312,6 +306,7 @@ export class RequestAdmission {
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
+        if (stores) this.#deps.memory.onSendLost();
         ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
       },
     };
@@ -323,6 +318,26 @@ export class RequestAdmission {
         ? this.#deps.receives.expectSend(queueId, command, pending)
         : this.#deps.holdCopier.watch(command, pending),
     );
+  }
+
+  #lacksDiskSpace(ticket: Ticket): boolean {
+    if (!this.#deps.isStorageFull()) return false;
+    // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
+    // that error only when no sends are in flight.
+    const isDefinite = this.#sendsInFlight === 0;
+    ticket.reply(
+      isDefinite
+        ? STORAGE_FULL
+        : failure("THROTTLED", "the cluster's disks are almost full: retry shortly"),
+    );
+    return true;
+  }
+
+  #lacksMemory(ticket: Ticket, queueId: QueueId, command: Uint8Array): boolean {
+    const { memory } = this.#deps;
+    const reply = memory.check(commandSpec(command), queueId, command);
+    if (reply !== undefined) memory.refuse({ ticket, command, reply }, this.#sendsInFlight);
+    return reply !== undefined;
   }
 
   /** Returns the outcome of a command if it is already certain. The caller gets it even if the disks are full. */

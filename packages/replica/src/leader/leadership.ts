@@ -29,6 +29,7 @@ import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
 import { Hold } from "./hold.ts";
 import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
+import { MemoryGuard } from "./memory-guard.ts";
 import { PendingReads } from "./pending-reads.ts";
 import { type PendingCommand, Proposals } from "./proposals.ts";
 import type { LeaderUsage } from "./shared-budgets.ts";
@@ -40,6 +41,7 @@ export interface LeadershipDeps {
   readonly node: Pick<
     ReplicaDeps,
     | "budgets"
+    | "jobMemory"
     | "ticks"
     | "readResponseBodies"
     | "paused"
@@ -109,6 +111,13 @@ export class Leadership {
     receives: { readBodies: (...args) => this.receives.readBodies(...args) },
     propose: (...args) => this.propose(...args),
   });
+  readonly #memory = new MemoryGuard({
+    group: () => this.#deps.group,
+    monitor: () => this.#deps.node.jobMemory,
+    machine: () => this.#deps.applier.machine,
+    proposedBytes: () => this.#usage.proposedBytes(),
+    propose: (command, operations, pending) => this.propose(command, operations, pending),
+  });
   readonly #courier: Courier;
   readonly #schedules: ScheduleTasks;
   readonly #usage: LeaderUsage = {
@@ -171,6 +180,7 @@ export class Leadership {
       reads: this.reads,
       reconciler: this.#reconciler,
       schedules: this.#schedules.replies,
+      memory: this.#memory,
       holdCopier: this.#holdCopier,
       role: () => deps.role(),
       isReady: () => this.#isReady,
@@ -220,6 +230,7 @@ export class Leadership {
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
     this.#holdCopier.run(clusterNow);
+    this.#memory.run();
     this.#courier.run(nowMs);
     this.#excerpts.run(nowMs);
     this.#schedules.run(nowMs, this.#deps.wallMs());
@@ -278,6 +289,7 @@ export class Leadership {
     clock.synchronize(others, nowMs);
     // This entry tells the followers that the clock is synchronized.
     this.#flush();
+    this.#memory.run();
     this.admission.admit(nowMs);
     return true;
   }

@@ -133,6 +133,7 @@ describe("FrameDispatcher", () => {
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
 function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
   return new FrameDispatcher({
+    jobMemory: { onReport: () => undefined },
     health: { recordFrame: () => undefined, onReport: () => undefined },
     router: {
       onRequest: (from, { serial }) => record("request", from, serial),

@@ -2,6 +2,7 @@
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
+import type { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
@@ -26,6 +27,7 @@ export interface FrameDispatcherDeps {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
+  readonly jobMemory: Pick<JobMemoryMonitor, "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
@@ -108,6 +110,9 @@ export class FrameDispatcher {
         return;
       case "health":
         health.onReport(from, frame.report);
+        return;
+      case "memory":
+        this.#deps.jobMemory.onReport(from, frame);
         return;
       case "groups":
         this.#deps.groupsReported(from, frame);

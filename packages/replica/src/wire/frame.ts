@@ -23,6 +23,7 @@
  *                   needs the feature `level-3`; see group-report.ts and routing/metadata-lag.ts
  *     backup      u8 15 · u16 group · backup message     needs the feature `level-3`; on the bulk channel
  *     health      u8 16 · report                         needs the feature `level-6`; see health-report.ts
+ *     memory      u8 17 · u53 budget · u53 used          needs the feature `level-6`; the bytes of job state
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -111,6 +112,7 @@ export type Frame =
       readonly lineage?: string;
     }
   | { readonly kind: "health"; readonly report: HealthReport }
+  | { readonly kind: "memory"; readonly budgetBytes: number; readonly usedBytes: number }
   | { readonly kind: "conditions"; readonly names: readonly string[] }
   | {
       readonly kind: "groups";
@@ -142,6 +144,7 @@ const TRACED_REQUEST = 13;
 const GROUPS = 14;
 const BACKUP = 15;
 const HEALTH = 16;
+const MEMORY = 17;
 const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP, backup: BACKUP } as const;
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
@@ -239,6 +242,11 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.u8(CONDITIONS);
       head.text(frame.names.join(","));
       return [head.take()];
+    case "memory":
+      head.u8(MEMORY);
+      head.u53(frame.budgetBytes);
+      head.u53(frame.usedBytes);
+      return [head.take()];
     case "health":
       head.u8(HEALTH);
       writeHealthReport(head, frame.report);
@@ -329,6 +337,8 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
     }
     case GROUPS:
       return decodeGroups(reader);
+    case MEMORY:
+      return decodeMemory(reader);
     case HEALTH:
       return decodeHealth(reader);
     default:
@@ -350,7 +360,7 @@ export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
 /** Returns the frame's kind if it is from a newer version. */
 export function newerFrameKind(bytes: Uint8Array): number | undefined {
   const kind = new ByteReader(bytes).u8();
-  return kind > HEALTH ? kind : undefined;
+  return kind > MEMORY ? kind : undefined;
 }
 
 function decodeRequestOf(reader: ByteReader, callId?: string): Frame | undefined {
@@ -369,6 +379,11 @@ function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame |
   const group = reader.u16();
   const message = reader.raw(reader.remaining);
   return reader.ok ? { kind, group: groupId(group), message } : undefined;
+}
+
+function decodeMemory(reader: ByteReader): Frame | undefined {
+  const frame = { kind: "memory", budgetBytes: reader.u53(), usedBytes: reader.u53() } as const;
+  return reader.ok && reader.remaining === 0 ? frame : undefined;
 }
 
 function decodeHealth(reader: ByteReader): Frame | undefined {

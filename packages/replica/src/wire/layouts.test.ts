@@ -64,6 +64,7 @@ const FRAMES: Pinned<Frame> = [
     { kind: "status", role: "learner", term: term(7), applied: logIndex(8), clientUrl: "u" },
   ],
   ["0a126469736b2e66756c6c2c6c6f672e", { kind: "conditions", names: ["disk.full", "log.lost"] }],
+  ["1102000000000000000100000000000000", { kind: "memory", budgetBytes: 2, usedBytes: 1 }],
   ["100201000300", { kind: "health", report: { load: "overloaded", hears: [nodeId(3)] } }],
   ["0a00", { kind: "conditions", names: [] }],
 ];

@@ -1,7 +1,13 @@
-/** Reads the memory limits of this process, for metrics and for the number of edges. */
+/** Reads the memory limits of this process, for metrics, the number of edges and the budget for job state. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { memoryQuota } from "./control-group.ts";
+
+const MIB = 1_048_576;
+/** What a busy node needs outside the V8 heap. */
+const OFF_HEAP_BYTES = 464 * MIB;
+/** The part of the heap that requests and the young generation need. */
+const WORKING_HEAP_BYTES = 160 * MIB;
 
 /** The limits in bytes. */
 export interface MemoryLimits {
@@ -21,4 +27,10 @@ export function memoryLimits(): MemoryLimits {
     constrained > 0 ? constrained : Infinity,
   );
   return { processBytes, heapBytes: getHeapStatistics().heap_size_limit };
+}
+
+/** Returns the memory for the job state of all replicas. A quarter of the heap is left to the garbage collector. */
+export function jobMemoryBudget({ processBytes, heapBytes }: MemoryLimits): number {
+  const usable = Math.min(heapBytes, Math.max(processBytes / 2, processBytes - OFF_HEAP_BYTES));
+  return Math.floor(Math.max(usable / 4, usable * 0.75 - WORKING_HEAP_BYTES));
 }

@@ -4,6 +4,7 @@ import type { NodeConfig } from "@kqueuey/replica";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { formatAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import { jobMemoryBudget, memoryLimits } from "../host/memory.ts";
 
 const MIB = 1_048_576;
 const CALLS_MAX = 100_000;
@@ -33,6 +34,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     limits: {
       waitingPollsMax: config.waitingPollsMax,
       proposedBytesMax: config.proposedBytesMax,
+      jobBytesMax: jobMemoryBudget(memoryLimits()),
       // Staggers checkpoints by node id, so that the nodes do not all write one at the same time.
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),
       slowSyncMs: config.electionTimeoutMs,

@@ -56,7 +56,7 @@ export const METRICS = {
   },
   kqueuey_early_evictions_total: {
     type: "counter",
-    help: "Number of request ids, deduplication ids and results that the replica evicted at a memory limit, since the node loaded its state. The kind is request, deduplication or result.",
+    help: "Number of records that the replica evicted or dropped at a memory limit, since the node loaded its state. The kind is request, deduplication, result, history, attempt, failure, progress or bucket.",
     labels: ["kind", "group"],
   },
   kqueuey_queue_messages: {
@@ -247,6 +247,18 @@ export const METRICS = {
   kqueuey_heap_limit_bytes: {
     type: "gauge",
     help: "The V8 heap limit.",
+  },
+  kqueuey_heap_used_bytes: {
+    type: "gauge",
+    help: "The V8 heap in use, including garbage that has not been collected yet.",
+  },
+  kqueuey_job_memory_bytes: {
+    type: "gauge",
+    help: "Estimated memory of the job state in all replicas of the node, such as slots, failed attempts, results and schedules.",
+  },
+  kqueuey_job_memory_limit_bytes: {
+    type: "gauge",
+    help: "The node's budget for job state. From four fifths of it, the largest queues lose results or refuse sends.",
   },
   process_cpu_seconds_total: {
     type: "counter",

@@ -1,11 +1,12 @@
 /** Collects all of a node's Prometheus metrics on each scrape. */
+import { getHeapStatistics } from "node:v8";
 import type { MonotonicMs } from "@kqueuey/base";
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/group-health.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
-import { memoryLimits } from "../../host/memory.ts";
+import { jobMemoryBudget, memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition } from "./exposition.ts";
@@ -79,6 +80,9 @@ export async function renderNodeMetrics(
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
   exposition.add("kqueuey_longest_turn_seconds", longestIteration);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
+  const queues = [...sources.engine.replicas()].flatMap(({ machine }) => machine.jobs.memory());
+  const jobBytes = queues.reduce((sum, { bytes }) => sum + bytes, 0);
+  exposition.add("kqueuey_job_memory_bytes", jobBytes);
   addProcessMetrics(exposition, sources.edges);
   return exposition.bytes();
 }
@@ -163,6 +167,8 @@ function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined)
   const { processBytes, heapBytes } = memoryLimits();
   exposition.add("kqueuey_memory_limit_bytes", processBytes);
   exposition.add("kqueuey_heap_limit_bytes", heapBytes);
+  exposition.add("kqueuey_heap_used_bytes", getHeapStatistics().used_heap_size);
+  exposition.add("kqueuey_job_memory_limit_bytes", jobMemoryBudget({ processBytes, heapBytes }));
   const { active, idle } = performance.eventLoopUtilization();
   exposition.add("kqueuey_loop_seconds_total", active / 1_000, { state: "active" });
   exposition.add("kqueuey_loop_seconds_total", idle / 1_000, { state: "idle" });
