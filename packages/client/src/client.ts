@@ -11,6 +11,7 @@ import {
 } from "./admin/attributes.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
+import { redriveDeadLetters } from "./admin/redrive.ts";
 import type {
   ClientOptions,
   ClusterStatus,
@@ -100,6 +101,7 @@ const CREATION: RulesOf<CreateQueueOptions> = {
 const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
   ...CALL_RULES,
   destination: isString,
+  deadLetters: oneOf(true, false),
   messagesPerSecond: integerInRange(RELAXED_LIMITS.moveMessagesPerSecond),
 };
 
@@ -314,8 +316,10 @@ class ClusterClient implements JobClient {
   async startMoveTask(
     name: string,
     given: StartMoveTaskOptions = {},
-  ): Promise<{ readonly taskId: string }> {
+  ): Promise<{ readonly taskId: string; readonly queue?: string }> {
     const options = checkOptions("startMoveTask", given, START_MOVE_TASK);
+    if (options.deadLetters === true)
+      return redriveDeadLetters(this.#admin, checkQueueName(name), options);
     return this.#admin.startMoveTask(checkQueueName(name), options);
   }
 

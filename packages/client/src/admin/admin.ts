@@ -30,6 +30,9 @@ import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
 
+/** An earlier node would ignore the newest queue attributes and the source of a move task. */
+const UNIFORM_PROTOCOL_VERSION = 17;
+
 const SCOPE_ADVICE =
   'set the attribute fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication } in the same call';
 
@@ -50,8 +53,8 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     };
-    const jobFeature = jobFeatureOf(request.attributes);
-    const result = this.exchange("createQueue", request, options, { jobFeature });
+    const feature = jobFeatureOf(request.attributes);
+    const result = this.exchange("createQueue", request, options, feature);
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
@@ -121,12 +124,10 @@ export class Admin {
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     };
-    const jobFeature = jobFeatureOf(request.attributes);
-    await this.exchange("setQueueAttributes", request, options, { jobFeature }).catch(
-      (error: unknown) => {
-        throw withScopeAdvice(error, queue, SCOPE_ADVICE);
-      },
-    );
+    const feature = jobFeatureOf(request.attributes);
+    await this.exchange("setQueueAttributes", request, options, feature).catch((error: unknown) => {
+      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
+    });
     await this.#confirmPartitions(queue, changes.partitions, options);
   }
 
@@ -156,12 +157,22 @@ export class Admin {
     return result.changed;
   }
 
-  async startMoveTask(queue: string, options: StartMoveTaskOptions): Promise<{ taskId: string }> {
+  async startMoveTask(
+    queue: string,
+    options: StartMoveTaskOptions,
+    source?: string,
+  ): Promise<{ taskId: string }> {
     const { destination, messagesPerSecond } = options;
     const { taskId } = await this.exchange(
       "startMoveTask",
-      { queue, destination, messagesPerSecond, requestId: this.#ids.next() },
+      { queue, source, destination, messagesPerSecond, requestId: this.#ids.next() },
       options,
+      source === undefined
+        ? {}
+        : {
+            jobFeature: `redriving only the dead letters of queue ${source}`,
+            protocolMin: UNIFORM_PROTOCOL_VERSION,
+          },
     );
     return { taskId };
   }
@@ -222,8 +233,15 @@ export class Admin {
   }
 }
 
-function jobFeatureOf(attributes: RpcRequestInit<"createQueue">["attributes"]): string | undefined {
-  return attributes?.jobs === undefined ? undefined : "the job control attributes of a queue";
+function jobFeatureOf(attributes: RpcRequestInit<"createQueue">["attributes"]): CallOverrides {
+  const newer = (["attempts", "historyMs"] as const).find(
+    (name) => (attributes?.jobs?.[name] ?? 0) > 0,
+  );
+  if (newer !== undefined)
+    return { jobFeature: `the attribute ${newer}`, protocolMin: UNIFORM_PROTOCOL_VERSION };
+  return attributes?.jobs === undefined
+    ? {}
+    : { jobFeature: "the job control attributes of a queue" };
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

@@ -287,6 +287,11 @@ export interface NodeStatus {
 
 /** Options of {@link JobClient.startMoveTask}. */
 export interface StartMoveTaskOptions extends CallOptions {
+  /**
+   * Moves the named queue's dead letters instead of its messages. Those of other queues that share its dead-letter
+   * queue stay there. The task belongs to the dead-letter queue, which the result names as `queue`.
+   */
+  readonly deadLetters?: boolean;
   /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
   readonly destination?: string;
   /** The maximum number of messages to move per second. By default the server chooses the rate. */
@@ -436,7 +441,10 @@ export interface JobClient extends AsyncDisposable {
    * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
    * `TASK_RUNNING` if the queue already has a running task.
    */
-  startMoveTask(name: string, options?: StartMoveTaskOptions): Promise<{ readonly taskId: string }>;
+  startMoveTask(
+    name: string,
+    options?: StartMoveTaskOptions,
+  ): Promise<{ readonly taskId: string; readonly queue?: string }>;
   /** Returns the queue's ten most recent move tasks, newest first. */
   listMoveTasks(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
   /** Cancels a running move task and returns how many messages it moved. Those messages are not moved back. */

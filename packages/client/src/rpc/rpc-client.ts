@@ -59,6 +59,8 @@ export interface Call<A> {
   readonly hasPermit?: boolean;
   /** Names the job control feature that the call uses, if any. Such a call is never sent to a node without it. */
   readonly jobFeature?: string | undefined;
+  /** The protocol version that introduced `jobFeature`, if that is later than job control itself. */
+  readonly protocolMin?: number | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
@@ -368,6 +370,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     const { queue, method, partitionKey, jobFeature } = this.#call;
+    const { protocolMin = JOBS_PROTOCOL_VERSION } = this.#call;
     const connection = this.#pool.pick(queue, avoid, partitionKey);
     if (connection === undefined) {
       const rejection = this.#pool.authenticationError() ?? this.#pool.tlsError();
@@ -380,7 +383,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#cancelWait = noop;
-    if (jobFeature !== undefined && connection.protocolVersion < JOBS_PROTOCOL_VERSION) {
+    if (jobFeature !== undefined && connection.protocolVersion < protocolMin) {
       this.fail(jobsUnsupported(jobFeature, connection));
       return;
     }

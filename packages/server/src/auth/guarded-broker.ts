@@ -164,9 +164,12 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
     if (authorizer.visibilityFilter(context) === undefined) {
       return broker.startMoveTask(context, queue, options);
     }
-    const { destination } = options;
+    const { destination, source } = options;
     let rejection = authorizeSource(authorizer, context, { queue, destination });
-    if (destination === undefined) {
+    if (source !== undefined) {
+      rejection ??= authorizer.authorize(context, "describeQueue", source);
+      if (destination === undefined) rejection ??= authorizer.findDenial(context, "send", source);
+    } else if (destination === undefined) {
       rejection ??= await authorizeRedrive({ broker, authorizer }, context, queue);
     }
     if (rejection !== undefined) throw rejection;

@@ -435,7 +435,12 @@ export interface Broker extends InspectApi, JobApi, HistoryApi {
   startMoveTask(
     context: CallContext,
     queue: string,
-    options: { readonly destination?: string; readonly messagesPerSecond?: number },
+    options: {
+      readonly destination?: string;
+      readonly messagesPerSecond?: number;
+      /** Selects the dead letters that came from this queue. */
+      readonly source?: string;
+    },
   ): Promise<{ readonly taskId: string }>;
   /** Returns the ten most recent tasks, newest first. */
   listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]>;

@@ -1,5 +1,6 @@
 /** Shrunk programs that once had different results on a cluster, and that need its stepwise network to show it. */
 import { expect, test } from "vitest";
+import { lateRenewal, redriveOneSource, retryIntoSlot } from "./generators/dead-letters.ts";
 import { pausedQueues } from "./generators/inspection.ts";
 import { receiveAll, release, send } from "./generators/messages.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
@@ -61,6 +62,19 @@ test("a stale node does not take a deleted queue for a drained partition", async
     ].map((each) => ({ step: each, node: (stale % 5) + 1, slowNode: stale })),
     { step: release("q", [`m${stale}`]), node: stale, slowNode: stale },
   ]);
+  const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
+  expect(finding && formatFinding(finding)).toBeUndefined();
+});
+
+test("redrives and late renewals follow their rules on every layout", async () => {
+  const steps = [
+    retryIntoSlot([1, 2, 0], false),
+    retryIntoSlot([0, 1, 2], true),
+    redriveOneSource(""),
+    redriveOneSource(".fifo"),
+    lateRenewal(),
+  ];
+  const lines = steps.map((each, at) => ({ step: each, node: at + 1, slowNode: 2 }));
   const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
   expect(finding && formatFinding(finding)).toBeUndefined();
 });

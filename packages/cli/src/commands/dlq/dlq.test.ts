@@ -41,7 +41,7 @@ test("dlq redrive --to moves from a dead-letter queue, and never from an ordinar
     err: expect.stringContaining("`kqueuey queue redrive mails --to late`"),
   });
   expect(t.spy.calls.filter(([method]) => method === "startMoveTask")).toEqual([
-    ["startMoveTask", "failed", { destination: "late" }],
+    ["startMoveTask", "orders", { deadLetters: true, destination: "late" }],
     ["startMoveTask", "failed", { destination: "late" }],
   ]);
 });

@@ -21,26 +21,26 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
     "kqueuey dlq redrive orders",
     "kqueuey dlq redrive orders --rate 10 --follow",
   ]).action(async (queue: string, options: RedriveOptions) => {
-    const source = await withClient(context, options, (client) =>
-      deadLetterQueueOf(client, queue, { ...options, signal: context.signal }),
+    const deadLetters = await withClient(context, options, (client) =>
+      isSource(client, queue, { ...options, signal: context.signal }),
     );
-    await redrive(context, source, options);
+    await redrive(context, queue, { ...options, deadLetters });
   });
 }
 
-/** Returns the dead-letter queue to move messages from. */
-async function deadLetterQueueOf(
+/** Returns true if the queue has a dead-letter queue, and false if its own messages are to be moved. */
+async function isSource(
   client: KQueueyClient,
   queue: string,
   { to, signal }: Pick<RedriveOptions, "to"> & { readonly signal: AbortSignal },
-): Promise<string> {
+): Promise<boolean> {
   const { attributes } = await client.describeQueue(queue, { signal });
-  if (attributes.deadLetter !== undefined) return attributes.deadLetter.queue;
+  if (attributes.deadLetter !== undefined) return true;
   // Without --to, only dead-lettered messages move, so any queue is safe. With --to, every message moves, so the queue
   // must really be a dead-letter queue.
-  if (to === undefined) return queue;
+  if (to === undefined) return false;
   const all = await listAllQueueStats(client, signal);
-  if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;
+  if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return false;
   throw new UsageError(
     `queue ${queue} neither has nor is a dead-letter queue; to move all its messages, run ` +
       `\`kqueuey queue redrive ${queue} --to ${to}\``,

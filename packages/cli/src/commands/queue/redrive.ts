@@ -23,6 +23,8 @@ export interface RedriveOptions extends ClusterOptions {
   readonly list?: boolean;
   readonly cancel?: string;
   readonly follow?: boolean;
+  /** Set by `dlq redrive` if it was given the queue that the dead letters came from. */
+  readonly deadLetters?: boolean;
 }
 
 /** Registers `kqueuey queue redrive`. */
@@ -79,18 +81,19 @@ export async function redrive(
 }
 
 async function start(context: CliContext, name: string, options: RedriveOptions): Promise<void> {
-  const { to, rate, json } = options;
+  const { to, rate, json, deadLetters = false } = options;
   const isInteractiveRun = json !== true && context.outIsTerminal && context.isTyped?.() === true;
   await withClient(context, options, async (client) => {
-    const { taskId } = await client.startMoveTask(name, {
+    const { taskId, queue = name } = await client.startMoveTask(name, {
+      ...(deadLetters && { deadLetters }),
       ...(to === undefined ? {} : { destination: to }),
       ...(rate === undefined ? {} : { messagesPerSecond: rate }),
       signal: context.signal,
     });
     const follows = options.follow ?? isInteractiveRun;
     if (json !== true) context.out(`started task ${taskId}\n`);
-    else if (!follows) context.out(renderJson({ queue: name, taskId }));
-    if (follows) await followTask(context, client, { queue: name, taskId, json });
+    else if (!follows) context.out(renderJson({ queue, taskId }));
+    if (follows) await followTask(context, client, { queue, taskId, json });
   });
 }
 

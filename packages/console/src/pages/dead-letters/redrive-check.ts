@@ -2,7 +2,8 @@
  * Checks that all dead letters in a queue have the same source before they are redriven to that source. The page shows
  * only the first messages, but a redrive moves all of them.
  */
-import { inspectApi } from "../../api/clients.ts";
+import { inspectApi, queueApi } from "../../api/clients.ts";
+import { problemOf } from "../../api/problem.ts";
 import { sourceOf } from "../../components/dead-letter.ts";
 
 const PAGE_SIZE = 100;
@@ -22,4 +23,15 @@ export async function allComeFrom(destination: string, queue: string): Promise<b
     after = nextAfter;
   }
   return false;
+}
+
+/** Redrives only the dead letters in `queue` that came from `source`. */
+export async function redriveFrom(source: string, queue: string): Promise<void> {
+  try {
+    await queueApi.startMoveTask({ queue, source });
+  } catch (error) {
+    // Below feature level 6 a task cannot select messages, which matters only if there are others.
+    if (problemOf(error).kind !== "unsupported" || !(await allComeFrom(source, queue))) throw error;
+    await queueApi.startMoveTask({ queue });
+  }
 }

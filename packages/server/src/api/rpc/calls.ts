@@ -393,12 +393,14 @@ export function startMoveTask(
   request: {
     readonly queue: string;
     readonly destination?: string | undefined;
+    readonly source?: string | undefined;
     readonly messagesPerSecond?: number | undefined;
     readonly requestId: string;
   },
 ): Promise<{ readonly taskId: string }> {
-  const { queue, destination, messagesPerSecond } = request;
+  const { queue, source, destination, messagesPerSecond } = request;
   const context = contextFor(caller, queue, request.requestId);
+  if (source !== undefined) checkQueueName(source);
   if (destination !== undefined) checkQueueName(destination);
   if (destination === queue) {
     throw new KQueueyError(
@@ -414,6 +416,7 @@ export function startMoveTask(
   return broker.startMoveTask(context, queue, {
     ...(destination === undefined ? {} : { destination }),
     ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
+    ...(source === undefined ? {} : { source }),
   });
 }
 

@@ -35,3 +35,19 @@ test("a restored cluster has the job attributes, options, attempts, results and 
   copy.settle();
   expect(await copy.texts("q")).toEqual(["dead"]);
 });
+
+test("a restored managed dead-letter queue returns its messages with their options", async () => {
+  const bench = new JobBench();
+  await bench.create("q", { jobs: { attempts: 3 } });
+  const job = { slot: "s", priority: "low", ttlMs: 60_000, keepResultMs: 60_000 } as const;
+  const id = await bench.deadLetter("q", "a", { groupId: "g", job });
+  const copy = new JobBench(await restoreCluster(await backUp(bench.cluster), { nodes: 1 }));
+  expect((await copy.describe("q")).attributes.jobs?.attempts).toBe(3);
+  expect(await copy.retry("q", id)).toBe("retried");
+  expect(await copy.peek("q")).toMatchObject([
+    {
+      groupId: "g",
+      job: { slot: "s", priority: "low", expiresInMs: expect.any(Number), keepsResult: true },
+    },
+  ]);
+});

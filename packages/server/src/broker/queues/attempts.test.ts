@@ -125,3 +125,40 @@ test("below level 6, attempts is refused with the advice to upgrade", async () =
   await expect(bench.create("q", TWICE)).rejects.toThrow("kqueuey cluster upgrade");
   expect(await bench.names()).toEqual([]);
 });
+
+test("a redrive of one source waits for a FIFO dead letter that is in flight, and keeps the order", async () => {
+  const bench = new AttemptsBench();
+  await bench.create("q.fifo", FIFO);
+  await bench.update("q.fifo", TWICE);
+  for (const body of ["a", "b"])
+    await bench.deadLetter("q.fifo", body, { groupId: "g", deduplicationId: body });
+  await bench.receiveOne("q.dead.fifo", 2_000);
+  await bench.run((broker) => broker.startMoveTask(context(), "q.dead.fifo", { source: "q.fifo" }));
+  bench.cluster.advance(500);
+  expect(await bench.peek("q.fifo")).toEqual([]);
+  bench.cluster.advance(2_000);
+  bench.settle();
+  expect(await bench.texts("q.fifo")).toEqual(["a", "b"]);
+});
+
+test("a redrive of one source offers a message again that a full queue in another group has refused", async () => {
+  const bench = new AttemptsBench();
+  await bench.createWithDeadLetters({ jobs: { maxMessages: 1 } });
+  await bench.deadLetter("q", "a", { job: { slot: "s" } });
+  const failure = { kind: "failed", code: "UNAVAILABLE", message: "no quorum" } as const;
+  const spies = bench.cluster.nodes.map((node) =>
+    intercept(node, (_, request) =>
+      request.kind === "command" && request.command[0] === COMMAND.deliver ? failure : undefined,
+    ),
+  );
+  await bench.run((broker) => broker.startMoveTask(context(), "dead", { source: "q" }));
+  bench.cluster.advance(500);
+  expect(await bench.peek("dead")).toMatchObject([{ state: "moving" }]);
+  await bench.sendOne("q", "b");
+  for (const spy of spies) spy.end();
+  bench.cluster.advance(2_000);
+  expect(await bench.peek("dead")).toMatchObject([{ state: "ready" }]);
+  await bench.complete("q", await bench.receiveOne("q"));
+  bench.cluster.advance(2_000);
+  expect(await bench.peek("q")).toMatchObject([{ job: { slot: "s" } }]);
+});

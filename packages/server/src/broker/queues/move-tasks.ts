@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter, equalBytes, type GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type {
   CancelMoveCommand,
   MoveOutcome,
@@ -34,6 +34,7 @@ import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
+import { requireLevel } from "../settings/feature-level.ts";
 import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
@@ -75,13 +76,21 @@ export class MoveTasks {
       );
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
+    const source = await this.#source(context, options.source);
     const started = this.#calls.onQueue(context, queue, async (location) => {
       const { queueId } = location;
       await this.#calls.confirmPartitions(context, queue, location);
       if (target !== undefined)
         await this.#storeDestinationName(context, { queueId, queue }, target);
       const { messagesPerSecond: perSecond } = options;
-      const command = { requestId, queueId, taskId, destination: target?.queueId, perSecond };
+      const command = {
+        requestId,
+        queueId,
+        taskId,
+        destination: target?.queueId,
+        perSecond,
+        source,
+      };
       if (location.partitions === undefined)
         await this.#start({ context, queue }, location, command);
       else await this.#startInPartitions({ context, queue }, location, command);
@@ -235,6 +244,16 @@ export class MoveTasks {
     const writer = new ByteWriter();
     encodeSetQueue(writer, { requestId, queueId, attributes: {}, extra, tags: new Map() });
     await this.#calls.command(context, { group: METADATA_GROUP, queue }, writer.take());
+  }
+
+  async #source(context: CallContext, name: string | undefined): Promise<QueueId | undefined> {
+    if (name === undefined) return undefined;
+    await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
+      action: `redriving only the dead letters of queue ${name}`,
+      because: "earlier releases move all messages of a shared dead-letter queue",
+      code: "UNSUPPORTED",
+    });
+    return (await this.#calls.directory.findAtLeader(name, context.signal)).queueId;
   }
 
   async #target(

@@ -5,6 +5,7 @@ import { OPERATIONS } from "../../../../../packages/server/src/broker/operations
 import type { Step } from "../step.ts";
 import { DRAIN_ROUNDS } from "../timing.ts";
 import type { Choices, Generator } from "./choices.ts";
+import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
@@ -33,6 +34,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   ...SQS_MESSAGE_GENERATORS,
   ...SQS_QUEUE_GENERATORS,
   ...SCENARIO_GENERATORS,
+  ...DEAD_LETTER_GENERATORS,
   history: HISTORY,
 };
 
