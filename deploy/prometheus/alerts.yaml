@@ -173,7 +173,7 @@ groups:
           summary: Messages outlived their retention period and were deleted without being acknowledged.
           description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or give failing messages a dead-letter queue."
       - alert: KQueueyEarlyEvictions
-        expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total[30m])) > 0
+        expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total{kind!="history"}[30m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "The cluster evicted {{ $labels.kind }} records early because they reached their memory limit."

@@ -96,8 +96,11 @@ export class MessageFate implements Checker {
     machine.forEachLiveBody((entry, count) => {
       live.set(entry, (live.get(entry) ?? 0) - count);
     });
+    // An entry keeps its released bodies while a history waits for an excerpt from it. `history` checks those pins.
+    const { batches } = machine.history.pendingBodies();
+    const pinned = new Set<number>(batches.flatMap(({ refs }) => refs.map(({ entry }) => entry)));
     for (const [entry, missing] of live) {
-      if (missing === 0) continue;
+      if (missing === 0 || (missing < 0 && pinned.has(entry))) continue;
       this.#violations.report(
         `node ${id} has ${-missing} more live bodies in entry ${entry} than the model`,
       );

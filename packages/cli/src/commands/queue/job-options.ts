@@ -83,9 +83,9 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
       ),
     )
     .addOption(undoing("--remove-all-overrides", "remove the overrides of all groups"));
-  for (const row of JOB_SCALARS) if (row.type !== "flag") command.addOption(scalarOption(row));
+  for (const row of JOB_SCALARS) if (row.type === "count") command.addOption(scalarOption(row));
   command
-    .optionsGroup("Retries, expiry and priorities:")
+    .optionsGroup("Retries, expiry, priorities and history:")
     .option(
       "--retry-initial <time>",
       "delay after the first failed attempt: up to 30d, or off for no retry policy",
@@ -98,9 +98,10 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
       "shorten each delay by up to this percentage (default: 20)",
       countParser(JOB_LIMITS.retryJitterPercent.min, JOB_LIMITS.retryJitterPercent.max),
     );
-  for (const row of JOB_SCALARS.filter((each) => each.type === "flag")) {
+  for (const row of JOB_SCALARS.filter((each) => each.type !== "count")) {
     command.addOption(scalarOption(row));
-    command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
+    if (row.type === "flag")
+      command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
   }
   return addDeprecatedFlags(command, DEPRECATED_FLAGS).optionsGroup("Options:");
 }

@@ -20,6 +20,8 @@ test("a restored cluster has the records of its backup, including the most recen
   copy.settle();
   for (const [body, id] of ids)
     expect((await copy.explain("q", id)).record?.body).toEqual(encodeUtf8(body));
+  const replicas = copy.cluster.nodes.flatMap(({ engine }) => [...engine.replicas()]);
+  expect(replicas.some(({ machine }) => machine.history.hasPending)).toBe(false);
 });
 
 test("a worker without a name is identified by its access key and address, for callers that may receive", async () => {
