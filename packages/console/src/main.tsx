@@ -13,6 +13,7 @@ import { Overview } from "./pages/overview/overview.tsx";
 import { Page } from "./pages/page.tsx";
 import { Queue } from "./pages/queue/queue.tsx";
 import { Queues } from "./pages/queues/queues.tsx";
+import { AllSchedules } from "./pages/schedules/all-schedules.tsx";
 import { currentPath, parseRoute, type Route } from "./routes.ts";
 import { Shell } from "./shell/shell.tsx";
 import { SignIn } from "./shell/sign-in.tsx";
@@ -46,6 +47,8 @@ function pageOf(route: Route): ReactNode {
       return <Queue key={route.queue} {...route} />;
     case "message":
       return <Message key={`${route.queue} ${route.id}`} {...route} />;
+    case "schedules":
+      return <AllSchedules />;
     case "cluster":
       return <Cluster />;
     case "not-found":

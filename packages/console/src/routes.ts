@@ -6,12 +6,21 @@ export const QUEUE_TABS = ["now", "messages", "dead-letters", "schedules", "sett
 /** The name of a tab of the queue page. */
 export type QueueTab = (typeof QUEUE_TABS)[number];
 
+/** The filters of the messages tab, which are the query string of its URL. An empty text selects the default. */
+export type MessageFilters = Readonly<Record<"state" | "search" | "group", string>>;
+
 /** A page and its parameters. */
 export type Route =
   | { readonly page: "overview" }
   | { readonly page: "queues" }
-  | { readonly page: "queue"; readonly queue: string; readonly tab: QueueTab }
+  | {
+      readonly page: "queue";
+      readonly queue: string;
+      readonly tab: QueueTab;
+      readonly filters?: Partial<MessageFilters>;
+    }
   | { readonly page: "message"; readonly queue: string; readonly id: string }
+  | { readonly page: "schedules" }
   | { readonly page: "cluster" }
   | { readonly page: "not-found" };
 
@@ -24,17 +33,25 @@ export function pathOf(route: Route): string {
     case "not-found":
       return ROOT;
     case "queues":
+    case "schedules":
     case "cluster":
       return `${ROOT}/${route.page}`;
     case "queue": {
       const address = `${ROOT}/queues/${encodeURIComponent(route.queue)}`;
-      return route.tab === "now" ? address : `${address}/${route.tab}`;
+      return route.tab === "now"
+        ? address
+        : `${address}/${route.tab}${queryOf(route.filters ?? {})}`;
     }
     case "message": {
       const queue = encodeURIComponent(route.queue);
       return `${ROOT}/queues/${queue}/messages/${encodeURIComponent(route.id)}`;
     }
   }
+}
+
+function queryOf(filters: Partial<MessageFilters>): string {
+  const query = new URLSearchParams(Object.entries(filters).filter(([, text]) => text !== ""));
+  return query.size === 0 ? "" : `?${query.toString()}`;
 }
 
 /** Parses a URL path into a route. */
@@ -51,7 +68,7 @@ export function parseRoute(path: string): Route {
     return known === undefined ? { page: "not-found" } : { page: "queue", queue, tab: known };
   }
   if (parts.length > 1) return { page: "not-found" };
-  return page === "overview" || page === "queues" || page === "cluster"
+  return page === "overview" || page === "queues" || page === "schedules" || page === "cluster"
     ? { page }
     : { page: "not-found" };
 }
@@ -74,6 +91,21 @@ export function goTo(route: Route): void {
   const address = pathOf(route);
   if (address === currentPath.get()) return;
   history.pushState(null, "", address);
-  currentPath.set(address);
+  currentPath.set(location.pathname);
   scrollTo(0, 0);
+}
+
+/** Returns the filters in the current URL. */
+export function currentFilters(): MessageFilters {
+  const {
+    state = "",
+    search = "",
+    group = "",
+  } = Object.fromEntries(new URLSearchParams(location.search));
+  return { state, search, group };
+}
+
+/** Writes filters to the current URL without adding an entry to the browser's history. */
+export function replaceFilters(filters: MessageFilters): void {
+  history.replaceState(null, "", location.pathname + queryOf(filters));
 }

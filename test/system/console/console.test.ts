@@ -128,7 +128,6 @@ describe("the console", () => {
 
   test("the console explains why a message is blocked, and redrives dead letters", async () => {
     const { page } = await visit(browser, consoleUrl("/queues/emails.fifo/messages"));
-    await page.getByRole("button", { name: "All" }).click();
     await page.locator("summary", { hasText: "Your first order" }).click();
     await page.getByText("View timeline").click();
     await page.getByText("View the message that blocks it").waitFor();

@@ -1,6 +1,6 @@
 /**
  * Tests job control in the console, in a real browser, against one shared node that requires access keys. `REWRITE=1`
- * also regenerates the screenshots of dead letters and schedules.
+ * also regenerates the screenshots of these features.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { saveScreenshot } from "./screenshots.ts";
 
 const isRewriting = process.env["REWRITE"] === "1";
 const SECRET = "console-test-secret";
-const KEYS = `ops: ${SECRET}\nviewer: { secret: ${SECRET}, allow: [watch] }\n`;
+const KEYS = `ops: ${SECRET}\nviewer: { secret: ${SECRET}, allow: [watch] }\ntenant: { secret: ${SECRET}, allow: ["send:backups"] }\n`;
 
 let browser: Browser;
 let cluster: Cluster;
@@ -71,7 +71,7 @@ describe("job control in the console", () => {
     await button(page, "2 HTTP 410 Gone").click();
     await page.getByLabel("Select all 2").check();
     await button(page, "Delete selected …").click();
-    await button(page.getByRole("dialog"), "Delete").click();
+    await button(page.getByRole("dialog"), "Delete 2 dead letters").click();
     await page.getByText("2 dead letters deleted").waitFor();
     await button(page, `Retry ${texts[2]}`).click();
     await expect.poll(() => bodiesIn(`${queue}-dead`)).toEqual([texts[5]]);
@@ -134,7 +134,7 @@ describe("job control in the console", () => {
     await api("QueueService/Extend", { queue, entries });
     await content.getByText("page 3 of 9").waitFor();
     await page.getByText("A worker is processing the message").waitFor();
-    expect(await button(page, "Cancel …").isDisabled()).toBe(true);
+    expect(await button(page, "Reschedule …").isDisabled()).toBe(true);
     await api("JobService/Complete", { queue, receiptHandle, text: "9 pages" });
     expect(await page.getByRole("textbox", { name: "Returned value" }).inputValue()).toBe(
       "9 pages",
@@ -183,6 +183,7 @@ describe("job control in the console", () => {
     await archive.getByText("paused").waitFor();
     await button(archive, "Run now").click();
     await expect.poll(() => bodiesIn(queue)).toEqual(['{"task":"archive"}']);
+    await archive.getByText(/Last run\s*\d/).waitFor();
     await button(archive, "Delete …").click();
     await button(page, "Delete schedule").click();
     await page.getByRole("tab", { name: "Schedules 1" }).waitFor();
@@ -275,6 +276,157 @@ describe("job control in the console", () => {
   });
 });
 
+describe("search, history and overviews in the console", () => {
+  test("a throttled group is listed by name, and its messages are found, run and cancelled in bulk", async () => {
+    const queue = "exports";
+    const groupLimit = { rate: { count: 1, perMs: 3_600_000 } };
+    await api("QueueService/CreateQueue", { queue, attributes: { jobs: { groupLimit } } });
+    const groupId = "<b>initech</b>&co";
+    const reports = (group: string, length: number, more = {}) =>
+      Array.from({ length }, (_, index) => ({
+        text: `{"report":${index}}`,
+        groupId: group,
+        ...more,
+      }));
+    await send(queue, ...reports("acme", 900));
+    await send(queue, ...reports("globex", 300), ...reports(groupId, 2));
+    const [id = ""] = await send(
+      queue,
+      ...reports(groupId, 2, { delayMs: 600_000, text: "<h1>Yearly</h1>" }),
+    );
+    await receive(queue, 3);
+    const page = await open(`/queues/${queue}/messages`);
+    await page.getByText("The first 100 messages.").waitFor();
+    await page.getByRole("tab", { name: "Statistics" }).click();
+    await page.getByRole("row", { name: /acme rate limit, .* left 899 1/ }).waitFor();
+    await checkLayout(page, "groups");
+    await page.getByRole("link", { name: groupId }).click();
+    await page.reload();
+    await page.getByText("Found 4 messages.").waitFor();
+    await page.getByLabel("Select all 4").check();
+    await checkLayout(page, "search");
+    await button(page, "Run selected now").click();
+    await page.getByText("2 delayed messages made available").waitFor();
+
+    await page.getByLabel("Exact group name").fill("");
+    await page.getByLabel("Search ids").fill("<h1>yearly");
+    await page.getByText("Found 2 messages.").waitFor();
+    await page.getByLabel("Select all 2").check();
+    await button(page, "Cancel selected …").click();
+    await button(page, "Cancel 2 messages").click();
+    await page.getByText("No message in this state matches").waitFor();
+    expect(numberAt(await api("QueueService/DescribeQueue", { queue }), "available")).toBe(1_199);
+    await page.getByLabel("Search ids").fill(id);
+    await page.getByRole("link", { name: "Open the message" }).waitFor();
+
+    const viewer = await open(`/queues/${queue}`, "viewer");
+    await viewer.getByText("need the receive right").waitFor();
+    expect(await viewer.getByText("acme").count()).toBe(0);
+  });
+
+  test("a queue with history and attempts shows its finished messages, stack traces, times and dead letters", async () => {
+    const queue = "emails";
+    await api("QueueService/CreateQueue", {
+      queue,
+      attributes: { jobs: { attempts: 1, historyMs: 3_600_000 } },
+    });
+    const addresses = ["ada", "bob", "eve", "joe", "kim", "max"].map(
+      (name) => `${name}@example.com`,
+    );
+    await send(
+      queue,
+      ...addresses.map((to) => ({ text: JSON.stringify({ to }), groupId: "acme" })),
+    );
+    const acknowledge = async (): Promise<void> => {
+      const [receiptHandle] = await receive(queue, 1);
+      await api("JobService/Complete", { queue, receiptHandle });
+    };
+    const stack =
+      "    at Smtp.<anonymous> (/app/src/smtp.ts:41:11)\n    at async sendEmail (/app/src/worker.ts:17:3)";
+    await fail(
+      queue,
+      addresses.slice(0, 2).map((to) => `550 no mailbox ${to}`),
+      { final: true, stack },
+    );
+    await acknowledge();
+    const page = await open("/queues");
+    await page.getByRole("link", { name: queue, exact: true }).waitFor();
+    expect(await page.getByText("emails.dead").count()).toBe(0);
+    await acknowledge();
+    await expectToFitPhone(page);
+    await page.getByRole("columnheader", { name: "Failed" }).waitFor();
+    await page.getByRole("row", { name: /^emails 2 dead letters/ }).waitFor();
+    await acknowledge();
+    await page.getByRole("link", { name: queue, exact: true }).click();
+    await page.getByText("Based on 5 messages").waitFor();
+    await checkLayout(page, "times");
+    await page.getByRole("tab", { name: "Dead letters 2" }).click();
+    await button(page, "2 550 no mailbox …").waitFor();
+    await page.locator("summary", { hasText: "ada@" }).click();
+    await page.getByText("at Smtp.<anonymous>").waitFor();
+
+    await page.getByRole("tab", { name: "Messages" }).click();
+    await button(page, 'Cancel {"to":"max@example.com"}').click();
+    await button(page, "Cancel 1 message").click();
+    await page.getByText("1 message cancelled").waitFor();
+    await button(page, "Finished").click();
+    await page.getByText("The history reaches back to").waitFor();
+    await screenshot(page, "finished", "light");
+    await page.locator("summary", { hasText: "bob@" }).click();
+    await page.getByText("at Smtp.<anonymous>").waitFor();
+    await checkLayout(page, "finished");
+    await page.getByLabel("Search ids").fill("EVE@");
+    await page.getByText("Found 1 message.").waitFor();
+    await page.locator("summary", { hasText: /done.*ran .* on mailer-1/ }).click();
+    await page.getByText("View timeline").click();
+    await page.getByText("Finished: done").waitFor();
+  });
+
+  test("one page lists the schedules of all queues, and pauses and edits them", async () => {
+    for (const [queue, name, cron] of [
+      ["billing", "send-invoices", "0 6 1 * *"],
+      ["billing", "remind", "0 9 * * MON"],
+      ["backups", "nightly", "30 2 * * *"],
+    ]) {
+      await api("QueueService/CreateQueue", { queue });
+      const definition = { cron, message: { text: JSON.stringify({ task: name }) } };
+      await api("JobService/PutSchedule", { queue, name, definition });
+    }
+    const page = await open("/queues");
+    await page.getByRole("link", { name: "Schedules" }).click();
+    const nightly = page.getByRole("article", { name: "nightly" });
+    await button(nightly, "Pause").click();
+    await nightly.getByText("paused").waitFor();
+    await checkLayout(page, "all-schedules");
+    await page.getByRole("searchbox").fill("BILL");
+    await page.getByText("2 schedules.").waitFor();
+    await button(page.getByRole("article", { name: "remind" }), "Edit …").click();
+    await page.getByLabel("Cron expression").fill("0 10 * * FRI");
+    await button(page, "Save").click();
+    await page.getByRole("article").getByText("0 10 * * FRI").waitFor();
+
+    const accessKey = { id: "tenant", secret: SECRET };
+    const visible = await call(cluster.url(1), "JobService/ListSchedules", {}, { accessKey });
+    expect(listAt(visible, "schedules")).toMatchObject([{ queue: "backups" }]);
+    expect(JSON.stringify(visible)).not.toMatch(/billing|task/);
+  });
+});
+
+/** Checks a page's accessibility and its width on a phone. `SCREENSHOTS` names a folder for images of both widths. */
+async function checkLayout(page: Page, name: string): Promise<void> {
+  const folder = process.env["SCREENSHOTS"];
+  const save = async (file: string): Promise<void> => {
+    if (folder !== undefined) await page.screenshot({ path: join(folder, file), fullPage: true });
+  };
+  await page.setViewportSize({ width: 1280, height: 900 });
+  await save(`${name}.png`);
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await expectToFitPhone(page);
+  await page.setViewportSize({ width: 390, height: 1_400 });
+  await save(`${name}-phone.png`);
+  await page.setViewportSize({ width: 1280, height: 900 });
+}
+
 function consoleUrl(path: string): string {
   return `${cluster.url(1)}/console${path}`;
 }
@@ -333,7 +485,12 @@ async function send(queue: string, ...messages: readonly object[]): Promise<read
 async function receive(queue: string, count: number): Promise<readonly string[]> {
   const handles: string[] = [];
   const receiveMore = async (): Promise<boolean> => {
-    const request = { queue, maxMessages: count - handles.length, visibilityTimeoutMs: 600_000 };
+    const request = {
+      queue,
+      maxMessages: count - handles.length,
+      visibilityTimeoutMs: 600_000,
+      worker: "mailer-1",
+    };
     const messages = listAt(await api("QueueService/Receive", request), "messages");
     return handles.push(...messages.map((message) => textAt(message, "receiptHandle"))) === count;
   };

@@ -2,7 +2,9 @@
 import type { JobDetails, PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useEffect, useState } from "react";
 import { inspectApi } from "../api/clients.ts";
+import { describeRun, outcomeOf } from "../jobs/finished.ts";
 import { duration, plural, timestamp } from "../text/format.ts";
+import { AttemptList } from "./attempt-list.tsx";
 import { bodyOf } from "./body-views.ts";
 import { failureOf, sourceOf } from "./dead-letter.ts";
 import { Fact } from "./fact.tsx";
@@ -10,7 +12,7 @@ import { Link } from "./link.tsx";
 import { MessageBody } from "./message-body.tsx";
 
 /** How much of a body an expanded entry shows. */
-export const LIST_BODY_BYTES = 65_536;
+const LIST_BODY_BYTES = 65_536;
 
 /** The controls on both sides of a list entry. */
 export interface RowControls {
@@ -31,7 +33,12 @@ export function MessageList({ messages, ...shared }: MessageListProps): ReactNod
   return (
     <ul className="messages">
       {messages.map((message) => (
-        <Entry key={message.messageId} message={message} {...shared} />
+        // A message that was dead-lettered and retried has several records in the history.
+        <Entry
+          key={`${message.messageId} ${message.finished?.finishedAtMs}`}
+          message={message}
+          {...shared}
+        />
       ))}
     </ul>
   );
@@ -45,13 +52,17 @@ interface EntryProps extends Omit<MessageListProps, "messages"> {
 function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   const controls = controlsOf?.(message);
+  const { finished } = message;
+  const [meta, reason] = [metaOf(message), reasonOf(message)];
   const priority = message.job?.priority;
   return (
     <li>
       {controls?.before}
       <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
         <summary>
-          <span className={`tag tag--${message.state}`}>{stateOf(message)}</span>
+          <span className={`tag tag--${finished?.outcome ?? message.state}`}>
+            {stateOf(message)}
+          </span>
           <span className="messages__text">
             {(priority === "high" || priority === "low") && (
               <span className="tag">{priority} priority</span>
@@ -59,15 +70,20 @@ function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
             {excerptOf(message)}
           </span>
           <span className="messages__age">
-            {duration(nowMs - Number(message.sentAtMs))} <span className="unseen">old</span>
+            {duration(nowMs - Number(finished?.finishedAtMs ?? message.sentAtMs))}{" "}
+            {finished === undefined ? <span className="unseen">old</span> : "ago"}
           </span>
-          {sourceOf(message) !== undefined && (
-            <span className="messages__reason">{reasonOf(message)}</span>
-          )}
+          {meta !== "" && <span className="messages__meta">{meta}</span>}
+          {reason !== undefined && <span className="messages__reason">{reason}</span>}
         </summary>
         {isOpen && (
           <div className="messages__all">
             <MessageFacts message={message} />
+            <AttemptList
+              queue={message.deadLetterSource ?? queue}
+              messageId={message.messageId}
+              attempts={message.job?.attempts ?? []}
+            />
             <ExpandedBody queue={queue} message={message} />
             <Link to={{ page: "message", queue, id: message.messageId }}>View timeline</Link>
           </div>
@@ -83,6 +99,7 @@ function ExpandedBody({ queue, message }: Pick<EntryProps, "queue" | "message">)
   const [loaded, setLoaded] = useState<PeekedMessage>();
   useEffect(() => {
     const { body, bodyLength, messageId, sequence } = message;
+    if (message.finished !== undefined) return undefined;
     if (bodyOf(body).bytes.length >= Math.min(bodyLength, LIST_BODY_BYTES)) return undefined;
     const loading = new AbortController();
     const request = {
@@ -111,22 +128,33 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
   return "(binary data)";
 }
 
-/** Returns the failure reason that the worker reported, or else the receive count. */
-function reasonOf(message: PeekedMessage): string {
+/** Returns a message's group, and its times and attempts once it has finished. */
+function metaOf({ groupId, finished, receiveCount }: PeekedMessage): string {
+  const attempts = finished !== undefined && receiveCount > 1 && plural(receiveCount, "attempt");
+  return [groupId && `group ${groupId}`, finished && describeRun(finished), attempts]
+    .filter(Boolean)
+    .join(" · ");
+}
+
+/** Returns the last error of a message that has not succeeded. For a dead letter it also names the source. */
+function reasonOf(message: PeekedMessage): string | undefined {
+  if (message.finished?.outcome === "done") return undefined;
+  if (sourceOf(message) === undefined) return message.lastFailure;
   const receives = `received ${plural(message.receiveCount, "time")}`;
   const reason = failureOf(message) ?? receives;
   return `From ${sourceOf(message)}: ${reason}`;
 }
 
 const STATES: Readonly<Record<string, string>> = {
-  ready: "ready",
+  ready: "available",
   delayed: "delayed",
   in_flight: "in flight",
   moving: "moving",
 };
 
 /** Names a message's state, with the time left on its delay or lease. */
-export function stateOf({ state, remainingMs }: PeekedMessage): string {
+export function stateOf({ state, remainingMs, finished }: PeekedMessage): string {
+  if (finished !== undefined) return outcomeOf(finished);
   const name = STATES[state] ?? state;
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
 }
@@ -144,7 +172,8 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
   if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
   if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
-  facts.push(...jobDetailsOf(message.job));
+  if (message.finished === undefined) facts.push(...jobDetailsOf(message.job));
+  else facts.push(["Finished", timestamp(Number(message.finished.finishedAtMs))]);
   if (traceHeader !== undefined) facts.push(["Trace", traceHeader]);
   return (
     <dl className="facts facts--close">

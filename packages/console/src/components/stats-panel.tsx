@@ -120,7 +120,8 @@ interface StatProps {
   readonly children: ReactNode;
 }
 
-function Stat({ name, note, children }: StatProps): ReactNode {
+/** One figure in a `figures` list. */
+export function Stat({ name, note, children }: StatProps): ReactNode {
   return (
     <div className="figure">
       <dt>{name}</dt>

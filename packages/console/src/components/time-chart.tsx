@@ -6,24 +6,41 @@ import { isGap, type Point } from "../stats/history.ts";
 import { onThemeChange } from "../theme.ts";
 
 /** One series of the chart. */
-export interface Line {
+export interface Line<Sample = Point> {
   readonly label: string;
   /** Selects the CSS class that sets the colour, such as `series--sent`. */
-  readonly series: "sent" | "received" | "deleted" | "failed" | "available" | "flight" | "delayed";
-  readonly of: (point: Point) => number;
+  readonly series:
+    | "sent"
+    | "received"
+    | "deleted"
+    | "failed"
+    | "available"
+    | "flight"
+    | "delayed"
+    | "median"
+    | "p95";
+  readonly of: (point: Sample) => number;
 }
 
-interface TimeChartProps {
+type Timed = Pick<Point, "atMs" | "gapMs">;
+
+interface TimeChartProps<Sample> {
   readonly title: string;
-  readonly points: readonly Point[];
-  readonly lines: readonly Line[];
+  readonly points: readonly Sample[];
+  readonly lines: readonly Line<Sample>[];
   readonly format: (value: number) => string;
 }
 
 const HEIGHT = 168;
+const DAY = 86_400;
 
 /** Charts the samples on a time axis that spans all of them. */
-export function TimeChart({ title, points, lines, format }: TimeChartProps): ReactNode {
+export function TimeChart<Sample extends Timed>({
+  title,
+  points,
+  lines,
+  format,
+}: TimeChartProps<Sample>): ReactNode {
   const [at, setAt] = useState<number | null>(null);
   const columns = useMemo(() => columnsOf(points, lines), [points, lines]);
   const frame = useRef<HTMLDivElement>(null);
@@ -71,10 +88,13 @@ export function TimeChart({ title, points, lines, format }: TimeChartProps): Rea
 type Columns = [number[], ...(number | null)[][]];
 
 /** Converts samples to uPlot's columns (seconds, then one column per series), with nulls where samples are missing. */
-function columnsOf(points: readonly Point[], lines: readonly Line[]): Columns {
+function columnsOf<Sample extends Timed>(
+  points: readonly Sample[],
+  lines: readonly Line<Sample>[],
+): Columns {
   const times: number[] = [];
   const values: (number | null)[][] = lines.map(() => []);
-  let before: Point | undefined;
+  let before: Sample | undefined;
   for (const point of points) {
     if (before !== undefined && isGap(before.atMs, point.atMs, before.gapMs ?? point.gapMs)) {
       times.push(before.atMs / 1_000 + 1);
@@ -111,7 +131,7 @@ function optionsOf(
     width: box.clientWidth,
     height: HEIGHT,
     legend: { show: false },
-    padding: [8, 2, 0, 0],
+    padding: [8, 4, 0, 0],
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
     hooks: { setCursor: [({ cursor }) => setAt(cursor.idx ?? null)] },
     scales: {
@@ -124,14 +144,29 @@ function optionsOf(
         grid: { show: false },
         space: 70,
         size: 26,
-        incrs: [10, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 21_600],
+        incrs: [
+          10,
+          30,
+          60,
+          120,
+          300,
+          600,
+          900,
+          1_800,
+          3_600,
+          7_200,
+          21_600,
+          DAY,
+          7 * DAY,
+          30 * DAY,
+        ],
         values: clockTimes,
       },
       {
         ...axis,
         grid: { stroke: () => style.borderTopColor, width: 1 },
         space: 40,
-        size: 48,
+        size: 56,
         values: (_chart, splits) => splits.map((value) => format(value)),
       },
     ],
@@ -162,6 +197,7 @@ function spanOf(times: ArrayLike<number>): [number, number] {
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const CLOCK_MINUTES = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
+const DATE = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 
 /** Half the width of a label in pixels. Labels closer to the edge would be clipped and are omitted. */
 const LABEL_MARGIN = 26;
@@ -170,7 +206,8 @@ function clockTimes(chart: uPlot, splits: readonly number[]): string[] {
   const width = chart.over.clientWidth;
   const clock =
     splits.length > 1 && splits.every((second) => second % 60 === 0) ? CLOCK_MINUTES : CLOCK;
+  const format = (splits[1] ?? 0) - (splits[0] ?? 0) > DAY / 2 ? DATE : clock;
   return splits.map((second) =>
-    chart.valToPos(second, "x") > width - LABEL_MARGIN ? "" : clock.format(second * 1_000),
+    chart.valToPos(second, "x") > width - LABEL_MARGIN ? "" : format.format(second * 1_000),
   );
 }

@@ -27,6 +27,7 @@ const SECTIONS: readonly Section[] = [
     icon: "queues",
     pages: ["queues", "queue", "message"],
   },
+  { route: { page: "schedules" }, name: "Schedules", icon: "clock", pages: ["schedules"] },
   { route: { page: "cluster" }, name: "Cluster", icon: "cluster", pages: ["cluster"] },
 ];
 

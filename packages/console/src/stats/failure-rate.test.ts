@@ -10,6 +10,13 @@ test.each([
 ])(
   "%d failures and %d acknowledgements per second give a failure rate of %s",
   (failedPerSecond, deletedPerSecond, text) => {
-    expect(failureRateOf({ failedPerSecond, deletedPerSecond })).toBe(text);
+    const receivedPerSecond = failedPerSecond + deletedPerSecond;
+    expect(failureRateOf({ failedPerSecond, deletedPerSecond, receivedPerSecond })).toBe(text);
   },
 );
+
+test("a queue that dead-letters every message has a failure rate of 100%", () => {
+  expect(failureRateOf({ failedPerSecond: 2, deletedPerSecond: 2, receivedPerSecond: 2 })).toBe(
+    "100%",
+  );
+});

@@ -42,6 +42,13 @@ export function duration(ms: number): string {
   return parts.join(" ");
 }
 
+/** Formats a measured time in one unit: `35 ms`, `1.2 s`, `14 min`. */
+export function elapsed(ms: number): string {
+  const [unit, seconds] = UNITS.find(([, length]) => ms >= length * 1_000) ?? ["ms", 0.001];
+  const value = ms / (seconds * 1_000);
+  return `${Number(value.toFixed(value < 10 ? 1 : 0))} ${unit}`;
+}
+
 /** Formats a duration exactly, for configured values: `1 min 30 s`, `500 ms`. */
 export function exactDuration(ms: number): string {
   let rest = ms;

@@ -1,11 +1,11 @@
 /** Narrows the loaded dead letters by a search and by their failure reason. */
 import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
-import { Icon } from "../../components/icon.tsx";
 import { Empty } from "../../components/notice.tsx";
+import { SearchField } from "../../components/search-field.tsx";
+import { BulkProgress, SelectableList } from "../../components/selectable-list.tsx";
+import { useBulkChange } from "../../jobs/bulk-change.ts";
 import { bytes, count, plural } from "../../text/format.ts";
 import type { Peek, PeekControls } from "../queue/peek.ts";
-import { type BulkControls, useBulkChange } from "./bulk-change.ts";
-import { LetterList } from "./letter-list.tsx";
 import { groupByReason, type ReasonGroup, SCAN_BODY_BYTES, searchLetters } from "./scan.ts";
 
 const REASONS_SHOWN = 6;
@@ -41,28 +41,17 @@ export function LetterBrowser({ peeking, peek, onChange }: LetterBrowserProps): 
           </button>
         </div>
       )}
-      <label className="search">
-        <Icon name="search" />
-        <span className="unseen">Search dead letters</span>
-        <input
-          type="search"
-          placeholder="Search bodies, errors and ids"
-          value={typed}
-          autoComplete="off"
-          spellCheck={false}
-          onChange={({ target }) => setTyped(target.value)}
-        />
-      </label>
+      <SearchField label="Search ids, bodies and errors" value={typed} onChange={setTyped} />
       {search !== "" && hasLongBodies && (
         <p className="quiet">Only the first {bytes(SCAN_BODY_BYTES)} of each body are searched.</p>
       )}
       <Reasons groups={groups} chosen={chosen} onChoose={setReason} />
-      <Progress {...bulk} />
+      <BulkProgress {...bulk} />
       <div>
         {messages.length === 0 ? (
           <Empty title="No dead letter matches the search" />
         ) : (
-          <LetterList peek={{ ...peek, messages }} bulk={bulk} />
+          <SelectableList {...peek} messages={messages} actions={["retry", "delete"]} bulk={bulk} />
         )}
       </div>
     </div>
@@ -101,21 +90,5 @@ function Reasons({ groups, chosen, onChoose }: ReasonsProps): ReactNode {
         </li>
       )}
     </ul>
-  );
-}
-
-function Progress({ progress, stop }: BulkControls): ReactNode {
-  if (progress === undefined || progress.total === 1) return null;
-  const { attempted, total } = progress;
-  return (
-    <div className="task">
-      <p>
-        {count(attempted)} of {count(total)}
-      </p>
-      <progress max={total} value={attempted} aria-label="Dead letters processed" />
-      <button type="button" className="button" onClick={stop}>
-        Stop
-      </button>
-    </div>
   );
 }

@@ -19,7 +19,7 @@ export interface Lookup extends Found {
 
 const NOT_FOUND: Found = { message: undefined, receivesMax: undefined };
 
-/** Returns the explanation of a message's state and, if it still exists and may be read, the message. */
+/** Returns the explanation of a message's state and, if it may be read, the message or its record in the history. */
 export async function findMessage(
   queue: string,
   messageId: string,
@@ -58,7 +58,7 @@ async function read(
   { explained, signal }: Pick<Lookup, "explained"> & { readonly signal: AbortSignal },
 ): Promise<Found> {
   const { sequence, deadLetterQueue } = explained;
-  if (sequence === undefined) return NOT_FOUND;
+  if (sequence === undefined) return { ...NOT_FOUND, message: explained.record };
   const where = deadLetterQueue ?? queue;
   const after = sequence - 1n;
   const request = { queue: where, state: "all", after, limit: 1, bodyBytes: 262_144 };

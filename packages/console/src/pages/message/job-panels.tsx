@@ -1,14 +1,14 @@
 /** The panels of the message page that show the failed attempts and the result. */
-import type { FailedAttempt, GetResultResponse } from "@kqueuey/contract";
+import type { GetResultResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import { AttemptList, type AttemptListProps } from "../../components/attempt-list.tsx";
 import { bodyOf } from "../../components/body-views.ts";
 import { Fact } from "../../components/fact.tsx";
 import { MessageBody } from "../../components/message-body.tsx";
-import { timestamp } from "../../text/format.ts";
 
 /** Lists the error of each failed attempt that the cluster has kept, newest first. */
-export function Attempts({ attempts }: { readonly attempts: readonly FailedAttempt[] }): ReactNode {
-  const [oldest] = attempts;
+export function Attempts(props: AttemptListProps): ReactNode {
+  const [oldest] = props.attempts;
   if (oldest === undefined) return null;
   return (
     <section className="panel" aria-labelledby="attempts">
@@ -16,15 +16,7 @@ export function Attempts({ attempts }: { readonly attempts: readonly FailedAttem
         <h2 id="attempts">Failed attempts</h2>
         {oldest.number > 1 && <span className="quiet">Earlier attempts are not on record.</span>}
       </div>
-      <ol className="rows">
-        {attempts.toReversed().map(({ number, failedAtMs, failure }) => (
-          <li key={`${number} ${failedAtMs}`}>
-            <strong>Attempt {number}</strong>
-            <span className="quiet">{timestamp(Number(failedAtMs))}</span>
-            <code className="rows__error">{failure || "No reason was reported"}</code>
-          </li>
-        ))}
-      </ol>
+      <AttemptList {...props} />
     </section>
   );
 }

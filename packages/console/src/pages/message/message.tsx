@@ -64,7 +64,11 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         {choices !== undefined && <MessageActions id={id} choices={choices} onChange={refresh} />}
       </section>
       {result !== undefined && <Result response={result} />}
-      <Attempts attempts={(message?.job ?? explained.job)?.attempts ?? []} />
+      <Attempts
+        queue={message?.deadLetterSource ?? queue}
+        messageId={id}
+        attempts={(message?.job ?? explained.job)?.attempts ?? []}
+      />
       {denial !== undefined && <p className="quiet">The content is not shown. {denial}</p>}
       {message !== undefined && (
         <section className="panel" aria-label="Content">

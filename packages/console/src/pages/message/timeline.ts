@@ -1,6 +1,7 @@
 /** Builds a message's headline and its timeline: past events, its current state, and what happens next. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
 import { failureOf, sourceOf } from "../../components/dead-letter.ts";
+import { describeRun, outcomeOf } from "../../jobs/finished.ts";
 import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
 /** One entry of the timeline. */
@@ -58,9 +59,13 @@ export function timelineOf(
 const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "limited", "slot"]);
 
 function currentStep(
-  { state }: PeekedMessage,
+  { state, finished }: PeekedMessage,
   { reason, remainingMs }: ExplainMessageResponse,
 ): Step {
+  if (finished !== undefined) {
+    const text = `${timestamp(Number(finished.finishedAtMs))}. It ${describeRun(finished)}.`;
+    return { title: `Finished: ${outcomeOf(finished)}`, text, when: "now" };
+  }
   const left = remainingMs === undefined ? "" : ` ${duration(Number(remainingMs))} more.`;
   switch (state) {
     case "delayed":

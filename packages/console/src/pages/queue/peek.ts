@@ -2,16 +2,22 @@
  * Loads a queue's messages page by page. The list refreshes only on request, so that it does not change while the user
  * reads it.
  */
-import type { PeekedMessage } from "@kqueuey/contract";
+import type { HistoryCoverage, PeekedMessage } from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { REFRESH_MS, valueAfterError } from "../../api/live.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { type RepeatHandle, repeat } from "../../api/repeat.ts";
-import { LIST_BODY_BYTES } from "../../components/message-list.tsx";
 
 /** The message states that can be listed. */
-export type PeekState = "next" | "in_flight" | "delayed" | "all" | "dead_letters";
+export type PeekState =
+  | "next"
+  | "in_flight"
+  | "delayed"
+  | "all"
+  | "ready"
+  | "dead_letters"
+  | "finished";
 
 /** The messages loaded so far. */
 export interface Peek {
@@ -21,6 +27,10 @@ export interface Peek {
   readonly atMs: number;
   /** The cursor of the next page, if there is one. */
   readonly nextAfter: bigint | undefined;
+  /** The number of messages that a search has examined. */
+  readonly examined?: number;
+  /** For finished messages, how far back their records reach. */
+  readonly history?: HistoryCoverage | undefined;
 }
 
 /** The state of the message list. */
@@ -40,17 +50,20 @@ export interface PeekControls extends PeekResult {
 /** Loads the messages that follow a cursor. */
 type FetchMessages = (query: PeekQuery, signal: AbortSignal) => Promise<Peek>;
 
-const PAGE_SIZE = 20;
-/** A page may be empty although more messages follow. After this many empty pages the user must ask for more. */
-const EMPTY_PAGES_MAX = 20;
+const PAGE_SIZE = 100;
+/** An entry loads more of its body when it is expanded. */
+const BODY_BYTES = 2_048;
+/** A page may be empty although more messages follow. After this many calls the user must ask for more. */
+const CALLS_MAX = 20;
+const MATCHES_PER_LOAD = 1_000;
 
 const LOADING: PeekResult = { peek: undefined, problem: undefined, isBusy: true };
 
-/** Loads the messages of `queue` that are in `state`, by default one short page at a time. */
+/** Loads the messages of `queue` that are in `state`. */
 export function usePeek(
   queue: string,
   state: PeekState,
-  fetchMessages: FetchMessages = fetchPage,
+  fetchMessages: FetchMessages,
 ): PeekControls {
   const [result, setResult] = useState(LOADING);
   const loader = useRef<PeekLoader>(undefined);
@@ -75,7 +88,7 @@ export interface PeekLoader {
 export function startPeekLoader(
   query: Pick<PeekQuery, "queue" | "state">,
   onChange: (result: PeekResult) => void,
-  fetchMessages: FetchMessages = fetchPage,
+  fetchMessages: FetchMessages = fetchMatches({ search: "", groupId: "" }),
 ): PeekLoader {
   let result = LOADING;
   let running: RepeatHandle | undefined;
@@ -91,7 +104,12 @@ export function startPeekLoader(
         const next = await fetchMessages({ ...query, after: before?.nextAfter ?? 0n }, signal);
         if (signal.aborted) return;
         running?.stop();
-        const peek = { ...next, messages: [...(before?.messages ?? []), ...next.messages] };
+        const examined = (before?.examined ?? 0) + (next.examined ?? 0);
+        const peek = {
+          ...next,
+          examined,
+          messages: [...(before?.messages ?? []), ...next.messages],
+        };
         change({ peek, problem: undefined, isBusy: false });
       } catch (error) {
         if (signal.aborted) return;
@@ -112,14 +130,25 @@ export interface PeekQuery {
   readonly after: bigint;
 }
 
-async function fetchPage(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
-  let { after } = query;
-  for (let attempt = 1; ; attempt++) {
-    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: LIST_BODY_BYTES };
-    const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
-    if (messages.length > 0 || nextAfter === undefined || attempt === EMPTY_PAGES_MAX) {
-      return { messages, nextAfter, queue, atMs: Date.now() };
+/** Returns the function that loads the messages that match the filters, or one page if the filters are empty. */
+export function fetchMatches(filters: {
+  readonly search: string;
+  readonly groupId: string;
+}): FetchMessages {
+  const wanted = filters.search === "" && filters.groupId === "" ? 1 : MATCHES_PER_LOAD;
+  return async (query, signal) => {
+    const messages: PeekedMessage[] = [];
+    let { after } = query;
+    let examined = 0;
+    for (let calls = 1; ; calls++) {
+      const request = { ...query, ...filters, after, limit: PAGE_SIZE, bodyBytes: BODY_BYTES };
+      const page = await inspectApi.peekMessages(request, { signal });
+      const { nextAfter, queue, history } = page;
+      messages.push(...page.messages);
+      examined += page.examined ?? 0;
+      if (messages.length >= wanted || nextAfter === undefined || calls === CALLS_MAX)
+        return { messages, nextAfter, queue, history, examined, atMs: Date.now() };
+      after = nextAfter;
     }
-    after = nextAfter;
-  }
+  };
 }

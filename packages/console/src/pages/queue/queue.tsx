@@ -72,7 +72,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
           <StatsTab {...value} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
-          <Messages queue={queue} />
+          <Messages description={description} />
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
           <DeadLetters description={description} reported={deadLetters} onChange={refresh} />

@@ -1,13 +1,15 @@
 /** The statistics tab of the queue page. */
 import type { DescribeQueueResponse, QueueStats } from "@kqueuey/contract";
-import type { ReactNode } from "react";
+import { type ReactNode, useCallback, useState } from "react";
 import { Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
 import { plural } from "../../text/format.ts";
 import { JobStatus } from "./job-status.tsx";
+import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
+import { TimingCharts } from "./timing-charts.tsx";
 
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
@@ -23,11 +25,21 @@ interface StatsTabProps {
 export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet, partitions } = description;
   const { expired = 0n, lastExpiredAtMs } = stats[0] ?? {};
+  // Every refusal is audited, so the panels that need the receive right stop polling after the first one.
+  const [mayRead, setMayRead] = useState(true);
+  const onDenied = useCallback(() => setMayRead(false), []);
+  const hasHistory = (description.attributes?.jobs?.historyMs ?? 0) > 0;
   return (
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
+      {mayRead && hasHistory && <TimingCharts queue={queue} />}
       <JobStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
+      {mayRead ? (
+        <MessageGroups description={description} onDenied={onDenied} />
+      ) : (
+        <p className="quiet">Message groups, wait times and run times need the receive right.</p>
+      )}
       {partitions.length > 0 ? (
         <Partitions partitions={partitions} />
       ) : (

@@ -2,17 +2,18 @@
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse, Schedule, ScheduleDefinition } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { jobApi } from "../../api/clients.ts";
+import { jobApi, queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
 import { Confirm } from "../../components/confirm.tsx";
 import { Fact } from "../../components/fact.tsx";
+import { Link } from "../../components/link.tsx";
 import { goTo } from "../../routes.ts";
 import { duration, exactDuration, timestamp } from "../../text/format.ts";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { bodyText } from "./schedule-form.ts";
 
 interface ActionsProps {
-  readonly description: DescribeQueueResponse;
+  readonly queue: string;
   readonly schedule: Schedule;
   readonly onChange: () => void;
 }
@@ -22,12 +23,20 @@ const MESSAGE_HIDDEN = "Hidden: your key lacks the receive right.";
 
 /** Shows when a schedule runs and what it sends. All times are in the user's time zone. */
 export function ScheduleRow({ nowMs, ...props }: ActionsProps & { nowMs: number }): ReactNode {
-  const { name, definition, isPaused, nextRunsMs, lastRunMs } = props.schedule;
+  const { queue, name, definition, isPaused, nextRunsMs, lastRunMs } = props.schedule;
   const [nextMs, ...laterMs] = nextRunsMs.map(Number);
   return (
     <article className="schedule" aria-label={name}>
       <div className="panel__head">
         <h2>
+          {queue !== undefined && (
+            <>
+              <Link className="schedule__queue" to={{ page: "queue", queue, tab: "schedules" }}>
+                {queue}
+              </Link>
+              <span className="quiet"> / </span>
+            </>
+          )}
           {name} {isPaused && <span className="tag tag--warn">paused</span>}
         </h2>
         <Actions {...props} />
@@ -88,11 +97,12 @@ function Timing({ definition }: { definition: ScheduleDefinition | undefined }):
 }
 
 function Actions(props: ActionsProps): ReactNode {
-  const { description, schedule, onChange } = props;
+  const { queue, schedule, onChange } = props;
   const { name, isPaused } = schedule;
-  const request = { queue: description.queue, name };
+  const request = { queue, name };
   const toasts = Toast.useToastManager();
   const [open, setOpen] = useState<"edit" | "delete">();
+  const [description, setDescription] = useState<DescribeQueueResponse>();
   const [isBusy, setBusy] = useState(false);
   const close = (): void => setOpen(undefined);
   const attempt = async (action: () => Promise<void>, rejectedTitle: string): Promise<void> => {
@@ -115,6 +125,10 @@ function Actions(props: ActionsProps): ReactNode {
     await (isPaused ? jobApi.resumeSchedule(request) : jobApi.pauseSchedule(request));
     toasts.add({ title: `Schedule ${name} ${isPaused ? "resumed" : "paused"}` });
   };
+  const edit = async (): Promise<void> => {
+    setDescription(await queueApi.describeQueue({ queue }));
+    setOpen("edit");
+  };
   const button = (label: string, onClick: () => void): ReactNode => (
     <button type="button" className="button button--small" onClick={onClick}>
       {label}
@@ -127,9 +141,16 @@ function Actions(props: ActionsProps): ReactNode {
         isPaused ? "Resume" : "Pause",
         () => void attempt(togglePause, "Schedule not changed"),
       )}
-      {button("Edit …", () => setOpen("edit"))}
+      {button("Edit …", () => void attempt(edit, "Schedule not loaded"))}
       {button("Delete …", () => setOpen("delete"))}
-      <ScheduleDialog {...props} isOpen={open === "edit"} onClose={close} />
+      {description && (
+        <ScheduleDialog
+          {...props}
+          description={description}
+          isOpen={open === "edit"}
+          onClose={close}
+        />
+      )}
       <Confirm
         isOpen={open === "delete"}
         onClose={close}

@@ -5,6 +5,7 @@ import { jobApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
+import { SearchField } from "../../components/search-field.tsx";
 import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
@@ -30,7 +31,8 @@ export function Schedules(props: SchedulesProps): ReactNode {
 function ScheduleList({ description, onChange }: SchedulesProps): ReactNode {
   const { queue } = description;
   const [isCreating, setCreating] = useState(false);
-  const [name, setName] = useState("");
+  const [typed, setTyped] = useState("");
+  const name = typed.trim();
   // Each page that the user has turned to adds its cursor, so that the user can turn back.
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const after = name === "" ? (cursors.at(-1) ?? "") : "";
@@ -50,12 +52,12 @@ function ScheduleList({ description, onChange }: SchedulesProps): ReactNode {
     refresh();
     onChange();
   };
-  const shared = { description, onChange: changed };
+  const shared = { queue, description, onChange: changed };
   return (
     <section className="panel" aria-label="Schedules">
       <div className="panel__head">
         {isFindable ? (
-          <FindByName onChange={setName} />
+          <SearchField label="Find by full name" value={typed} onChange={setTyped} />
         ) : (
           <p className="quiet">Times are shown in your time zone.</p>
         )}
@@ -85,29 +87,14 @@ function ScheduleList({ description, onChange }: SchedulesProps): ReactNode {
   );
 }
 
-function FindByName({ onChange }: { readonly onChange: (name: string) => void }): ReactNode {
-  return (
-    <label className="search">
-      <Icon name="search" />
-      <span className="unseen">Find a schedule by its full name</span>
-      <input
-        type="search"
-        placeholder="Find by full name"
-        autoComplete="off"
-        spellCheck={false}
-        onChange={({ target }) => onChange(target.value.trim())}
-      />
-    </label>
-  );
-}
-
 interface PagerProps {
   readonly cursors: readonly string[];
   readonly nextAfter: string | undefined;
   readonly onChange: (cursors: readonly string[]) => void;
 }
 
-function Pager({ cursors, nextAfter, onChange }: PagerProps): ReactNode {
+/** Turns the pages of a list. `cursors` has the cursor of each page up to the current one, except the first. */
+export function Pager({ cursors, nextAfter, onChange }: PagerProps): ReactNode {
   return (
     <div className="buttons">
       <button

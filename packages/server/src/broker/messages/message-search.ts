@@ -56,13 +56,15 @@ export async function searchMessages(
 }
 
 function textsOf(message: PeekedMessage): readonly (string | undefined)[] {
-  const { body, attributes, job } = message;
+  const { body, attributes, job, finished } = message;
   return [
     message.messageId,
     message.groupId,
     message.deduplicationId,
     message.lastFailure,
     job?.slot,
+    finished?.outcome,
+    finished?.worker,
     ...(job?.attempts ?? []).map(({ failure }) => failure),
     ...[body, ...attributes.map(({ value }) => value)].map((bytes) =>
       decoder.decode(bytes.subarray(0, SEARCHED_BODY_BYTES)),

@@ -1,14 +1,63 @@
-/** Retries or deletes a selection of dead letters, with one call per message, and reports what happened. */
+/** Changes a selection of messages, with one call per message, and reports what happened. */
 import { Toast } from "@base-ui/react/toast";
 import { useEffect, useRef, useState } from "react";
-import { jobApi } from "../../api/clients.ts";
-import { errorToastOf } from "../../api/problem.ts";
-import { whyUnchanged } from "../../jobs/outcomes.ts";
-import { count, plural } from "../../text/format.ts";
+import { jobApi } from "../api/clients.ts";
+import { errorToastOf } from "../api/problem.ts";
+import type { IconName } from "../components/icon.tsx";
+import { count, plural } from "../text/format.ts";
+import { whyUnchanged } from "./outcomes.ts";
 
-/** What to do with which messages of a dead-letter queue. */
+/** What can be done with a selection. The first two apply to dead letters. */
+export type BulkAction = "retry" | "delete" | "run" | "cancel";
+
+interface ActionTexts {
+  readonly verb: string;
+  /** The label of the button that acts on the selection. */
+  readonly label: string;
+  readonly icon: IconName;
+  readonly noun: string;
+  readonly done: string;
+  /** An action with a warning must be confirmed. */
+  readonly warning?: string;
+}
+
+/** How the console presents each action. */
+export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
+  retry: {
+    verb: "Retry",
+    label: "Retry selected",
+    icon: "retry",
+    noun: "dead letter",
+    done: "retried",
+  },
+  delete: {
+    verb: "Delete",
+    label: "Delete selected …",
+    icon: "trash",
+    noun: "dead letter",
+    done: "deleted",
+    warning: "A deleted message cannot be restored.",
+  },
+  run: {
+    verb: "Run now",
+    label: "Run selected now",
+    icon: "play",
+    noun: "delayed message",
+    done: "made available",
+  },
+  cancel: {
+    verb: "Cancel",
+    label: "Cancel selected …",
+    icon: "trash",
+    noun: "message",
+    done: "cancelled",
+    warning: "A cancelled message is not delivered again and cannot be restored.",
+  },
+};
+
+/** What to do with which messages of a queue. */
 export interface BulkChange {
-  readonly action: "retry" | "delete";
+  readonly action: BulkAction;
   readonly queue: string;
   readonly ids: readonly string[];
 }
@@ -32,10 +81,15 @@ export async function changeAll(
   signal: AbortSignal,
   onProgress: (attempted: number) => void,
 ): Promise<BulkReport> {
-  const call = (messageId: string): Promise<{ readonly outcome: string }> =>
-    action === "retry"
-      ? jobApi.retryMessage({ queue, messageId })
-      : jobApi.cancelMessage({ queue, target: { case: "messageId", value: messageId } });
+  const call = (messageId: string): Promise<{ readonly outcome: string }> => {
+    if (action === "retry") return jobApi.retryMessage({ queue, messageId });
+    const target = { case: "messageId", value: messageId } as const;
+    if (action === "run") return jobApi.rescheduleMessage({ queue, target, delayMs: 0 });
+    return jobApi.cancelMessage({
+      queue,
+      target,
+    });
+  };
   const outcomes: string[] = [];
   const errors: unknown[] = [];
   for (let at = 0; at < ids.length && errors.length === 0 && !signal.aborted; at += CALLS_AT_ONCE) {
@@ -47,7 +101,7 @@ export async function changeAll(
   }
   const reasons = outcomes.flatMap((outcome) => whyUnchanged(outcome) ?? []);
   const changed = outcomes.length - reasons.length;
-  const all = `${plural(ids.length, "dead letter")} ${action === "retry" ? "retried" : "deleted"}`;
+  const all = `${plural(ids.length, BULK_ACTIONS[action].noun)} ${BULK_ACTIONS[action].done}`;
   if (changed === ids.length) return { title: all, description: "", type: "done" };
   const title = `${count(changed)} of ${all}`;
   if (errors.length > 0) {

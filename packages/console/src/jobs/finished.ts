@@ -1,0 +1,22 @@
+/** Describes finished messages and the history that holds their records. */
+import type { FinishedDetails, HistoryCoverage } from "@kqueuey/contract";
+import { elapsed, plural, timestamp } from "../text/format.ts";
+
+/** Names the way in which a message finished. */
+export function outcomeOf({ outcome }: FinishedDetails): string {
+  return outcome === "dead" ? "dead-lettered" : outcome;
+}
+
+/** Says how long a message waited and ran, and on which worker. */
+export function describeRun({ waitMs, runMs, worker }: FinishedDetails): string {
+  const waited = `waited ${elapsed(Number(waitMs))}`;
+  if (runMs === undefined) return waited;
+  return `${waited} and ran ${elapsed(Number(runMs))}${worker ? ` on ${worker}` : ""}`;
+}
+
+/** Says how far back a history reaches. */
+export function describeCoverage({ sinceMs, evicted }: HistoryCoverage): string {
+  const reach = `The history reaches back to ${timestamp(Number(sinceMs))}.`;
+  if (evicted === 0n) return reach;
+  return `${reach} Its size limit has removed ${plural(Number(evicted), "older record")}.`;
+}
