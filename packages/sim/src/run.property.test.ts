@@ -101,3 +101,13 @@ test("a tick that a jump of the clock makes missed may be withdrawn in a run wit
   } as const;
   expect((await run({ ...plan, faults: [...jumps, fullDisk] })).violations).toEqual([]);
 });
+
+test("dead letters that return to their slots cause no violations", async () => {
+  const plan = withJobLoad(planOf(1, { faultyMs: FAULTY_MS }), {
+    clients: { operators: 2 },
+    rates: { release: 5_000 },
+    jobRates: { slot: 10_000, ttl: 3_000, result: 5_000, redrive: 2_000 },
+    hasDeadLetters: true,
+  });
+  expect((await run(plan)).violations).toEqual([]);
+});

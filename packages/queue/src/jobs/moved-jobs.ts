@@ -20,8 +20,8 @@ export function suspendedJob(core: Core, job: Job | undefined): Job | undefined 
 }
 
 /**
- * Makes a detached message with a suspended record ready. Unless it is a dead letter, it joins its slot as a send would.
- * If that slot has a newer message, it ends as replaced instead.
+ * Makes a detached message with a suspended record ready. Unless it is a dead letter, it joins its slot as a send
+ * would. If that slot has a newer message, it ends as replaced instead.
  */
 export function resumeJob(core: Core, message: Located): void {
   const { page, slot } = message;
@@ -49,8 +49,9 @@ export function resumeJob(core: Core, message: Located): void {
 }
 
 /**
- * Whether the slot has a newer message. One that has never left is always newer. Two moved messages are ordered by their
- * ids if these come from one queue, and otherwise by when they first left the slot, which they did in the order of sending.
+ * Whether the slot has a newer message. One that has never left is always newer. Two moved messages are ordered by
+ * their ids if these come from one queue, and otherwise by when they first left the slot, which they did in the order
+ * of sending. A tie goes to the newer queue or partition, so that the order of arrival never matters.
  */
 function isSuperseded(message: Located, { name, leftAtMs }: MovedSlot): boolean {
   const { queue } = message.page;
@@ -60,7 +61,8 @@ function isSuperseded(message: Located, { name, leftAtMs }: MovedSlot): boolean 
   const moved = other.page.job(other.slot)?.movedSlot;
   if (moved === undefined) return true;
   const [ours, theirs] = [idOf(message), idOf(other)];
-  return ours.queue === theirs.queue ? theirs.sequence > ours.sequence : moved.leftAtMs > leftAtMs;
+  if (ours.queue === theirs.queue) return theirs.sequence > ours.sequence;
+  return moved.leftAtMs === leftAtMs ? theirs.queue > ours.queue : moved.leftAtMs > leftAtMs;
 }
 
 function idOf({ page, slot }: Located): { readonly queue: number; readonly sequence: number } {

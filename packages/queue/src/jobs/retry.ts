@@ -44,7 +44,7 @@ export function retryExpiredLease(core: Core, page: QueuePage, slot: number): vo
   if (isDelayed && core.level >= UNIFORM_LEVEL) page.setFlag(slot, FLAG_BACKOFF);
 }
 
-/** Makes a detached message available after a delay, unless it has no further attempt. Returns whether it is delayed. */
+/** Makes a detached message available after a delay, if it has a further attempt. Returns whether it is delayed. */
 export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): boolean {
   if (delayMs === 0 || isExhausted(core, page, slot)) {
     requeue(core, page, slot);

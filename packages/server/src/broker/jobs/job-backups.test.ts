@@ -41,7 +41,9 @@ test("a restored managed dead-letter queue returns its messages with their optio
   await bench.create("q", { jobs: { attempts: 3 } });
   const job = { slot: "s", priority: "low", ttlMs: 60_000, keepResultMs: 60_000 } as const;
   const id = await bench.deadLetter("q", "a", { groupId: "g", job });
-  const copy = new JobBench(await restoreCluster(await backUp(bench.cluster), { nodes: 1 }));
+  const copy = new JobBench(
+    await restoreCluster(await backUp(bench.cluster), { nodes: 1, startMs: bench.cluster.nowMs() }),
+  );
   expect((await copy.describe("q")).attributes.jobs?.attempts).toBe(3);
   expect(await copy.retry("q", id)).toBe("retried");
   expect(await copy.peek("q")).toMatchObject([

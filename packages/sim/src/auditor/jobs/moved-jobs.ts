@@ -43,5 +43,6 @@ function isNewer(rival: Message, arriving: Message): boolean {
   const [rivalQueue, rivalSequence] = String(rival.id).split("/");
   const [queue, sequence] = String(arriving.id).split("/");
   if (rivalQueue === queue) return Number(rivalSequence) > Number(sequence);
-  return rival.job.movedSlot.leftAtMs > (arriving.job?.movedSlot?.leftAtMs ?? 0);
+  const laterMs = rival.job.movedSlot.leftAtMs - (arriving.job?.movedSlot?.leftAtMs ?? 0);
+  return (laterMs || Number(rivalQueue) - Number(queue)) > 0;
 }

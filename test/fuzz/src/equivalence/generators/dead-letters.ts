@@ -66,7 +66,7 @@ export function retryIntoSlot(order: readonly number[], sendsNewer: boolean): St
   });
 }
 
-/** A step that lists and redrives the dead letters of one of two queues, which share a dead-letter queue and a group. */
+/** A step that lists and redrives the dead letters of one queue, which shares its dead-letter queue and a group. */
 export function redriveOneSource(suffix: string): Step {
   return infallible(callText("redriveOneSource", suffix), async (caller) => {
     const { client } = caller;
