@@ -70,7 +70,7 @@ export class AdmissionBench {
           knows: () => false,
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
-          peakReceives: () => 0,
+          workersOf: () => ({ recent: 0, watching: 0 }),
           lastReceiveMs: () => undefined,
         },
         memory: {

@@ -180,8 +180,8 @@ export interface QueueStats {
   /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
   readonly deadLetters?: number;
   /**
-   * An estimate of the number of workers: the most receives that were open at the same time in the last 30 to 60
-   * seconds. A worker that is busy with its messages has no open receive. Absent if it is 0.
+   * An estimate of the number of worker processes that have called receive in the last 30 to 60 seconds. Absent if
+   * there were none.
    */
   readonly workers?: number;
   /**

@@ -48,6 +48,8 @@ export type EngineRequest =
       readonly waitMs: number;
       /** The number of the sender's waiting receives that this partition includes in its statistics. */
       readonly polls: number;
+      /** How many of them come from a worker that has another one waiting. Workers have names from feature level 6. */
+      readonly extraPolls?: number | undefined;
     }
   /** Asks whether a partition would treat a receive command as a retry. */
   | { readonly kind: "knowsReceive"; readonly command: Uint8Array }

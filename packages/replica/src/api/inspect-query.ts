@@ -171,7 +171,7 @@ export interface QueueActivity {
   readonly id: QueueId;
   /** Failed deliveries and expired leases, in thousandths per second. */
   readonly failed: number;
-  /** The highest number of concurrent receives in the last 30 to 60 seconds. */
+  /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
   readonly limit: ActiveLimit | undefined;
 }

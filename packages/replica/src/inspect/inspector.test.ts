@@ -46,7 +46,7 @@ class Leader {
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
-        peakReceives: () => 0,
+        workersOf: () => ({ recent: 0, watching: 0 }),
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

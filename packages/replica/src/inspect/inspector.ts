@@ -35,7 +35,7 @@ export interface InspectorDeps {
   clusterNow(): number;
   readonly receives: Pick<
     ReceiveHandler,
-    "readBodies" | "waitingFor" | "lastReceiveMs" | "peakReceives"
+    "readBodies" | "waitingFor" | "lastReceiveMs" | "workersOf"
   >;
   readonly history: Pick<QueueHistory, "read">;
 }
@@ -202,7 +202,7 @@ export class Inspector {
         machine,
         rateOf: (counter, queues) =>
           this.#nowMs === undefined ? 0 : this.#rates.rateOf(counter, queues, this.#nowMs),
-        peakReceives: (queue) => receives.peakReceives(queue),
+        workersOf: (queue) => receives.workersOf(queue),
         ...sources,
       },
       [...result.queues, ...partitions],

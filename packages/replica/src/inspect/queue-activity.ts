@@ -7,6 +7,7 @@ import type {
   QueueActivity,
 } from "../api/inspect-query.ts";
 import type { QueueCounters } from "./queue-rates.ts";
+import type { WorkerCounts } from "./worker-estimates.ts";
 
 /** The data from which the activity is built. */
 export interface ActivitySources {
@@ -14,8 +15,7 @@ export interface ActivitySources {
   readonly all: readonly QueueCounters[];
   /** Returns the combined rate of a counter over the last 5 to 10 seconds, in thousandths per second. */
   rateOf(counter: "failures" | "limitHits", queues: readonly QueueCounters[]): number;
-  waiting(queue: QueueId): number;
-  peakReceives(queue: QueueId): number;
+  workersOf(queue: QueueId): WorkerCounts;
 }
 
 /** A rate limit with more time between deliveries may not have been reached in the period that the rates cover. */
@@ -32,8 +32,7 @@ export function groupActivity(
   let totalWorkers = 0;
   for (const queue of sources.all) {
     const { id, parent } = queue;
-    const waiting = sources.waiting(id);
-    const workers = Math.max(waiting, sources.peakReceives(id));
+    const { recent: workers, watching: waiting } = sources.workersOf(id);
     if (parent === undefined) totalWorkers += workers;
     else if (workers > 0) partitions.push({ parent, workers, waiting });
     if (!ids.has(id)) continue;

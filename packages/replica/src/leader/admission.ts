@@ -169,6 +169,7 @@ export class RequestAdmission {
           ticket,
           untilMs: nowMs + request.waitMs,
           polls: request.polls,
+          workers: request.polls - (request.extraPolls ?? 0),
         });
         return;
       case "knowsReceive":

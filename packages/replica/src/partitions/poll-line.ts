@@ -6,7 +6,12 @@
  * - `sweeping`: the receive tries each partition once. Short polls do this, and any receive after a failure.
  * - `waiting`: a long poll waits in line until a watch reports messages.
  */
-import { attemptKeyBytes, commandForPartition, type QueueId } from "@kqueuey/queue";
+import {
+  attemptKeyBytes,
+  commandForPartition,
+  type QueueId,
+  workerOfReceive,
+} from "@kqueuey/queue";
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { emptyGrant } from "../receives/empty-grant.ts";
@@ -80,6 +85,9 @@ export class PollLine {
   readonly #active = new Set<Poll>();
   /** The long polls in line that have had their turn in vain, and those that have not had one yet. */
   readonly #lines = [new Set<Poll>(), new Set<Poll>()] as const;
+  /** The number of long polls in line of each worker that has a name, and their total. */
+  readonly #pollsByWorker = new Map<string, number>();
+  #namedPolls = 0;
   /** No long poll in line ends its wait before this time. */
   #nextEndMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
@@ -139,7 +147,7 @@ export class PollLine {
     if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
     for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
     this.#dispatch();
-    this.#sources.watchEmpty(this.#waiting);
+    this.#sources.watchEmpty(this.#waiting, this.#namedPolls - this.#pollsByWorker.size);
   }
 
   #advance(poll: Poll): void {
@@ -236,14 +244,24 @@ export class PollLine {
     poll.tried.clear();
     this.#active.delete(poll);
     line.add(poll);
-    this.#router.count(1);
+    this.#count(poll, 1);
     this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
+  }
+
+  #count(poll: Poll, change: 1 | -1): void {
+    this.#router.count(change);
+    const worker = workerOfReceive(poll.request.command);
+    if (worker === "") return;
+    const polls = (this.#pollsByWorker.get(worker) ?? 0) + change;
+    if (polls === 0) this.#pollsByWorker.delete(worker);
+    else this.#pollsByWorker.set(worker, polls);
+    this.#namedPolls += change;
   }
 
   /** Returns false if the receive was not in line. */
   #leaveLine(poll: Poll): boolean {
     const wasInLine = this.#lines.some((line) => line.delete(poll));
-    if (wasInLine) this.#router.count(-1);
+    if (wasInLine) this.#count(poll, -1);
     return wasInLine;
   }
 

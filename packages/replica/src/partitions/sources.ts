@@ -165,7 +165,7 @@ export class Sources {
   }
 
   /** Starts a watch for each source from which no message is expected, if any receives are `waiting`. */
-  watchEmpty(waiting: number): void {
+  watchEmpty(waiting: number, extraPolls: number): void {
     this.#endOutdatedReport(waiting);
     if (waiting === 0) return;
     let polls = this.all.some(({ reported }) => reported > 0) ? 0 : waiting;
@@ -175,7 +175,8 @@ export class Sources {
       source.watchedAt = this.#deps.leaderOf(partition.group);
       if (source.watchedAt === 0) continue;
       const { queueId } = partition;
-      const request = { kind: "watch", queueId, waitMs: WATCH_MS, polls } as const;
+      const counts = { polls, extraPolls: Math.min(extraPolls, polls) };
+      const request = { kind: "watch", queueId, waitMs: WATCH_MS, ...counts } as const;
       source.reported = polls;
       polls = 0;
       source.watch.call(partition.group, request, (reply) => this.#onWatched(source, reply));

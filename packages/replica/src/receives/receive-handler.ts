@@ -13,6 +13,7 @@ import {
   requestIdBytes,
   sequence,
   withoutWorker,
+  workerOfReceive,
 } from "@kqueuey/queue";
 import { type BodyRef, LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
@@ -20,7 +21,7 @@ import type { Ticket } from "../api/ticket.ts";
 import { awaitedByGrant } from "../courier/awaited-messages.ts";
 import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
 import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
-import { ReceivePeaks } from "../inspect/receive-peaks.ts";
+import { type WorkerCounts, WorkerEstimates } from "../inspect/worker-estimates.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
 import { emptyGrant } from "./empty-grant.ts";
@@ -71,6 +72,8 @@ interface Receive {
   /** The wait deadline of the latest attempt. */
   untilMs: MonotonicMs;
   waiter: Waiter;
+  /** The name that the worker gave, or "". */
+  readonly worker: string;
 }
 
 /**
@@ -103,7 +106,7 @@ export class ReceiveHandler {
   readonly #interrupted: Receive[] = [];
   readonly #ownership = new GrantOwnership();
   readonly #lastReceives = new LastReceiveTimes();
-  readonly #peaks = new ReceivePeaks();
+  readonly #workers = new WorkerEstimates();
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
@@ -127,9 +130,10 @@ export class ReceiveHandler {
     return this.#lastReceives.of(queue);
   }
 
-  /** Returns the highest number of the queue's concurrent receives in the last 30 to 60 seconds. */
-  peakReceives(queue: QueueId): number {
-    return this.#peaks.of(queue, this.#nowMs);
+  /** Estimates the number of a queue's workers. */
+  workersOf(queue: QueueId): WorkerCounts {
+    const watching = this.#watches.workersFor(queue);
+    return { recent: this.#workers.of(queue, this.#nowMs), watching };
   }
 
   /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
@@ -164,7 +168,8 @@ export class ReceiveHandler {
     const requestKey = requestKeyOf(request.command, { queue, attempt });
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
     if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
-    this.#peaks.record(queue, this.#waiters.openFor(queue) + 1, request.nowMs);
+    const worker = workerOfReceive(request.command);
+    this.#workers.onReceive(queue, worker, request.nowMs);
     const waiter: Waiter = {
       queue,
       // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
@@ -176,7 +181,7 @@ export class ReceiveHandler {
     };
     const { command } = request;
     const untilMs = deadlineMs;
-    const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter };
+    const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter, worker };
     // A short poll does not wait for a send that is still being written. At a partition it may be part of a long poll.
     const mayWait = request.waitMs > 0 || machine.partitions.parentOf(queue) !== undefined;
     const incoming = mayWait ? this.#waiters.incoming(queue) : 0;
@@ -211,7 +216,7 @@ export class ReceiveHandler {
   watch(queue: QueueId, watch: Watch): void {
     this.#lastReceives.record(queue, this.#nowMs, this.#deps.machine());
     this.#watches.add(queue, watch);
-    this.#peaks.record(queue, this.waitingFor(queue), this.#nowMs);
+    this.#workers.onWatch(queue, this.#watches.workersFor(queue), this.#nowMs);
     this.#answerWatches(queue);
   }
 
@@ -395,12 +400,14 @@ export class ReceiveHandler {
 
   #register(receive: Receive): void {
     this.#registry.bySerial.set(receive.waiter.serial, receive);
+    if (receive.worker === "") this.#workers.countUnnamed(receive.waiter.queue, 1);
     receive.ticket.receive = receive.waiter.serial;
     if (receive.requestKey !== undefined) this.#registry.byRequest.set(receive.requestKey, receive);
   }
 
   #unregister(receive: Receive): void {
-    this.#registry.bySerial.delete(receive.waiter.serial);
+    if (this.#registry.bySerial.delete(receive.waiter.serial) && receive.worker === "")
+      this.#workers.countUnnamed(receive.waiter.queue, -1);
     receive.ticket.receive = 0;
     if (receive.requestKey !== undefined) this.#registry.byRequest.delete(receive.requestKey);
   }

@@ -29,8 +29,6 @@ interface QueueWaiters {
   head: number;
   reserved: number;
   incoming: number;
-  /** The number of proposed receives. */
-  proposed: number;
   /** The number of waiters at or after `head` that were cancelled or timed out. */
   cancelled: number;
 }
@@ -88,11 +86,6 @@ export class Waiters {
     return waiters === undefined ? 0 : waiters.line.length - waiters.head - waiters.cancelled;
   }
 
-  /** Returns the number of the queue's receives that are waiting or proposed. */
-  openFor(queue: QueueId): number {
-    return this.waitingFor(queue) + (this.#queues.get(queue)?.proposed ?? 0);
-  }
-
   /** Records a proposed send of `count` messages. */
   expectSend(queue: QueueId, count: number): void {
     this.#of(queue).incoming += count;
@@ -129,7 +122,6 @@ export class Waiters {
     waiter.state = "proposed";
     waiter.reserved = Math.max(1, Math.min(waiter.maxMessages, available - waiters.reserved));
     waiters.reserved += waiter.reserved;
-    waiters.proposed += 1;
   }
 
   /** Releases the reservation of a proposed receive that was applied or lost. */
@@ -137,7 +129,6 @@ export class Waiters {
     assert(waiter.state === "proposed", "only a proposed receive can be settled");
     const waiters = this.#of(waiter.queue);
     waiters.reserved -= waiter.reserved;
-    waiters.proposed -= 1;
     waiter.reserved = 0;
     waiter.state = "over";
     this.#dropIfIdle(waiter.queue, waiters);
@@ -204,7 +195,7 @@ export class Waiters {
   #of(queue: QueueId): QueueWaiters {
     let waiters = this.#queues.get(queue);
     if (waiters === undefined) {
-      waiters = { line: [], head: 0, reserved: 0, incoming: 0, proposed: 0, cancelled: 0 };
+      waiters = { line: [], head: 0, reserved: 0, incoming: 0, cancelled: 0 };
       this.#queues.set(queue, waiters);
     }
     return waiters;

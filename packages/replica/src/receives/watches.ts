@@ -19,6 +19,8 @@ export interface Watch {
   readonly untilMs: number;
   /** The number of receives at that node which the partition counts as waiting. */
   readonly polls: number;
+  /** The number of workers from which those receives come. */
+  readonly workers: number;
 }
 
 /** The watches of one period of leadership. */
@@ -37,6 +39,12 @@ export class Watches {
     return (
       watches?.reduce((sum, { ticket, polls }) => sum + (ticket.cancelled ? 0 : polls), 0) ?? 0
     );
+  }
+
+  /** Returns the number of workers that the watches of a queue report as waiting. */
+  workersFor(queue: QueueId): number {
+    const watches = this.#byQueue.get(queue) ?? [];
+    return watches.reduce((sum, { ticket, workers }) => sum + (ticket.cancelled ? 0 : workers), 0);
   }
 
   add(queue: QueueId, watch: Watch): void {

@@ -2,10 +2,33 @@
  * The wire format of the requests that a node forwards to the leader. See frame.ts for the enclosing frame. Commands
  * and receives are on the hot path, so their codecs are hand-written. All requests share one range of tags.
  */
-import { ByteReader, ByteWriter, decodeWith, raw, text, u16, u32, union } from "@kqueuey/base";
+import {
+  ByteReader,
+  ByteWriter,
+  type Codec,
+  decodeWith,
+  raw,
+  text,
+  u16,
+  u32,
+  union,
+} from "@kqueuey/base";
 import type { CommandRequest, EngineRequest, ReceiveRequest } from "../api/engine-request.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { INSPECT_QUERY } from "./inspect.ts";
+
+/** A count at the end of a request. It is left out if it is absent or 0, so that earlier releases can read the rest. */
+const TRAILING_COUNT: Codec<number | undefined> = {
+  write: (writer, count = 0) => {
+    if (count > 0) writer.u32(count);
+  },
+  read: (reader) => {
+    if (reader.remaining === 0) return undefined;
+    const count = reader.u32();
+    if (count === 0) reader.fail();
+    return count;
+  },
+};
 
 const COMMAND = 1;
 const RECEIVE = 2;
@@ -31,7 +54,7 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   isKnown: [16, { hash: raw(HASH_BYTES) }],
   // The requests from here on need the feature `level-4`.
   locate: [19, { queueId: QUEUE_ID }],
-  watch: [20, { queueId: QUEUE_ID, waitMs: u32, polls: u32 }],
+  watch: [20, { queueId: QUEUE_ID, waitMs: u32, polls: u32, extraPolls: TRAILING_COUNT }],
   knowsReceive: [21, { command: raw() }],
   drainStage: [22, { queueId: QUEUE_ID }],
   // The requests from here on need the feature `level-5`.

@@ -148,7 +148,7 @@ export interface QueueStats {
   /** Deliveries per second that a worker reported as failed or whose lease expired. It is 0 below feature level 5. */
   readonly failedPerSecond: number;
   readonly receivesWaiting: number;
-  /** The highest number of concurrent receives in the last 30 to 60 seconds. It is 0 below feature level 5. */
+  /** The estimated number of workers in the last 30 to 60 seconds. It is 0 below feature level 5. */
   readonly workers: number;
   /** The messages in the queue's dead-letter queue. It is 0 in totals, because they already count those messages. */
   readonly deadLetters: number;

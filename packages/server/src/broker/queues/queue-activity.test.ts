@@ -58,6 +58,23 @@ describe.each([1, 3])("a queue with %d partitions", (partitions) => {
     expect(await list(bench)).toMatchObject({ queues: [{ workers: 0 }], total: { workers: 0 } });
   });
 
+  test("a named worker with several waiting receives counts once", async () => {
+    const bench = new JobBench();
+    await bench.create("q", { partitions });
+    for (const worker of ["ada", "ada", "ada", "bob", ""])
+      void bench.cluster.follower.broker.receive(context(), "q", {
+        maxMessages: 1,
+        waitMs: 20_000,
+        worker,
+      });
+    await expect
+      .poll(() => {
+        bench.cluster.advance(500);
+        return list(bench);
+      })
+      .toMatchObject({ queues: [{ receivesWaiting: 5, workers: 3 }], total: { workers: 3 } });
+  });
+
   test("a worker that visits every partition without waiting counts once", async () => {
     const bench = new JobBench();
     await bench.create("q", { partitions });

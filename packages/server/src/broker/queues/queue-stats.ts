@@ -107,10 +107,18 @@ async function readPage(
   const whole = all.filter(({ queue }) => !partitioned.has(queue));
   const twice = all.filter(({ queue }) => partitioned.has(queue));
   const sums = sumByQueue([...partitioned.values(), ...twice]);
+  const workersByQueue = countWorkers(pages.flatMap((page) => page.partitionWorkers));
+  for (const [id, { workers }] of workersByQueue) {
+    const stats = sums.get(deps.calls.directory.nameOf(id) ?? "");
+    if (stats !== undefined) sums.set(stats.queue, { ...stats, workers });
+  }
   const sorted = [...whole, ...sums.values()].sort(comparatorOf(query));
   const uncounted = (first.details?.partitionedQueues ?? 0) - twice.length;
   const summed = totalOf(pages.map(({ total }) => total));
-  const workers = summed.workers + countWorkers(pages.flatMap((page) => page.partitionWorkers));
+  const workers = [...workersByQueue.values()].reduce(
+    (sum, each) => sum + each.workers,
+    summed.workers,
+  );
   return {
     queues: sorted.slice(query.offset, query.offset + query.limit),
     total: { ...summed, workers },
@@ -123,8 +131,10 @@ function withoutPartitions({ queues, found, total, queueCount }: GroupPage): Que
   return { queues, found, total, queueCount };
 }
 
-/** Returns the total number of workers of the partitioned queues, each counted as in `sumByQueue`. */
-function countWorkers(partitions: readonly PartitionedWorkers[]): number {
+/** Counts the workers of each partitioned queue. A worker visits many partitions, but waits at only one of them. */
+function countWorkers(
+  partitions: readonly PartitionedWorkers[],
+): ReadonlyMap<QueueId, { readonly workers: number }> {
   const byQueue = new Map<QueueId, { readonly workers: number; readonly waiting: number }>();
   for (const partition of partitions) {
     const known = byQueue.get(partition.parent) ?? { workers: 0, waiting: 0 };
@@ -132,11 +142,11 @@ function countWorkers(partitions: readonly PartitionedWorkers[]): number {
     const workers = Math.max(known.workers, partition.workers, waiting);
     byQueue.set(partition.parent, { workers, waiting });
   }
-  return [...byQueue.values()].reduce((sum, { workers }) => sum + workers, 0);
+  return byQueue;
 }
 
 /** Adds up the statistics that have the same queue. */
-function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats> {
+function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
   const sums = new Map<string, QueueStats>();
   for (const stats of all) {
     const { queue, isPaused, deadLetterQueue } = stats;
@@ -146,8 +156,7 @@ function sumByQueue(all: readonly QueueStats[]): ReadonlyMap<string, QueueStats>
       continue;
     }
     const sum = totalOf([known, stats]);
-    // One worker visits many partitions, but each waiting receive is reported to only one of them.
-    const workers = Math.max(known.workers, stats.workers, sum.receivesWaiting);
+    const workers = Math.max(known.workers, stats.workers);
     const limitedBy = known.limitedBy ?? stats.limitedBy;
     const limit = limitedBy === undefined ? {} : { limitedBy };
     sums.set(queue, { ...sum, ...limit, queue, isPaused, deadLetterQueue, workers });

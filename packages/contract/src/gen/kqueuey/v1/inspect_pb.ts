@@ -152,8 +152,8 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   deadLetters: number;
 
   /**
-   * An estimate of the number of workers: the most receives that were open at the same time in the last 30 to 60
-   * seconds. A worker that is busy with its messages has no open receive.
+   * An estimate of the number of workers in the last 30 to 60 seconds: the distinct `worker` names in receives, plus
+   * the most receives without a name that were open at the same time.
    */
   workers: number;
 
