@@ -332,14 +332,15 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     raisesLevel: JOBS_LEVEL,
   },
   sendFifoJobs: {
-    version: 6,
+    version: sendJobsVersion,
     target: "queue",
     walk: (reader) => readSendJobs(reader, true).length,
     bodies: JOB_BODIES,
     replay: "sent",
     recordedAs: "sendFifo",
     partitionBy: "messageGroup",
-    ...RAISES_TO_JOBS,
+    admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
+    raisesLevel: JOBS_LEVEL,
   },
   extendJobs: {
     version: 6,

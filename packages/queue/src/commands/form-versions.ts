@@ -91,9 +91,12 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
   return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
 }
 
-/** A `sendJobs` needs version 7 if the retention period of a message counts from its due time. */
+/** A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
-  return readSendJobs(new ByteReader(command, fields), false).some(isRetainedFromDue) ? 7 : 6;
+  const messages = readSendJobs(new ByteReader(command, fields), false);
+  return messages.some((each) => isRetainedFromDue(each) || each.options.owner !== undefined)
+    ? 7
+    : 6;
 }
 
 /** A `complete` needs version 7 if a follow-up message is keyed, or is retained from its due time. */
@@ -125,6 +128,7 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 /** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages } = readDeliver(new ByteReader(command, fields));
+  if (messages.some((each) => each?.envelope.job?.owner !== undefined)) return 7;
   if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
   if (messages.some((each) => each?.envelope.job?.movedSlot !== undefined)) return 7;
   return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;

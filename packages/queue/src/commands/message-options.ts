@@ -4,7 +4,8 @@
  *     u8 mask of the fields that follow · [u32 delay] · [16 bytes group key] · [16 bytes deduplication key]
  *     [u8 priority] · [u32 time to live] · [text slot] · [u32 maximum delay] · [u32 time to keep the result]
  *
- * From feature level 6, the delay can be the marker `FROM_DUE_TIME`, which is followed by a u48 delay.
+ * From feature level 6, the delay can be the marker `FROM_DUE_TIME`, which is followed by a u48 delay, and
+ * the time to keep the result can have the flag `HAS_OWNER`, which is followed by a text.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
@@ -29,6 +30,8 @@ export interface JobOptions {
   readonly maxDelayMs?: number | undefined;
   /** 1 to 86,400,000. */
   readonly keepResultMs?: number | undefined;
+  /** With `keepResultMs`, the id of the access key that sent the message. It needs feature level 6. */
+  readonly owner?: string | undefined;
 }
 
 /** Everything that the state machine needs to know about a new message, apart from its body record. */
@@ -57,6 +60,10 @@ const HAS = {
 /** No delay is encoded as this word. */
 const FROM_DUE_TIME = 0xffff_ffff;
 
+const HAS_OWNER = 0x8000_0000;
+const OWNER_LENGTH_MAX = 128;
+const NO_RESULT = { keepResultMs: undefined };
+
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
   const { delayMs, groupKey, deduplicationKey, priority, ttlMs, slot } = options;
@@ -81,7 +88,36 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (ttlMs !== undefined) writer.u32(ttlMs);
   if (slot !== undefined) writer.text(slot);
   if (maxDelayMs !== undefined) writer.u32(maxDelayMs);
-  if (keepResultMs !== undefined) writer.u32(keepResultMs);
+  if (keepResultMs !== undefined) encodeResultOptions(writer, keepResultMs, options.owner);
+}
+
+/** Appends how long a result is kept, and its owner if it has one. */
+export function encodeResultOptions(
+  writer: ByteWriter,
+  keepResultMs: number,
+  owner: string | undefined,
+): void {
+  writer.u32(keepResultMs + (owner === undefined ? 0 : HAS_OWNER));
+  if (owner !== undefined) writer.text(owner);
+}
+
+/** Reads what `encodeResultOptions` has written. */
+export function decodeResultOptions(reader: ByteReader): {
+  readonly keepResultMs: number;
+  readonly owner: string | undefined;
+} {
+  const word = reader.u32();
+  return {
+    keepResultMs: word % HAS_OWNER,
+    owner: word < HAS_OWNER ? undefined : decodeOwner(reader),
+  };
+}
+
+/** Reads the owner of a result. */
+export function decodeOwner(reader: ByteReader): string {
+  const owner = reader.text();
+  if (owner === "" || owner.length > OWNER_LENGTH_MAX) reader.fail();
+  return owner;
 }
 
 function bit(field: unknown, flag: number): number {
@@ -109,7 +145,7 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
     ttlMs: (mask & HAS.ttl) === 0 ? undefined : reader.u32(),
     slot: (mask & HAS.slot) === 0 ? undefined : decodeSlotName(reader),
     maxDelayMs: (mask & HAS.maxDelay) === 0 ? undefined : reader.u32(),
-    keepResultMs: (mask & HAS.keepResult) === 0 ? undefined : reader.u32(),
+    ...((mask & HAS.keepResult) === 0 ? NO_RESULT : decodeResultOptions(reader)),
   };
   const { ttlMs, keepResultMs = 1 } = options;
   if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();

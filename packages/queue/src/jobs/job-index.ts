@@ -192,7 +192,13 @@ export function storeResult(
   const earlier = jobs.results.get(key);
   if (earlier !== undefined) dropResult(jobs, earlier);
   const failure = status === "done" ? "" : page.failure(slot);
-  const result = { status, value: new Uint8Array(value), progress: job.progress, failure };
+  const result = {
+    status,
+    value: new Uint8Array(value),
+    progress: job.progress,
+    failure,
+    owner: job.owner,
+  };
   const record = new ResultRecord(key, result, typeof key === "string" ? id : undefined);
   evictResults(core, jobs, record.bytes);
   jobs.results.add(record);

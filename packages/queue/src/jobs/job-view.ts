@@ -39,6 +39,8 @@ export interface ResultView {
   readonly value: Uint8Array;
   readonly progress: string;
   readonly failure: string;
+  /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
+  readonly owner?: string | undefined;
 }
 
 /** What the job features currently hold in a queue. */
@@ -181,6 +183,7 @@ export class JobsView {
       value: UNKNOWN.value,
       progress: job?.progress ?? "",
       failure: found.page.failure(found.slot),
+      owner: job?.owner,
     };
   }
 

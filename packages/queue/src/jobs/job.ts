@@ -7,7 +7,9 @@ import { decodeFlag } from "../commands/job-attributes.ts";
 import {
   copyOptions,
   decodeOptions,
+  decodeResultOptions,
   encodeOptions,
+  encodeResultOptions,
   type JobOptions,
   type MessageOptions,
   PRIORITIES,
@@ -50,6 +52,8 @@ export interface Job {
   /** It is 0 while the message waits for the in-flight message of its slot. */
   readonly expiresAt: number;
   readonly keepResultMs: number;
+  /** The access key that may read the result without the right to receive. */
+  readonly owner: string | undefined;
   readonly slot: string;
   /** It stays set when the message joins the slot again. Until then, `slot` is empty. */
   readonly movedSlot: MovedSlot | undefined;
@@ -69,6 +73,7 @@ export const PLAIN_JOB: Job = {
   ttlMs: 0,
   expiresAt: 0,
   keepResultMs: 0,
+  owner: undefined,
   slot: "",
   movedSlot: undefined,
   firstSentAt: 0,
@@ -93,7 +98,7 @@ const MOVED_SLOT = 2;
 export function jobFor(options: JobOptions): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "" } = options;
   if (ttlMs === 0 && keepResultMs === 0 && slot === "") return PRIORITY_ONLY[priority];
-  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, slot };
+  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner: options.owner, slot };
 }
 
 /** Returns what a message keeps when it moves to another queue. moved-jobs.ts suspends and resumes its options. */
@@ -102,7 +107,7 @@ export function carriedJob(job: Job | undefined): Job | undefined {
   const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
   if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job))
     return PRIORITY_ONLY[priority];
-  return { ...PLAIN_JOB, priority, ttlMs, movedSlot, keepResultMs, attempts };
+  return { ...PLAIN_JOB, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
 }
 
 /** Whether a moving message's record has options that only feature level 6 carries. */
@@ -123,7 +128,7 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   if (isShared) return;
   writer.u32(job.ttlMs);
   writer.u48(job.expiresAt);
-  writer.u32(job.keepResultMs);
+  encodeResultOptions(writer, job.keepResultMs, job.owner);
   writer.text(job.slot);
   writer.u48(job.firstSentAt);
   writer.u48(job.dueAt);
@@ -161,7 +166,7 @@ export function decodeJob(reader: ByteReader): Job {
     priority: priority ?? "normal",
     ttlMs: reader.u32(),
     expiresAt: reader.u48(),
-    keepResultMs: reader.u32(),
+    ...decodeResultOptions(reader),
     slot: reader.text(),
     firstSentAt: reader.u48(),
     dueAt: reader.u48(),

@@ -101,8 +101,8 @@ export function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
 }
 
-function bytesOf({ slot, movedSlot, progress, attempts, followUp }: Job): number {
-  let bytes = BYTES.record + textBytes(progress);
+function bytesOf({ owner = "", slot, movedSlot, progress, attempts, followUp }: Job): number {
+  let bytes = BYTES.record + owner.length + textBytes(progress);
   if (slot !== "") bytes += BYTES.slot + slot.length;
   if (movedSlot !== undefined) bytes += BYTES.slot + movedSlot.name.length;
   if (followUp !== undefined) bytes += BYTES.followUp;

@@ -1,6 +1,6 @@
 /** The records that job control keeps in a queue's tables: the buckets of message groups, results and schedules. */
 import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
-import { decodeChoice } from "../commands/message-options.ts";
+import { decodeOwner } from "../commands/message-options.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
 import { decodeScheduleDefinition, decodeScheduleName } from "../commands/schedule-commands.ts";
 import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
@@ -78,7 +78,11 @@ export interface Result {
   readonly value: Uint8Array;
   readonly progress: string;
   readonly failure: string;
+  readonly owner?: string | undefined;
 }
+
+/** Added to the index of the status if the owner follows. */
+const HAS_OWNER = 128;
 
 /** A message's sequence number, or its id in hex if it was sent to another partition of the queue. */
 export type ResultKey = number | string;
@@ -99,7 +103,7 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
     this.origin = origin;
     this.key = key;
     this.result = result;
-    const texts = encodeUtf8(result.progress + result.failure).length;
+    const texts = encodeUtf8(result.progress + result.failure + (result.owner ?? "")).length;
     this.bytes = RECORD_BYTES + result.value.length + texts;
   }
 
@@ -110,7 +114,9 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
       writer.u48(this.origin.queueId);
       writer.u48(this.origin.sequence);
     }
-    writer.u8(ENDINGS.indexOf(this.result.status));
+    const { status, owner } = this.result;
+    writer.u8(ENDINGS.indexOf(status) + (owner === undefined ? 0 : HAS_OWNER));
+    if (owner !== undefined) writer.text(owner);
     writer.blob(this.result.value);
     writer.text(this.result.progress);
     writer.text(this.result.failure);
@@ -123,8 +129,12 @@ export function decodeResultRecord(reader: ByteReader): ResultRecord {
   const sequence = reader.u48();
   const key = sequence === KEY_IS_ID ? reader.text() : sequence;
   const origin = sequence === KEY_IS_ID ? decodeOrigin(reader) : undefined;
+  const first = reader.u8();
+  const status = ENDINGS[first % HAS_OWNER];
+  if (status === undefined) reader.fail();
   const result = {
-    status: decodeChoice(reader, ENDINGS),
+    status: status ?? "done",
+    owner: first < HAS_OWNER ? undefined : decodeOwner(reader),
     value: new Uint8Array(reader.blob()),
     progress: decodeShortText(reader),
     failure: decodeShortText(reader),

@@ -212,7 +212,11 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
   const stored = append(core, queue, message, expected);
   const sequence = stored.page.firstSequence + stored.slot;
   joinGroup(core.pool, stored.page, stored.slot, groupKey);
-  const job = jobFor({ ttlMs: options.ttlMs, keepResultMs: options.keepResultMs });
+  const job = jobFor({
+    ttlMs: options.ttlMs,
+    keepResultMs: options.keepResultMs,
+    owner: options.owner,
+  });
   enqueue(core, stored, job, sendTimeOf(core, message) + queue.attributes.delayMs);
   if (options.deduplicationKey !== undefined)
     recordDeduplication(core, queue, { origin: message.origin, ...keys }, sequence);

@@ -47,15 +47,33 @@ export const SCHEDULE: Codec<ScheduleView> = mapped(
   (schedule: ScheduleView) => schedule,
 );
 
-/** The status or the result of a message. */
-export const JOB_RESULT: Codec<ResultView> = struct<ResultView>({
-  status: oneOf(RESULT_STATUSES),
+/** Added to the index of a result's status if its owner follows, which happens only from feature level 6 on. */
+const HAS_OWNER = 128;
+const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner">>({
   sequence: u48,
   keepsResult: bool,
   value: copied(blob),
   progress: text,
   failure: text,
 });
+
+/** The status or the result of a message. */
+export const JOB_RESULT: Codec<ResultView> = {
+  write: (writer, result) => {
+    const { status, owner } = result;
+    writer.u8(RESULT_STATUSES.indexOf(status) + (owner === undefined ? 0 : HAS_OWNER));
+    if (owner !== undefined) writer.text(owner);
+    RESULT_FIELDS.write(writer, result);
+  },
+  read: (reader) => {
+    const first = reader.u8();
+    const status = RESULT_STATUSES[first % HAS_OWNER];
+    if (status === undefined) reader.fail();
+    const owner = first < HAS_OWNER ? {} : { owner: reader.text() };
+    const fields = RESULT_FIELDS.read(reader);
+    return status && fields && { status, ...fields, ...owner };
+  },
+};
 
 /** The job counts of a queue. */
 export const JOB_COUNTS: Codec<JobCounts> = struct<JobCounts>({

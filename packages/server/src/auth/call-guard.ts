@@ -4,6 +4,7 @@ import type { Broker, CallContext } from "../broker/broker.ts";
 import { OPERATIONS } from "../broker/operations.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeTarget } from "./move-authorization.ts";
+import { mayActAsSender } from "./own-messages.ts";
 
 /** The broker calls whose argument after the context is a string, which the guard takes for the name of a queue. */
 type CallWithName = {
@@ -25,6 +26,8 @@ interface CallEffects<Rest extends unknown[]> {
   readonly movesTo?: (...rest: Rest) => readonly (string | undefined)[];
   /** The queues to which the call sends new messages, now or later. It gets the call's own queue first. */
   readonly sendsTo?: (queue: string, ...rest: Rest) => Iterable<string>;
+  /** Whether the right `send` is enough, because the wrapped call then checks who has sent the message. */
+  readonly checksSender?: (...rest: Rest) => boolean;
   /** The bytes that the call counts against the rate limit. */
   readonly sizeOf?: (...rest: Rest) => number;
   /** Set if the wrapped call charges the rate limit itself, because it has to look up its size. */
@@ -57,6 +60,12 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
     const isCharged = required !== "see" && chargesItself !== true;
     const checked: typeof call = (context, queue, ...rest) => {
       let rejection = authorizer.authorize(context, name, queue);
+      if (
+        rejection !== undefined &&
+        effects.checksSender?.(...rest) === true &&
+        mayActAsSender(authorizer, context, name, queue)
+      )
+        rejection = undefined;
       if (movesTo !== undefined) {
         for (const other of movesTo(...rest)) {
           if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);

@@ -1,10 +1,11 @@
 /** Guards the job control calls that need more checks than their rows in the operation table state. */
 import type { CallContext } from "../broker/broker.ts";
-import type { JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
+import type { JobApi, MessageTarget, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
 import { completionBytes, messageBytes } from "./limits/sent-bytes.ts";
 import { authorizeSource } from "./move-authorization.ts";
+import { senderCheckFor } from "./own-messages.ts";
 
 /** Returns the job control calls of `broker` that have checks of their own. */
 export function guardJobCalls(
@@ -24,13 +25,19 @@ function guardMessageCalls(
   guarded: GuardCall,
 ): Partial<JobApi> {
   return {
-    cancelMessage: guarded("cancelMessage", (context, queue, target) =>
-      broker.cancelMessage(context, queue, target, (holder) => {
-        const rejection = authorizer.authorize(context, "cancelMessage", holder);
-        if (rejection === undefined) return;
-        authorizer.recordAudit(context, "cancelMessage", holder, rejection);
-        throw rejection;
-      }),
+    cancelMessage: guarded(
+      "cancelMessage",
+      (context, queue, target: MessageTarget) => {
+        const checkSender = senderCheckFor(authorizer, context, "cancelMessage", queue);
+        const checked = checkSender === undefined ? target : { ...target, checkSender };
+        return broker.cancelMessage(context, queue, checked, (holder) => {
+          const rejection = authorizer.authorize(context, "cancelMessage", holder);
+          if (rejection === undefined) return;
+          authorizer.recordAudit(context, "cancelMessage", holder, rejection);
+          throw rejection;
+        });
+      },
+      { checksSender: (target) => "messageId" in target || "key" in target },
     ),
     retryMessage: guarded("retryMessage", (context, queue, messageId) =>
       broker.retryMessage(context, queue, messageId, checkRetry(authorizer, context, queue)),
@@ -43,12 +50,19 @@ function guardMessageCalls(
         sizeOf: completionBytes,
       },
     ),
-    getResult: guarded("getResult", async (context, queue, query) => {
-      const result = await broker.getResult(context, queue, query);
-      const rejection = authorizeAgain(authorizer, context, "getResult", queue);
-      if (rejection !== undefined) throw rejection;
-      return result;
-    }),
+    getResult: guarded(
+      "getResult",
+      async (context, queue, query) => {
+        const checkSender = senderCheckFor(authorizer, context, "getResult", queue);
+        if (checkSender !== undefined)
+          return broker.getResult(context, queue, { ...query, checkSender });
+        const result = await broker.getResult(context, queue, query);
+        const rejection = authorizeAgain(authorizer, context, "getResult", queue);
+        if (rejection !== undefined) throw rejection;
+        return result;
+      },
+      { checksSender: () => true },
+    ),
   };
 }
 

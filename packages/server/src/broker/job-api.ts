@@ -8,9 +8,9 @@ import type { NewMessage } from "./new-message.ts";
 
 /** Names a message by its id, or the waiting message of a slot. */
 export type MessageTarget =
-  | { readonly messageId: string }
+  | { readonly messageId: string; readonly checkSender?: SenderCheck }
   | { readonly slot: string }
-  | { readonly key: string };
+  | { readonly key: string; readonly checkSender?: SenderCheck };
 
 /** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
 export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";
@@ -24,6 +24,9 @@ export type ChangeOutcome = "cancelled" | "rescheduled" | "retried" | UnchangedR
  * source. The `destination` is the queue to which a retry returns the message.
  */
 export type QueueAccessCheck = (queue: string, role: "holder" | "destination") => void;
+
+/** Throws to refuse a call that may only concern the caller's own messages. `sender` is undefined if it is not known. */
+export type SenderCheck = (sender: string | undefined) => void;
 
 /** A message that is sent together with an acknowledgement. */
 export interface FollowUpMessage {
@@ -156,7 +159,11 @@ export interface JobApi {
   getResult(
     context: CallContext,
     queue: string,
-    query: { readonly messageId: string; readonly waitMs: number },
+    query: {
+      readonly messageId: string;
+      readonly waitMs: number;
+      readonly checkSender?: SenderCheck;
+    },
   ): Promise<JobResult>;
   putSchedule(context: CallContext, queue: string, put: SchedulePut): Promise<SchedulePutResult>;
   listSchedules(context: CallContext, queue: string, query: ScheduleQuery): Promise<SchedulePage>;

@@ -89,8 +89,10 @@ export class AccessFixture implements AsyncDisposable {
   async check(call: ApiCall, required: ExpectedPermission): Promise<void> {
     const { url } = this.node;
     const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
+    const unrelatedKeys =
+      required === "send or receive" ? ["may_manage", "may_watch"] : ["another"];
     const lackingKeys =
-      actions.length === 0 ? ["another"] : actions.map((each) => `all_but_${each}`);
+      actions.length === 0 ? unrelatedKeys : actions.map((each) => `all_but_${each}`);
     const rightKey = actions.length === 0 ? "may_send" : `may_${required.replaceAll(" ", "_")}`;
     const outcomes = {
       none: await call(url, undefined),

@@ -90,6 +90,46 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.deepEqual(await fixture.call("Complete", "both", request), { outcome: "effective" });
   },
 
+  "a key that may only send awaits and cancels its own messages, and no others": async (
+    fixture,
+  ) => {
+    const queue = await newQueue(fixture);
+    for (const id of ["shop", "rival"]) await fixture.makeKey(id, [`send:${queue}`]);
+    const send = async (job: JsonObject): Promise<JsonObject> => {
+      const { results } = await fixture.call("Send", "shop", {
+        queue,
+        messages: [{ text: "x", job }],
+      });
+      return { queue, messageId: Object(results)[0].messageId };
+    };
+    const status = async (target: JsonObject) =>
+      (await fixture.call("GetResult", "shop", target))["status"];
+    const assertDenied = async (
+      method: "getResult" | "cancelMessage",
+      id: string,
+      target: JsonObject,
+    ) => assert.equal(await fixture.callAs(connect(method, target), id), "denied");
+    const [kept, plain] = [await send({ keepResultMs: 86_400_000 }), await send({ slot: "s" })];
+    await assertDenied("cancelMessage", "rival", { queue, slot: "s" });
+    for (const target of [kept, plain]) {
+      await assertDenied("getResult", "rival", target);
+      await assertDenied("cancelMessage", "rival", target);
+      assert.equal(await status(target), "waiting");
+      assert.deepEqual(await fixture.call("CancelMessage", "shop", target), {
+        outcome: "cancelled",
+      });
+    }
+    assert.deepEqual([await status(kept), await status(plain)], ["cancelled", "unknown"]);
+    await assertDenied("getResult", "rival", kept);
+    await fixture.call("Send", "shop", { queue, messages: [{ text: "x", deduplicationId: "k" }] });
+    await assertDenied("cancelMessage", "rival", { queue, deduplicationId: "k" });
+    assert.deepEqual(await fixture.call("CancelMessage", "shop", { queue, deduplicationId: "k" }), {
+      outcome: "cancelled",
+    });
+    await fixture.callAs(deny(queue, "ReceiveMessage"), "owner");
+    await assertDenied("getResult", "shop", kept);
+  },
+
   "cancelling a dead letter needs the right on the queue that holds it": async (fixture) => {
     const { queue, dead, messageId } = await withDeadLetter(fixture);
     await fixture.makeKey("worker", [`receive:${queue}`]);

@@ -98,6 +98,13 @@ const MUTANTS: readonly NamedMutant[] = [
     detectedBy: "a follow-up message needs the right to send to its queue",
   },
   {
+    name: "the right to send covers the messages of other keys",
+    file: "auth/own-messages.ts",
+    guard: "sender === current.principal",
+    replacement: "true",
+    detectedBy: "a key that may only send awaits and cancels its own messages, and no others",
+  },
+  {
     name: "the right to cancel in a queue also covers its dead letters",
     file: "auth/guarded-jobs.ts",
     guard: 'authorizer.authorize(context, "cancelMessage", holder)',

@@ -11,6 +11,7 @@ export type ExpectedPermission =
   | "send"
   | "receive"
   | "manage"
+  | "send or receive"
   | "manage and send"
   | "watch"
   | "admin"
@@ -80,11 +81,11 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   explainMessage: ["any right", { queue, messageId: "x" }],
   listQueueFigures: ["any key", {}],
   getQueueHistory: ["any right", { queue }],
-  cancelMessage: ["receive", { queue, messageId: "x" }],
+  cancelMessage: ["send or receive", { queue, messageId: "x" }],
   rescheduleMessage: ["receive", { queue, messageId: "x", delayMs: 1_000 }],
   retryMessage: ["manage", { queue, messageId: "x" }],
   complete: ["receive", { queue, receiptHandle: "x" }],
-  getResult: ["receive", { queue, messageId: "x" }],
+  getResult: ["send or receive", { queue, messageId: "x" }],
   putSchedule: [
     "manage and send",
     { queue, name: "s", definition: { everyMs: 86_400_000, message: { text: "x" } } },

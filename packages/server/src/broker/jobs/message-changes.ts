@@ -41,6 +41,7 @@ import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-co
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, kindOf } from "./job-options.ts";
 import { findIdOfKey } from "./key-lookup.ts";
+import { requireOwnership, senderOf } from "./ownership.ts";
 
 /** A request to change one message. */
 interface MessageChange {
@@ -113,6 +114,7 @@ export class MessageChanges {
   ): Promise<ChangeOutcome> {
     await requireJobsLevel(this.#calls.engine, `${ACTIONS[change.action]} a message`);
     const { target, delayMs = 0 } = change;
+    if ("checkSender" in target) await requireOwnership(this.#calls.engine);
     const problem = describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
     return this.#calls.onQueue(context, queue, (location) => {
@@ -170,8 +172,10 @@ export class MessageChanges {
       // The lookup reads one Raft group after the other, so it can miss a dead letter that is just returning.
       if (this.#calls.engine.layout !== undefined) found = await findMessage(this.#calls, call, id);
     }
-    const message = found.response.message?.view;
-    if (message === undefined) return undefined;
+    if (found.response.message === undefined) return undefined;
+    const message = found.response.message.view;
+    const { target } = call.change;
+    if ("checkSender" in target) target.checkSender?.(senderOf(found.response.message));
     const { deadLetterQueue } = found.response.why;
     const isForeign = deadLetterQueue !== undefined && message.sourceQueue !== location.queueId;
     return isForeign ? undefined : { message, deadLetterQueue, where: found.where };

@@ -16,12 +16,14 @@ export interface SendHeader {
   readonly isFifo: boolean;
   readonly sentAtMs: WallTimeMs;
   readonly sender: string;
+  /** The owner of the results that the messages keep. */
+  readonly owner?: string | undefined;
 }
 
 /** Encodes the cheapest command that can carry the messages. */
 export function sendCommandOf(
   messages: readonly NewMessage[],
-  { requestId, queueId, isFifo, sentAtMs, sender }: SendHeader,
+  { requestId, queueId, isFifo, sentAtMs, sender, owner }: SendHeader,
   crc32: Crc32,
 ): Uint8Array {
   const records = messages.map((message) => recordOf(message, sentAtMs, sender));
@@ -29,7 +31,7 @@ export function sendCommandOf(
   if (messages.some((each) => hasJobOptions(each) || (each.retainsFromDue === true && !isFifo))) {
     const keyed = isFifo ? fifoMessage : groupedMessage;
     const jobs = records.map((record, at) =>
-      Object.assign(keyed(record), storedOptionsOf(messages[at])),
+      Object.assign(keyed(record), storedOptionsOf(messages[at]), { owner }),
     );
     encodeSendJobs(writer, { requestId, queueId, isFifo, messages: jobs }, crc32);
   } else if (isFifo) {

@@ -15,6 +15,7 @@ import { unpackBodies } from "../broker.ts";
 import { isNothingStored, throwAsPartial } from "../engine-call.ts";
 import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
 import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
+import { resultOwnerOf } from "../jobs/ownership.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
 import { BatchOrder } from "./batch-order.ts";
@@ -325,6 +326,7 @@ export class Sender {
       isFifo,
       sentAtMs: this.#deps.wallMs(),
       sender: context.principal,
+      owner: resultOwnerOf(this.#calls.engine, context),
     };
     const needsKeys = attributes.fifo?.contentBasedDeduplication === false;
     return sendCommandOf(
