@@ -33,6 +33,16 @@ export interface JobMemoryMonitorDeps {
 /** The job state of a queue, summed over its partitions and schedules on this node. */
 export type QueueUsage = Pick<JobMemory, "bytes" | "resultBytes">;
 
+/** The memory that the members of a Raft group have for job state, in bytes. */
+export interface Headroom {
+  /** The smallest budget of any member. */
+  readonly budget: number;
+  /** The free memory of the fullest member. It is negative if that node has exceeded its budget. */
+  readonly free: number;
+  /** What one queue may use. */
+  readonly share: number;
+}
+
 const UNUSED: QueueUsage = { bytes: 0, resultBytes: 0 };
 
 /** The job memory of one node, as of its last measurement. */
@@ -49,6 +59,7 @@ export class JobMemoryMonitor {
    * stays valid while both apply the same entries. It is kept while a peer is down, because that peer will catch up.
    */
   readonly #deficits = new Map<NodeId, number>();
+  readonly #peerBudgets = new Map<NodeId, number>();
   #measureAtMs = 0;
   #reportAtMs = 0;
 
@@ -75,8 +86,9 @@ export class JobMemoryMonitor {
   }
 
   onReport(from: NodeId, { budgetBytes, usedBytes }: NodeUsage): void {
-    if (Number.isFinite(this.budgetBytes))
-      this.#deficits.set(from, this.budgetBytes - this.usedBytes - (budgetBytes - usedBytes));
+    if (!Number.isFinite(this.budgetBytes)) return;
+    this.#peerBudgets.set(from, budgetBytes);
+    this.#deficits.set(from, this.budgetBytes - this.usedBytes - (budgetBytes - usedBytes));
   }
 
   queuesOf(group: GroupId): readonly JobMemory[] {
@@ -87,16 +99,16 @@ export class JobMemoryMonitor {
     return this.#queues.get(publicId) ?? UNUSED;
   }
 
-  /** Returns the free memory of the group's fullest member. It is negative if that node has exceeded its budget. */
-  freeBytesIn(group: GroupId): number {
-    const deficits = this.#deps.otherMembers(group).map((peer) => this.#deficits.get(peer) ?? 0);
-    return this.budgetBytes - this.usedBytes - Math.max(0, ...deficits);
-  }
-
-  /** Returns the share of a queue while `freeBytes` are free. */
-  shareAt(freeBytes: number): number {
-    const reserved = (this.budgetBytes * RESERVE) / Math.max(1, this.#queues.size);
-    return Math.max(SHARE_FACTOR * freeBytes, reserved);
+  headroomOf(group: GroupId): Headroom {
+    const peers = this.#deps.otherMembers(group);
+    const deficit = Math.max(0, ...peers.map((peer) => this.#deficits.get(peer) ?? 0));
+    const budget = Math.min(
+      this.budgetBytes,
+      ...peers.flatMap((peer) => this.#peerBudgets.get(peer) ?? []),
+    );
+    const free = this.budgetBytes - this.usedBytes - deficit;
+    const reserved = (budget * RESERVE) / Math.max(1, this.#queues.size);
+    return { budget, free, share: Math.max(SHARE_FACTOR * free, reserved) };
   }
 
   #measure(): void {

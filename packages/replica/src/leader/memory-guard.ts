@@ -11,7 +11,11 @@ import type { CommandSpec, JobMemory, MemoryLimit, QueueId, QueueMachine } from 
 import { ENTRY_OPERATIONS_MAX, encodeLimitMemory, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import { type JobMemoryMonitor, SHARE_FACTOR } from "../health/job-memory-monitor.ts";
+import {
+  type Headroom,
+  type JobMemoryMonitor,
+  SHARE_FACTOR,
+} from "../health/job-memory-monitor.ts";
 import type { PendingCommand } from "./proposals.ts";
 
 const MIB = 1_048_576;
@@ -49,7 +53,7 @@ export class MemoryGuard {
   readonly #deps: MemoryGuardDeps;
   /** The monitor's last measurement that this guard has acted on or has to ignore. */
   #measurement = 0;
-  #freeBytes: number = Number.POSITIVE_INFINITY;
+  #headroom: Headroom = { budget: Infinity, free: Infinity, share: Infinity };
   #limitsInFlight = 0;
   #sendsEnded = 0;
   /** The refusals that wait, by the value of `#sendsEnded` at which they become certain. */
@@ -65,7 +69,7 @@ export class MemoryGuard {
     const group = this.#deps.group();
     if (monitor.measurements === this.#measurement) return;
     this.#measurement = monitor.measurements;
-    this.#freeBytes = monitor.freeBytesIn(group);
+    this.#headroom = monitor.headroomOf(group);
     if (this.#limitsInFlight > 0 || this.#deps.machine().level < UNIFORM_LEVEL) return;
     for (const queue of monitor.queuesOf(group)) {
       if (queue.isCapped === undefined) continue;
@@ -85,11 +89,10 @@ export class MemoryGuard {
       (spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command));
     // A plain message can gain job state later, when it is received or fails.
     if (!addsState && (spec.partitionBy === undefined || monitor.usedBytes === 0)) return undefined;
-    const free = this.#freeBytes;
-    const share = monitor.shareAt(free);
+    const { budget, free, share } = this.#headroom;
     const { bytes, resultBytes } = monitor.usageOf(machine.partitions.parentOf(queueId) ?? queueId);
     const evictable = machine.level < UNIFORM_LEVEL ? 0 : Math.max(0, resultBytes - share / 2);
-    const isExhausted = addsState && free < -OVERDRAFT * monitor.budgetBytes;
+    const isExhausted = addsState && free < -OVERDRAFT * budget;
     if (isExhausted || bytes - evictable > share)
       return machine.isKnownRequest(command) ? undefined : limitReached(bytes, isExhausted);
     const proposedMax = Math.max(PROPOSED_BYTES_MIN, free / EXPANSION);
@@ -127,7 +130,7 @@ export class MemoryGuard {
 
   #limitFor(queue: JobMemory): MemoryLimit {
     const monitor = this.#deps.monitor();
-    const share = monitor.shareAt(this.#freeBytes);
+    const { share } = this.#headroom;
     const { bytes, resultBytes } = monitor.usageOf(queue.publicId);
     // Each evicted byte also raises the share.
     const excess = Math.min(bytes - share, resultBytes - share / 2) / (1 + SHARE_FACTOR);
