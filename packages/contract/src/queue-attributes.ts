@@ -275,7 +275,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     off: 0,
     within: "jobs",
     feature: "history",
-    sqs: "KQueuey.History",
+    sqs: "KQueuey.HistoryMs",
     yaml: "history",
     flag: "--history",
     help: "keep a record of each finished message: 1s to 30d",
