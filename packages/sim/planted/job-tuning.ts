@@ -7,6 +7,7 @@ import { withDataGroups, withFaults, withLoad } from "./tuning.ts";
 /** What a plan turns on. Everything else is off. */
 export interface JobTuning {
   readonly settings?: JobSettings;
+  readonly retentionMs?: number;
   readonly clients?: Partial<Omit<JobClientsPlan, "rates">>;
   readonly jobRates?: Partial<JobRates>;
   readonly rates?: Partial<WorkloadPlan["rates"]>;
@@ -27,6 +28,7 @@ export function withJobLoad(plan: Plan, tuning: JobTuning): Plan {
   const main = {
     ...plainQueue("job-main", VISIBILITY_TIMEOUT_MS),
     ...(tuning.hasDeadLetters && { maximumReceives: 1, deadLetterQueue: 1 }),
+    ...(tuning.retentionMs !== undefined && { retentionMs: tuning.retentionMs }),
     jobs: { ...jobs, settings: tuning.settings ?? {} },
   };
   const other = {

@@ -144,7 +144,9 @@ export class Courier {
     for (const lane of transfers.lanes) {
       if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
         continue;
-      const messages = planKeyedSends(transfers.messages(lane), statusOf);
+      const isByGroup =
+        this.#target(lane.target)?.partitions?.some((each) => each.isByGroup === true) === true;
+      const messages = planKeyedSends(transfers.messages(lane), statusOf, isByGroup);
       const where = this.#deps.node.metadata()?.transfers.locate(lane.target);
       if (messages.length > 0 && typeof where === "number")
         this.#keyed.start(lane, where, messages);

@@ -79,11 +79,13 @@ function* untilKeyed(lane: Iterable<OutboxMessage>, statusOf: StatusOf): Iterabl
 
 /**
  * Takes the keyed follow-up messages at the head of a lane (see keyed-sender.ts). They are sent concurrently, so the
- * list ends before a repeated key or slot, for which the order decides the result.
+ * list ends before a repeated key or slot, for which the order decides the result. With `isByGroup`, the target's
+ * partitions are divided by message group, and the same applies to a repeated group.
  */
 export function planKeyedSends(
   lane: Iterable<OutboxMessage>,
   statusOf: StatusOf,
+  isByGroup: boolean,
 ): readonly OutboxMessage[] {
   const messages: OutboxMessage[] = [];
   const names = new Set<string>();
@@ -100,9 +102,10 @@ export function planKeyedSends(
     const followUp = message.envelope.job?.followUp;
     if (followUp === undefined || !isKeyedFollowUp(followUp)) break;
     const key = followUp.options.deduplicationKey?.join() ?? "";
-    const { slot = key } = followUp.options;
-    if (names.has(key) || names.has(slot)) break;
-    names.add(key).add(slot);
+    const { slot = key, groupKey } = followUp.options;
+    const group = (isByGroup ? groupKey?.join() : undefined) ?? key;
+    if ([key, slot, group].some((name) => names.has(name))) break;
+    names.add(key).add(slot).add(group);
     bytes += message.bytes;
     messages.push(message);
   }

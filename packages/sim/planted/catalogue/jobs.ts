@@ -46,6 +46,20 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "retention-ignores-the-due-time",
+    promise: "a delayed job has its whole retention period after it is due",
+    patches: [
+      {
+        file: "queue/src/jobs/retention.ts",
+        find: "enqueuedSecond === page.enqueuedSecond(slot)",
+        replace: "enqueuedSecond >= page.enqueuedSecond(slot)",
+      },
+    ],
+    caughtBy: ["message-fate", "counters"],
+    plan: tuned({ ...OPERATED, retentionMs: 1_000, rates: { delayed: 10_000 } }),
+    seedsMax: 3,
+  },
+  {
     name: "expired-lease-skips-the-backoff",
     promise: "the retry policy delays a message whose lease has expired",
     patches: [

@@ -146,3 +146,26 @@ test("a history is refused at level 5, and covers the messages of that level aft
   await bench.texts("old");
   expect((await bench.explain("old", id)).record).toMatchObject({ bodyLength: 3 });
 });
+
+test("long delays, monthly rates and the new uses of keys name the upgrade at level 5, and work after it", async () => {
+  const bench = await atLevelFour();
+  await raiseLevel(bench, JOBS_LEVEL);
+  const monthMs = 30 * 86_400_000;
+  await bench.sendOne("old", "step");
+  const step = await bench.receiveOne("old");
+  const id = await bench.sendOne("q", "a", { deduplicationId: "k" });
+  const messages = [{ queue: "q", message: message("next", { deduplicationId: "k" }) }];
+  const calls = [
+    () => bench.sendOne("q", "later", { delayMs: monthMs }),
+    () => bench.reschedule("q", id, monthMs),
+    () => bench.reschedule("q", id, 3 * monthMs),
+    () => bench.run((broker) => broker.cancelMessage(context(), "q", { key: "k" })),
+    () => bench.complete("old", step, { messages }),
+    () => bench.set("q", { jobs: { limit: { rate: { count: 1, perMs: monthMs } } } }),
+  ];
+  for (const call of calls) await expect(call()).rejects.toThrow("kqueuey cluster upgrade");
+  await raiseLevel(bench, UNIFORM_LEVEL);
+  for (const call of calls) await call();
+  await bench.sendOne("q", "beyond the quota");
+  expect(await bench.texts("q")).toEqual(["next"]);
+});

@@ -71,6 +71,16 @@ describe("ReceiveMessage parameters", () => {
 });
 
 describe("received messages", () => {
+  test("a group id from the native API stays text in XML", async () => {
+    const context = { principal: "producer", signal: new AbortController().signal };
+    const message = { body: encodeUtf8("a"), attributes: [], groupId: "<Müller & Co>" };
+    await sqs.node.broker.send(context, "q", [message]);
+    const response = await sqs.query(
+      queryForm("ReceiveMessage", { QueueUrl: url, AttributeNames: ["All"] }),
+    );
+    expect(response.text).toContain("<Value>&lt;Müller &amp; Co&gt;</Value>");
+  });
+
   test("a dead-lettered message has its last error in the DeadLetterReason attribute", async () => {
     const { broker } = sqs.node;
     const context = { principal: "worker", signal: new AbortController().signal };
