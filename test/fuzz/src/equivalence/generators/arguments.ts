@@ -32,7 +32,9 @@ export function followUpMessage(choices: Choices, queue: QueueRole): LabelledMes
   const key = choices.random.pick(KEYS);
   return {
     ...jobMessage(choices, queue),
-    ...(queue.kind === "fifo" && choices.uses("keys") && { key }),
+    // A message with a key waits for room in a full standard queue, and would then race with later steps.
+    ...(queue.kind !== "bounded" && choices.uses("keys") && { key }),
+    ...(choices.uses("results") && { keepResultMs: choices.duration("keepResult") }),
   };
 }
 

@@ -9,6 +9,7 @@ import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
+import { OPTION_GENERATORS } from "./message-options.ts";
 import { MESSAGE_GENERATORS, receiveAll } from "./messages.ts";
 import { MOVE_GENERATORS } from "./moves.ts";
 import { createQueue, QUEUE_GENERATORS } from "./queues.ts";
@@ -34,6 +35,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   ...SQS_MESSAGE_GENERATORS,
   ...SQS_QUEUE_GENERATORS,
   ...SCENARIO_GENERATORS,
+  ...OPTION_GENERATORS,
   ...DEAD_LETTER_GENERATORS,
   history: HISTORY,
 };
