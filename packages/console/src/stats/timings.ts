@@ -1,4 +1,4 @@
-/** Samples the wait and run times of finished messages from a queue's history, and computes their percentiles over time. */
+/** Samples the wait and run times from a queue's history, and computes their percentiles over time. */
 import { inspectApi } from "../api/clients.ts";
 
 /** The times of one message that finished with an attempt. */

@@ -85,7 +85,7 @@ function largestIn(table: GroupTable): readonly number[] {
   return largest.map(({ group }) => group);
 }
 
-/** Finds one message of each group. A standard queue links only ready messages to their group, so others need a scan. */
+/** Finds one message of each group. A standard queue links only ready messages to a group, so others need a scan. */
 function samplesOf(queue: QueueState, groups: readonly number[]): ReadonlyMap<number, number> {
   const samples = new Map(groups.map((group) => [group, firstOf(queue, group)]));
   const missing = new Set(groups.filter((group) => samples.get(group) === NO_REFERENCE));
