@@ -16,7 +16,7 @@ export const JOB_EVENTS = [
   "replaced",
   /** The queue was full when a message was sent. */
   "refused",
-  /** A receive reached the queue's limit, or passed over a message group because of the group's limit. */
+  /** A receive reached the queue's limit, or a message group was parked because of its own. */
   "limited",
   /** A schedule sent a message. */
   "scheduled",
