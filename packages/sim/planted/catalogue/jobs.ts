@@ -14,6 +14,7 @@ const BACKLOG = { workers: 1, receiveMax: 2 };
 const OPERATED: JobTuning = { clients: { operators: 2 }, load: BACKLOG };
 const SCHEDULED: JobTuning = { clients: { schedules: 2 }, load: { senders: 0, workers: 1 } };
 const FOLLOWED: JobTuning = { jobRates: { followUp: 3_000 }, hasSecondQueue: true };
+const WITH_HISTORY: JobTuning = { settings: { historyMs: 3_000 } };
 const PRIORITIZED: JobTuning = { jobRates: { priority: 10_000 }, load: BACKLOG };
 
 const MESSAGE_BUGS: readonly PlantedBug[] = [
@@ -395,7 +396,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["history"],
-    plan: tuned({ jobRates: { priority: 0, ttl: 0, slot: 0, result: 0 } }),
+    plan: tuned(WITH_HISTORY),
     seedsMax: 6,
   },
   {
@@ -409,7 +410,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["history"],
-    plan: tuned({}),
+    plan: tuned(WITH_HISTORY),
     seedsMax: 6,
   },
   {

@@ -33,7 +33,10 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
       client.explainMessage(queue, id, { signal: context.signal }),
     );
     const next = nextStep(queue, id, explanation);
-    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderRecord(explanation.record, bodyPreview)}${renderJobDetails(explanation.job)}`;
+    const { job, reason } = explanation;
+    // A finished message will store no further result.
+    const shown = job && reason === "gone" ? { ...job, keepsResult: false } : job;
+    const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderRecord(explanation.record, bodyPreview)}${renderJobDetails(shown)}`;
     const record = explanation.record && messageToJson(explanation.record);
     print(context, options, { json: { messageId: id, ...explanation, record, next }, text });
   });
