@@ -8,6 +8,7 @@ const snippets = snippetsOf(new URL("../../../docs/guides/jobs.md", import.meta.
 
 /** The output of each program, in the order of the page. */
 const EXPECTED: readonly (readonly [section: string, lines: readonly string[]])[] = [
+  ["attempts", ["gave up", "receipt 7 failed 5 times"]],
   ["retry policy", ["attempt 3 succeeded after Error: the tax office is offline"]],
   ["limits", ["delivered order 2", "delivered order 1"]],
   ["schedules", ["nightly report: sales"]],
