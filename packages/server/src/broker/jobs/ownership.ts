@@ -8,7 +8,7 @@ import type { CallContext } from "../call-context.ts";
 import { type LevelEngine, requireLevel } from "../settings/feature-level.ts";
 import { featureLevelOf } from "./job-level.ts";
 
-/** Returns the owner to store with the caller's results, unless the caller has no key or the cluster cannot store one. */
+/** Returns the owner of the caller's results, unless the caller has no key or the cluster cannot store one. */
 export function resultOwnerOf(engine: LevelEngine, { principal }: CallContext): string | undefined {
   return principal === "anonymous" || featureLevelOf(engine) < UNIFORM_LEVEL
     ? undefined
