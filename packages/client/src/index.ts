@@ -65,6 +65,7 @@ export type {
   QueueStatsSort,
 } from "./api/inspect-types.ts";
 export type {
+  CancelOptions,
   CancelOutcome,
   Completion,
   DueTime,

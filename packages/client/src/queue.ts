@@ -345,7 +345,7 @@ function entriesOf(receipts: readonly Receipt[], args: OperationArguments): Rece
   }
   // Spreading `args` for each receipt would take several times as long.
   const { ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress } = args;
-  return receipts.map((given: Receipt, at): Required<ReceiptOperation> => {
+  return receipts.map((given: Receipt, at): ReceiptOperation & Required<OperationArguments> => {
     const receipt = receiptRefOf(given, at);
     return { receipt, ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress };
   });

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "5b3f442513328676",
+    schemas: "414172ed07ba49a8",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

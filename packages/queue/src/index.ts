@@ -146,6 +146,7 @@ export {
   encodeReleaseJobs,
   encodeSendJobs,
   type JobMessage,
+  KEEP_DEADLINE,
 } from "./commands/job-commands.ts";
 export { encodeLimitMemory, type MemoryLimit } from "./commands/limit-memory-command.ts";
 export {

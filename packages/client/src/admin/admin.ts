@@ -2,6 +2,7 @@
  * The administrative calls for queues and the cluster. These calls are infrequent, so they use the generated protobuf
  * codec and not the hand-optimised codec of sends and receives.
  */
+
 import {
   KQueueyError,
   type MoveTask as MoveTaskMessage,
@@ -25,13 +26,11 @@ import type {
 } from "../api/client-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { jobCountsOf } from "../jobs/job-details.ts";
+import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
-
-/** An earlier node would ignore the newest queue attributes and the source of a move task. */
-const UNIFORM_PROTOCOL_VERSION = 17;
 
 const SCOPE_ADVICE =
   'set the attribute fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication } in the same call';

@@ -83,8 +83,8 @@ export interface JobQueue<
    * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
    */
   messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
-  /** Removes a waiting message or a dead letter. It never interrupts a handler. */
-  cancel(target: MessageTarget | KeyTarget, options?: CallOptions): Promise<CancelOutcome>;
+  /** Removes a waiting message or a dead letter. It interrupts a handler only with the option `running`. */
+  cancel(target: MessageTarget | KeyTarget, options?: CancelOptions): Promise<CancelOutcome>;
   /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
   reschedule(
     target: MessageTarget | KeyTarget,
@@ -238,6 +238,7 @@ export interface JobContext {
    *
    * - shortly before a lease expires that could not be renewed;
    * - when `handlerTimeoutMs` elapses;
+   * - when the job is cancelled with the option `running`;
    * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
    */
   readonly signal: AbortSignal;
@@ -287,3 +288,12 @@ export type Handler<Data = unknown> = (
   message: Message<Data>,
   context: HandlerContext,
 ) => Promise<void> | void;
+
+/** Options of {@link JobQueue.cancel}. */
+export interface CancelOptions extends CallOptions {
+  /**
+   * Also cancels a message that a worker holds. Its handler's signal is aborted within about four seconds, and the
+   * message is never retried. For a slot, it cancels both messages. It needs feature level 6. Default: `false`.
+   */
+  readonly running?: boolean | undefined;
+}

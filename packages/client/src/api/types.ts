@@ -179,7 +179,11 @@ export interface ExtendOptions extends CallOptions {
 /** The result of acknowledging, extending or releasing one receipt. */
 export type ReceiptOutcome =
   /** The operation took effect. */
-  | { readonly outcome: "effective" }
+  | {
+      readonly outcome: "effective";
+      /** Set on an extension if the message has been cancelled, so that work on it should stop. */
+      readonly isCancelled?: true;
+    }
   /** Nothing changed, because the message was already deleted (`gone`) or the lease had ended (`stale`). */
   | { readonly outcome: "gone" | "stale" }
   | { readonly outcome: "error"; readonly error: KQueueyError };

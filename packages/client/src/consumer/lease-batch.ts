@@ -36,6 +36,8 @@ export interface LeasePolicy {
   readonly usesRetryPolicy?: boolean;
   /** A node reported that the lease has ended. */
   ended(message: Leased): void;
+  /** A node reported that the message has been cancelled. Its lease continues. */
+  cancelled?: ((message: Leased) => void) | undefined;
   /** The application changed the length of the lease itself. */
   extended(message: Leased): void;
   /** The application acknowledged or released the message. */
@@ -61,6 +63,8 @@ export class LeaseBatch {
    * planned.
    */
   shortenAtMs: number = Number.POSITIVE_INFINITY;
+  /** When to ask whether a message has been cancelled, unless a renewal comes first. */
+  checkAtMs: number = Number.POSITIVE_INFINITY;
   /** The number of renewals in flight. */
   renewing = 0;
   /** The batch's id in the renewal thread, or 0 if the thread does not track it. */
@@ -93,7 +97,7 @@ export class LeaseBatch {
   get dueMs(): number {
     return this.renewing > 0
       ? this.lostMs
-      : Math.min(this.renewAtMs, this.shortenAtMs, this.lostMs);
+      : Math.min(this.renewAtMs, this.shortenAtMs, this.checkAtMs, this.lostMs);
   }
 
   /** Returns the messages whose leases are within the safety margin of expiring. */

@@ -23,7 +23,7 @@ import {
 import type { CallOptions, ReceiptOutcome, ReleaseOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { requireUniformLevel } from "../jobs/required-level.ts";
+import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Call, RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
@@ -71,10 +71,12 @@ export interface ReceiptOperation {
   readonly holdGroupMs?: number | undefined;
   /** For an extension: the handler's latest progress. */
   readonly progress?: string | undefined;
+  /** For an extension: only checks the lease, so `ms` does not apply. */
+  readonly keepsDeadline?: true | undefined;
 }
 
 /** The arguments of an operation, without its delivery. */
-export type OperationArguments = Omit<ReceiptOperation, "receipt">;
+export type OperationArguments = Omit<ReceiptOperation, "receipt" | "keepsDeadline">;
 
 /** An operation with callbacks, one of which is called once with its result. */
 export interface ReceiptEntry extends ReceiptOperation {
@@ -336,11 +338,8 @@ export class Receipts {
       mutates: true,
       isLongPoll: false,
       jobFeature: action === "hold" ? "holdGroupMs" : undefined,
-      write: (writer) => {
-        if (action === "postpone")
-          requireUniformLevel("postponing a message", this.#rpc.featureLevel);
-        writeRequest(writer, action, head, entries);
-      },
+      ...(action === "postpone" && { jobFeature: action, protocolMin: UNIFORM_PROTOCOL_VERSION }),
+      write: (writer) => writeRequest(writer, action, head, entries),
       read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
         sentMs: timing.firstSentMs,
@@ -395,10 +394,10 @@ function writeRequest(
     case "extend": {
       const request = create(ExtendRequestSchema, {
         ...head,
-        entries: entries.map(({ receipt, ms, progress }) => ({
+        entries: entries.map(({ receipt, ms, progress, keepsDeadline }) => ({
           receiptHandle: handleOf(receipt),
           progress,
-          visibilityTimeoutMs: Math.trunc(ms),
+          ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
         })),
       });
       writer.raw(toBinary(ExtendRequestSchema, request));
@@ -449,7 +448,8 @@ function handleOf(receipt: ReceiptRef): string {
 
 function toOutcome(result: HotIndexedReceiptResult): ReceiptOutcome {
   if (!result.ok) return { outcome: "error", error: result.error };
-  return result.effective ? EFFECTIVE : { outcome: result.reason };
+  if (!result.effective) return { outcome: result.reason };
+  return result.isCancelled ? { outcome: "effective", isCancelled: true } : EFFECTIVE;
 }
 
 /** Waits for all promises and then throws the first error, so that nothing is still running when the caller resumes. */

@@ -1,6 +1,7 @@
 /** The job control methods that queue handles with and without a schema share. */
 import { isRecord } from "@kqueuey/contract";
 import type {
+  CancelOptions,
   CancelOutcome,
   Completion,
   DueTime,
@@ -69,7 +70,7 @@ export abstract class JobMethods {
   /** Applies the handle's schema, if it has one. Throws, or rejects with, INVALID_MESSAGE. */
   abstract serialise(message: NewMessage): NewMessage | Promise<NewMessage>;
 
-  cancel(target: MessageTarget | KeyTarget, options: CallOptions = {}): Promise<CancelOutcome> {
+  cancel(target: MessageTarget | KeyTarget, options: CancelOptions = {}): Promise<CancelOutcome> {
     return cancelMessage(this.#jobs.calls, target, options);
   }
 

@@ -1,6 +1,8 @@
 /** Cancels, reschedules and retries single messages. */
+
 import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import type {
+  CancelOptions,
   CancelOutcome,
   DueTime,
   KeyTarget,
@@ -17,21 +19,27 @@ import {
   checkValues,
   invalidValue,
   isId,
+  oneOf,
+  type RulesOf,
 } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
+import { uniformLevelError } from "./required-level.ts";
 
+const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 
 /** Implements `JobQueue.cancel`. */
 export async function cancelMessage(
   calls: JobCalls,
   target: MessageTarget | KeyTarget,
-  given: CallOptions,
+  given: CancelOptions,
 ): Promise<CancelOutcome> {
-  const options = checkOptions("cancel", given, CALL_RULES);
-  const request = { target: targetOf(target), ...calls.head() };
+  const { running = false, ...options } = checkOptions("cancel", given, CANCEL_RULES);
+  const request = { running, target: targetOf(target), ...calls.head() };
   const { outcome } = await calls.execute("cancelMessage", request, options);
+  // A node of an earlier release ignores the option.
+  if (running && outcome === "in_flight") throw uniformLevelError("cancelling a running job");
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
 }
 

@@ -40,6 +40,11 @@ const SHORT_LEASE_RENEW_FRACTION = 1 / 3;
 const SHORTEN_FIRST_MS = 500;
 const SHORTEN_RETRY_MS = 5_000;
 /**
+ * A renewal reports whether the message has been cancelled. A lease that is not renewed for this long is checked
+ * instead. Shortened leases are renewed more often, and so need no checks.
+ */
+const CHECK_EVERY_MS = 4_000;
+/**
  * By default, a process whose main thread is blocked for longer than this is considered hung, and its leases expire.
  */
 export const BLOCKED_MAX_MS = 600_000;
@@ -65,6 +70,13 @@ interface LeaseManagerOptions {
   readonly shortensLeases?: boolean;
   /** See `LeasePolicy.usesRetryPolicy`. */
   readonly usesRetryPolicy?: () => boolean;
+  /** Set if the holder wants to hear of cancellations. */
+  readonly cancellations?: {
+    /** Whether the cluster can cancel a message in flight. */
+    readonly isSupported: () => boolean;
+    /** May be called several times for one message. */
+    readonly cancelled: (message: Leased) => void;
+  };
 }
 
 /** Renews the leases of one worker or one `messages()` iteration. */
@@ -76,6 +88,7 @@ export class LeaseManager {
   readonly #blockedMaxMs: number;
   readonly #shortensLeases: boolean;
   readonly #usesRetryPolicy: LeaseManagerOptions["usesRetryPolicy"];
+  readonly #cancellations: LeaseManagerOptions["cancellations"];
   /** Whether the queue's visibility timeout is long enough to be shortened. */
   #isLong = false;
   /** Whether the queue's visibility timeout is too short to be usable. */
@@ -91,6 +104,7 @@ export class LeaseManager {
     this.#timers = deps.timers;
     this.#receipts = deps.receipts;
     this.#onLost = onLost;
+    this.#cancellations = options.cancellations;
     this.#usesRetryPolicy = options.usesRetryPolicy;
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
@@ -117,6 +131,7 @@ export class LeaseManager {
     const shortMs = shouldShorten ? SHORT_LEASE_MS : requestedMs;
     const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs));
     if (shouldShorten) batch.shortenAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
+    this.#scheduleCheck(batch);
     this.#batches.add(batch);
     this.#wakeBy(batch.dueMs);
     this.#renewalThread?.track(batch, messages, {
@@ -172,6 +187,7 @@ export class LeaseManager {
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
       usesRetryPolicy: this.#usesRetryPolicy?.() === true,
       ended: (message) => this.#onLeaseEnded(message, "the lease has ended"),
+      cancelled: this.#cancellations?.cancelled,
       extended: (message) => {
         const { batch, deadlineMs } = message;
         if (batch !== undefined && batch.renewing > 0) this.#racedRenewal.add(message);
@@ -213,10 +229,39 @@ export class LeaseManager {
       if (batch.renewing > 0) continue;
       if (nowMs >= batch.shortenAtMs) this.#shorten(batch, nowMs);
       if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
+      if (nowMs >= batch.checkAtMs) this.#check(batch);
     }
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { dueMs } of this.#batches) nextMs = Math.min(nextMs, dueMs);
     if (this.#batches.size > 0) this.#wakeBy(nextMs);
+  }
+
+  #scheduleCheck(batch: LeaseBatch): void {
+    if (this.#cancellations !== undefined) batch.checkAtMs = this.#timers.nowMs() + CHECK_EVERY_MS;
+  }
+
+  #check(batch: LeaseBatch): void {
+    if (this.#cancellations?.isSupported() !== true) {
+      this.#scheduleCheck(batch);
+      return;
+    }
+    batch.checkAtMs = Number.POSITIVE_INFINITY;
+    for (const message of batch.held()) {
+      const settle = (result: ReceiptOutcome): void => {
+        if (result.outcome === "gone" || result.outcome === "stale") batch.policy.ended(message);
+        if (result.outcome === "effective" && result.isCancelled) batch.policy.cancelled?.(message);
+        this.#scheduleCheck(batch);
+        if (batch.count > 0) this.#wakeBy(batch.dueMs);
+      };
+      const progress = batch.progress?.get(message.batchIndex);
+      this.#receipts.add("extend", {
+        receipt: message.receipt,
+        ms: 0,
+        keepsDeadline: true,
+        progress,
+        settle,
+      });
+    }
   }
 
   #shorten(batch: LeaseBatch, nowMs: number): void {
@@ -234,6 +279,7 @@ export class LeaseManager {
       return;
     }
     batch.renewing = due.length;
+    if (due.length === batch.count) this.#scheduleCheck(batch);
     let hasFailed = false;
     let anyRaced = false;
     const onResponse = (message: Leased, outcome: ReceiptOutcome, sentMs: number): void => {
@@ -247,6 +293,7 @@ export class LeaseManager {
         const renewedMs = hasRaced ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
         message.deadlineMs = Math.min(latestMs, renewedMs);
         this.#renewalThread?.renewed(message);
+        if (outcome.isCancelled) batch.policy.cancelled?.(message);
       } else if (outcome.outcome === "error") hasFailed = true;
       else this.#onLeaseEnded(message, `the lease has ended: the receipt is ${outcome.outcome}`);
       batch.renewing -= 1;

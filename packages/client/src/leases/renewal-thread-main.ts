@@ -88,6 +88,8 @@ export interface Release {
 export interface FromThread {
   readonly leases: readonly LeaseRef[];
   readonly renewal: { readonly sentMs: number; readonly untilMs: number } | undefined;
+  /** The renewed leases whose messages have been cancelled. */
+  readonly cancelled?: readonly LeaseRef[];
   /** A node has responded to this thread, so it is able to renew leases. */
   readonly isConnected?: true;
   /** Why no node accepted a renewal. Only the thread's first failure is reported. */
@@ -361,12 +363,18 @@ async function renew(due: readonly Lease[]): Promise<void> {
   }
   const others = new Map(response.map(({ index = 0, outcome }) => [index, outcome]));
   const ended = due.filter((_, at) => ["gone", "stale"].includes(others.get(at) ?? ""));
-  const renewed = due.filter((_, at) => !others.has(at));
+  const renewed = due.filter((_, at) => (others.get(at) ?? "effective") === "effective");
   const untilMs = sentMs + leaseMs;
   for (const lease of renewed) lease.untilMs = Math.max(lease.untilMs, untilMs);
   for (const { batch, at } of ended) batches.get(batch)?.leases?.delete(at);
   report(ended, undefined);
   report(renewed, { sentMs, untilMs });
+  // The response lists an effective renewal only if its message has been cancelled.
+  const cancelled = due
+    .filter((_, at) => others.get(at) === "effective")
+    .map(({ batch, at }) => ({ batch, at }));
+  const notice: FromThread = { leases: [], renewal: undefined, cancelled };
+  if (cancelled.length > 0) port.postMessage(notice);
 }
 
 function report(leases: readonly Lease[], renewal: FromThread["renewal"]): void {

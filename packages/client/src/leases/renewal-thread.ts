@@ -200,6 +200,14 @@ export class RenewalThread {
         }
       }
       for (const batch of changed) batch.recomputeDeadlines();
+      this.#notifyCancelled(received.message);
+    }
+  }
+
+  #notifyCancelled({ cancelled = [] }: FromThread): void {
+    for (const { batch: id, at } of cancelled) {
+      const message = this.#batches.get(id)?.messages[at];
+      message?.batch?.policy.cancelled?.(message);
     }
   }
 

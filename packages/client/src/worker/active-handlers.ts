@@ -1,6 +1,6 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
 
-import type { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { JobContext } from "../api/job-queue-types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
@@ -84,6 +84,12 @@ export class ActiveHandlers {
   of(message: Leased): ActiveHandler | undefined {
     const running = this.#all[message.handlerIndex];
     return running?.message === message ? running : undefined;
+  }
+
+  /** Aborts the handler of a message that the cluster reports as cancelled. */
+  cancel(message: Leased): void {
+    const details = { messageId: message.id };
+    this.of(message)?.abort(new KQueueyError("CANCELLED", "the job was cancelled", { details }));
   }
 
   add(running: ActiveHandler): void {

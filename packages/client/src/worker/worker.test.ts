@@ -89,9 +89,9 @@ describe("Queue.work", () => {
     expect(started[0]?.context.signal.aborted).toBe(false);
     expect(worker.stats()).toMatchObject({ running: 1, waiting: 0, lost: 0 });
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 1 });
-    // The lease is renewed each time that half of its length has elapsed.
-    expect(count("extend")).toBeGreaterThanOrEqual(119);
-    expect(count("extend")).toBeLessThanOrEqual(130);
+    // The lease is renewed each time that half of its length has elapsed, and checked once in between.
+    expect(count("extend")).toBeGreaterThanOrEqual(2 * 119);
+    expect(count("extend")).toBeLessThanOrEqual(2 * 130);
     started[0]?.finish();
     await cluster.advance(1);
     started[1]?.finish();

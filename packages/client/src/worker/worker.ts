@@ -7,7 +7,7 @@
  *                     \-> released (waited too long, worker stopped), dropped (lease lost)
  */
 
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
@@ -104,14 +104,7 @@ export class QueueWorker implements Worker {
     this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
-    const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
-    const shortensLeases = visibilityTimeoutMs === undefined;
-    const usesRetryPolicy = (): boolean => this.#failurePolicy.usesRetryPolicy;
-    this.#leases = new LeaseManager(deps, (message, error) => this.#onLeaseLost(message, error), {
-      blockedMaxMs,
-      shortensLeases,
-      usesRetryPolicy,
-    });
+    this.#leases = this.#createLeases();
     const report = (error: unknown, message: Message): void => this.#report(error, message);
     this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
@@ -179,6 +172,18 @@ export class QueueWorker implements Worker {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  #createLeases(): LeaseManager {
+    return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
+      blockedMaxMs: this.#settings.blockedMaxMs,
+      shortensLeases: this.#settings.visibilityTimeoutMs === undefined,
+      usesRetryPolicy: () => this.#failurePolicy.usesRetryPolicy,
+      cancellations: {
+        isSupported: () => this.#deps.featureLevel() >= UNIFORM_LEVEL,
+        cancelled: (message) => this.#running.cancel(message),
+      },
+    });
   }
 
   get #occupiedSlots(): number {
@@ -465,7 +470,7 @@ export class QueueWorker implements Worker {
     this.#handlerEnded(running);
   }
 
-  /** Whether the shutdown ended the handler. Libraries wrap abort errors, so any error after the abort qualifies. */
+  /** Whether a shutdown or cancellation ended the handler. Libraries wrap abort errors, so any error qualifies. */
   #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
     if (abortReason !== undefined) return abortReason.code === "CANCELLED";
     return this.#shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);

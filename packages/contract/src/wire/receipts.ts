@@ -18,7 +18,7 @@ export interface HotTombstoneRequest {
 
 /** The result for one receipt. */
 export type HotReceiptResult =
-  | { readonly ok: true; readonly effective: true }
+  | { readonly ok: true; readonly effective: true; readonly isCancelled?: true }
   | { readonly ok: true; readonly effective: false; readonly reason: "gone" | "stale" }
   | { readonly ok: false; readonly error: KQueueyError };
 
@@ -64,7 +64,9 @@ export function encodeReceiptResponse(
 ): void {
   for (let index = 0; index < results.length; index++) {
     const result = results[index];
-    if (result === undefined || (omitSuccesses && result.ok && result.effective)) continue;
+    if (result === undefined) continue;
+    const isEffective = result.ok && result.effective;
+    if (omitSuccesses && isEffective && result.isCancelled !== true) continue;
     const mark = writer.begin(1, result.ok ? 16 : 200);
     writer.uintFieldUnlessZero(1, index);
     if (!result.ok) {
@@ -73,6 +75,7 @@ export function encodeReceiptResponse(
     } else {
       writer.textField(2, result.effective ? "effective" : result.reason);
     }
+    if (isEffective && result.isCancelled === true) writer.uintFieldUnlessZero(4, 1);
     writer.end(mark);
   }
 }
@@ -92,6 +95,7 @@ function decodeReceiptResult(reader: WireReader): HotIndexedReceiptResult {
   const outer = reader.enter();
   let index = 0;
   let outcome = "";
+  let isCancelled = false;
   let error: KQueueyError | undefined;
   while (reader.next()) {
     switch (reader.field) {
@@ -104,13 +108,17 @@ function decodeReceiptResult(reader: WireReader): HotIndexedReceiptResult {
       case 3:
         error = decodeErrorPayload(reader.data());
         break;
+      case 4:
+        isCancelled = reader.bool();
+        break;
       default:
         reader.skip();
     }
   }
   reader.leave(outer);
   if (error !== undefined) return { ok: false, index, error };
-  if (outcome === "effective") return { ok: true, index, effective: true };
+  if (outcome === "effective")
+    return { ok: true, index, effective: true, ...(isCancelled && { isCancelled }) };
   if (outcome === "gone" || outcome === "stale") {
     return { ok: true, index, effective: false, reason: outcome };
   }

@@ -46,6 +46,7 @@ import {
   completeVersion,
   createVersion,
   deliverVersion,
+  extendJobsVersion,
   extendVersion,
   partitionVersion,
   purgeVersion,
@@ -89,6 +90,11 @@ import {
 const JOBS_IN_DATA_GROUPS: EarlyAdmission = { version: 6, fromLevel: GROUPS_LEVEL, groups: "data" };
 /** The same for a command whose form with entry version 7 has the same effect at every feature level. */
 const BOTH_FORMS_IN_DATA_GROUPS = [JOBS_IN_DATA_GROUPS, { ...JOBS_IN_DATA_GROUPS, version: 7 }];
+/** The early admissions of a job command that has gained a form at feature level 6. */
+const BOTH_JOB_FORMS: readonly EarlyAdmission[] = [
+  JOBS_IN_DATA_GROUPS,
+  { version: 7, fromLevel: JOBS_LEVEL, groups: "data" },
+];
 /** A data group that has admitted a job command early raises its own level when it applies the command. */
 const RAISES_TO_JOBS = { admittedEarly: [JOBS_IN_DATA_GROUPS], raisesLevel: JOBS_LEVEL };
 
@@ -343,13 +349,14 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     raisesLevel: JOBS_LEVEL,
   },
   extendJobs: {
-    version: 6,
+    version: extendJobsVersion,
     target: "queue",
     walk: (reader) => readExtendJobs(reader).length,
     bodies: "none",
     replay: "settled",
     isSafeToRepeat: true,
     ...RAISES_TO_JOBS,
+    admittedEarly: BOTH_JOB_FORMS,
   },
   releaseJobs: {
     version: releaseJobsVersion,
@@ -359,7 +366,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     replay: "settled",
     isSafeToRepeat: true,
     ...RAISES_TO_JOBS,
-    admittedEarly: [JOBS_IN_DATA_GROUPS, { version: 7, fromLevel: JOBS_LEVEL, groups: "data" }],
+    admittedEarly: BOTH_JOB_FORMS,
   },
   complete: {
     version: completeVersion,
@@ -376,7 +383,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     walk: one(readChangeMessage),
     bodies: "none",
     replay: "job",
-    admittedEarly: [JOBS_IN_DATA_GROUPS, { version: 7, fromLevel: JOBS_LEVEL, groups: "data" }],
+    admittedEarly: BOTH_JOB_FORMS,
     raisesLevel: JOBS_LEVEL,
   },
   claimKey: {

@@ -10,9 +10,11 @@ import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./att
 import { RECEIVE_WORKER, receiveFlags } from "./command.ts";
 import { needsUniformLevel } from "./job-attributes.ts";
 import {
+  KEEP_DEADLINE,
   type LocatedJob,
   readChangeMessage,
   readComplete,
+  readExtendJobs,
   readReleaseJobs,
   readSendJobs,
 } from "./job-commands.ts";
@@ -79,10 +81,18 @@ export function partitionVersion(command: Uint8Array, fields: number): number {
   return [isByGroup, keepsCount, removesLimit, removesMaxMessages].includes(true) ? 7 : 5;
 }
 
-/** A `changeMessage` needs version 7 if it has the id of its message, or restarts its retention period. */
+/** A `changeMessage` needs version 7 if it has the id of its message, or a flag in its action byte. */
 export function changeMessageVersion(command: Uint8Array, fields: number): number {
-  const { origin, retainsFromDue } = readChangeMessage(new ByteReader(command, fields));
-  return origin !== undefined || retainsFromDue ? 7 : 6;
+  const { origin, retainsFromDue, includesRunning } = readChangeMessage(
+    new ByteReader(command, fields),
+  );
+  return origin !== undefined || retainsFromDue || includesRunning ? 7 : 6;
+}
+
+/** An `extendJobs` needs version 7 if it keeps a deadline. */
+export function extendJobsVersion(command: Uint8Array, fields: number): number {
+  const leases = readExtendJobs(new ByteReader(command, fields));
+  return leases.some(({ ms }) => ms === KEEP_DEADLINE) ? 7 : 6;
 }
 
 /** A `releaseJobs` needs version 7 if it postpones a message. */

@@ -10,6 +10,7 @@
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
  *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
  *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
+ *                             `INCLUDES_RUNNING`, which also needs level 6, is added in the same way
  */
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
 import { decodeShortText } from "../jobs/job.ts";
@@ -50,6 +51,9 @@ export interface LocatedJob {
   readonly offset: number;
   readonly length: number;
 }
+
+/** The duration of an extension that leaves the deadline as it is, and only checks the lease. It needs level 6. */
+export const KEEP_DEADLINE = 0xffff_ffff;
 
 /** The extension of one lease to `ms` from now. An empty `progress` leaves the last report as it is. */
 export interface JobExtension {
@@ -115,10 +119,14 @@ export interface MessageChange {
   readonly delayMs?: number | undefined;
   /** For "reschedule", restarts the retention period at the new due time. */
   readonly retainsFromDue?: true | undefined;
+  /** For "cancel", also cancels a message in flight. For a slot, it cancels both of its messages. */
+  readonly includesRunning?: true | undefined;
 }
 
 /** The flag for `retainsFromDue` in the action byte. */
 const RETAINS_FROM_DUE = 128;
+/** The flag for `includesRunning` in the action byte. */
+const INCLUDES_RUNNING = 64;
 
 /** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
 const SELECTORS = ["sequence", "slot", "origin"] as const;
@@ -171,7 +179,7 @@ export function encodeExtendJobs(
 export function readExtendJobs(reader: ByteReader): JobExtension[] {
   return readEach(reader, () => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
-    if (ms > LEASE_MS_MAX) reader.fail();
+    if (ms > LEASE_MS_MAX && ms !== KEEP_DEADLINE) reader.fail();
     return { sequence, token, ms, progress: decodeShortText(reader) };
   });
 }
@@ -254,7 +262,11 @@ export function encodeChangeMessage(
 ): void {
   const start = begin(writer, COMMAND.changeMessage, command.requestId, command.queueId);
   const { message, origin, delayMs = 0, retainsFromDue } = command;
-  writer.u8(MESSAGE_ACTIONS.indexOf(command.action) + (retainsFromDue ? RETAINS_FROM_DUE : 0));
+  writer.u8(
+    MESSAGE_ACTIONS.indexOf(command.action) +
+      (retainsFromDue ? RETAINS_FROM_DUE : 0) +
+      (command.includesRunning ? INCLUDES_RUNNING : 0),
+  );
   if (retainsFromDue) writer.u48(delayMs);
   else writer.u32(delayMs);
   if (typeof message === "string") {
@@ -274,7 +286,9 @@ export function encodeChangeMessage(
 /** Reads the fields of a `changeMessage`. */
 export function readChangeMessage(reader: ByteReader): MessageChange {
   const byte = reader.u8();
-  const action = MESSAGE_ACTIONS[byte % RETAINS_FROM_DUE];
+  const action = MESSAGE_ACTIONS[byte % INCLUDES_RUNNING];
+  const includesRunning = (byte & INCLUDES_RUNNING) !== 0 || undefined;
+  if (includesRunning && (action === "reschedule" || action === "retry")) reader.fail();
   const retainsFromDue = byte >= RETAINS_FROM_DUE || undefined;
   const delayMs = retainsFromDue ? reader.u48() : reader.u32();
   if (action === undefined || delayMs > DUE_MS_MAX) reader.fail();
@@ -282,7 +296,7 @@ export function readChangeMessage(reader: ByteReader): MessageChange {
   const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
   const origin =
     selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
-  return { action: action ?? "cancel", delayMs, retainsFromDue, message, origin };
+  return { action: action ?? "cancel", delayMs, retainsFromDue, includesRunning, message, origin };
 }
 
 function readEach<Item>(reader: ByteReader, read: () => Item): Item[] {

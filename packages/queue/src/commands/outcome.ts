@@ -52,6 +52,8 @@ export const SETTLED = {
   notInFlight: 3,
   /** The extension would make the lease last more than 12 hours from its grant. */
   tooLong: 4,
+  /** The extension took effect, but the message has been cancelled. It needs feature level 6. */
+  cancelled: 5,
 } as const;
 
 /** The outcome of a rejected command. */

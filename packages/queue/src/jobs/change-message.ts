@@ -1,4 +1,4 @@
-/** Applies `changeMessage`, which cancels, reschedules or retries one message that is not in flight. */
+/** Applies `changeMessage`, which cancels, reschedules or retries one message. */
 
 import { type MessageChange, readChangeMessage } from "../commands/job-commands.ts";
 import type { JobResult } from "../commands/outcome.ts";
@@ -13,6 +13,7 @@ import { raiseLevel, restartRetryWindow } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { recordCancellation } from "./cancelled-keys.ts";
+import { cancelLease } from "./cancelled-lease.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
 import { hasExpired, isSuccessor, type Located, locate, startTimeToLive } from "./job-index.ts";
@@ -26,7 +27,7 @@ export function applyChangeMessage(core: Core, call: Call): void {
   if (queue === undefined) return;
   const wanted = readChangeMessage(call.reader());
   // The level of this group follows that of group 0, and may not have done so yet.
-  if (wanted.origin !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  if (wanted.origin !== undefined || wanted.includesRunning) raiseLevel(core, UNIFORM_LEVEL);
   const result = change(core, queue, wanted);
   const isSealed = queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL;
   const hasLeft =
@@ -38,7 +39,7 @@ export function applyChangeMessage(core: Core, call: Call): void {
 function change(
   core: Core,
   queue: QueueState,
-  { action, message, delayMs, origin, retainsFromDue }: MessageChange,
+  { action, message, delayMs, origin, retainsFromDue, includesRunning }: MessageChange,
 ): JobResult {
   const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
   const found = sequence === undefined ? undefined : locate(queue, sequence);
@@ -46,13 +47,15 @@ function change(
   if (found === undefined || state === STATE.dead) return "gone";
   const actual = origin && originFor(found.page, found.slot);
   if (actual?.queue !== origin?.queue || actual?.sequence !== origin?.sequence) return "gone";
-  if (state === STATE.leased) return "in-flight";
+  if (state === STATE.leased && !includesRunning) return "in-flight";
   if (state === STATE.outbox) return "moving";
   core.touch(queue);
   restartRetryWindow(core, queue);
   core.chain.number(found.page.firstSequence + found.slot);
   switch (action) {
     case "cancel":
+      if (includesRunning) cancelRunning(core, found, message);
+      if (state === STATE.leased) return "cancelled";
       countEvent(queue, "cancelled");
       recordCancellation(core, found);
       removeWaiting(core, found);
@@ -62,6 +65,14 @@ function change(
     case "retry":
       return retry(core, found);
   }
+}
+
+/** Cancels the named message, or the first message of the named slot, if it is in flight. */
+function cancelRunning(core: Core, found: Located, named: MessageChange["message"]): void {
+  const { queue } = found.page;
+  const first =
+    typeof named === "string" ? locate(queue, queue.jobs?.slots.get(named)?.[0] ?? 0) : found;
+  if (first?.page.state(first.slot) === STATE.leased) cancelLease(core, first);
 }
 
 function reschedule(

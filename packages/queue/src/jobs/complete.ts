@@ -15,14 +15,14 @@ import { recordFollowUp } from "../fates.ts";
 import { queueId, sequence } from "../ids.ts";
 import { OUTBOX_FOLLOW_UPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../operations/call.ts";
-import { checkLease, hasLeaseEnded } from "../operations/settle.ts";
+import { checkLease, hasLeaseEnded, settle } from "../operations/settle.ts";
 import { linkLast } from "../order/fifo.ts";
 import { deleteMessage, detach } from "../pages/state-transitions.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
 import { isKeyedFollowUp } from "../transfer/keyed-follow-up.ts";
 import { putOutbox } from "../transfer/outbox.ts";
 import { PLAIN_JOB } from "./job.ts";
-import { attachJob, type Located, locate, storeResult } from "./job-index.ts";
+import { attachJob, isCancelled, type Located, locate, storeResult } from "./job-index.ts";
 import {
   append,
   exceedsHardLimits,
@@ -43,7 +43,14 @@ export function applyComplete(core: Core, call: Call): void {
   const completion = readComplete(call.reader());
   const found = locate(queue, completion.sequence);
   const checked = found && checkLease(found.page, found.slot, completion.token);
-  if (found === undefined || checked === SETTLED.gone) {
+  // A cancelled message is deleted without its result and follow-up messages.
+  const isDropped =
+    found !== undefined && checked === SETTLED.ok && isCancelled(found.page, found.slot);
+  if (isDropped) {
+    core.touch(queue);
+    settle(core, queue, { kind: "tombstone", ms: 0, failure: "", ...completion });
+  }
+  if (found === undefined || checked === SETTLED.gone || isDropped) {
     finishJob(core, call, "gone");
     return;
   }

@@ -87,6 +87,11 @@ export function hasExpired(core: Core, page: QueuePage, slot: number): boolean {
   return expiresAt > 0 && expiresAt <= core.now;
 }
 
+/** Whether the message was cancelled during its current lease. */
+export function isCancelled(page: QueuePage, slot: number): boolean {
+  return page.jobs?.options(slot)?.isCancelled === true;
+}
+
 /** Takes the job record from a message. Returns the message that was waiting for it in its slot, if there is one. */
 export function detachJob(core: Core, page: QueuePage, slot: number): Located | undefined {
   const job = page.jobs?.options(slot);

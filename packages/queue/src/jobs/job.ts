@@ -62,6 +62,8 @@ export interface Job {
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
+  /** Set only while the message is leased: see cancelled-lease.ts. */
+  readonly isCancelled: boolean;
   /** The most recent failed attempts, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly followUp: FollowUp | undefined;
@@ -79,6 +81,7 @@ export const PLAIN_JOB: Job = {
   firstSentAt: 0,
   dueAt: 0,
   progress: "",
+  isCancelled: false,
   attempts: [],
   followUp: undefined,
 };
@@ -90,6 +93,8 @@ const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
 };
 /** Added to the priority's index if the other fields follow. */
 const HAS_FIELDS = 4;
+/** Added to the first byte for `isCancelled`, from feature level 6. */
+const IS_CANCELLED = 8;
 /** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
 const FOLLOW_UP = 1;
 const MOVED_SLOT = 2;
@@ -124,7 +129,11 @@ export function encodeOptionalJob(writer: ByteWriter, job: Job | undefined): voi
 /** Appends a job record. */
 export function encodeJob(writer: ByteWriter, job: Job): void {
   const isShared = job === PRIORITY_ONLY[job.priority];
-  writer.u8(PRIORITIES.indexOf(job.priority) + (isShared ? 0 : HAS_FIELDS));
+  writer.u8(
+    PRIORITIES.indexOf(job.priority) +
+      (isShared ? 0 : HAS_FIELDS) +
+      (job.isCancelled ? IS_CANCELLED : 0),
+  );
   if (isShared) return;
   writer.u32(job.ttlMs);
   writer.u48(job.expiresAt);
@@ -157,7 +166,8 @@ function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void 
 
 /** Reads a job record. Invalid fields fail the reader. */
 export function decodeJob(reader: ByteReader): Job {
-  const first = reader.u8();
+  const byte = reader.u8();
+  const first = byte & ~IS_CANCELLED;
   const priority = PRIORITIES[first < HAS_FIELDS ? first : first - HAS_FIELDS];
   const shared = priority && PRIORITY_ONLY[priority];
   if (first < HAS_FIELDS && shared !== undefined) return shared;
@@ -171,6 +181,7 @@ export function decodeJob(reader: ByteReader): Job {
     firstSentAt: reader.u48(),
     dueAt: reader.u48(),
     progress: decodeShortText(reader),
+    isCancelled: (byte & IS_CANCELLED) !== 0,
     attempts: decodeAttempts(reader),
     ...decodeLastPart(reader),
   };

@@ -1,7 +1,13 @@
 /** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options, and `storeTraces`. */
 
 import { DEAD_LETTER_NOW } from "../commands/command.ts";
-import { type JobRelease, readExtendJobs, readReleaseJobs } from "../commands/job-commands.ts";
+import {
+  type JobExtension,
+  type JobRelease,
+  KEEP_DEADLINE,
+  readExtendJobs,
+  readReleaseJobs,
+} from "../commands/job-commands.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import { type Core, STEP } from "../core.ts";
 import { readStoreTraces } from "../history/history-commands.ts";
@@ -23,7 +29,7 @@ import type { QueueState } from "../queue.ts";
 import { holdGroup } from "./delivery-limits.ts";
 import { PLAIN_JOB } from "./job.ts";
 import { countEvent } from "./job-events.ts";
-import { type Located, locate, recordFailedAttempt } from "./job-index.ts";
+import { isCancelled, type Located, locate, recordFailedAttempt } from "./job-index.ts";
 import { dropsDetail, storeFailure } from "./memory-cap.ts";
 import { restartRetention } from "./retention.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
@@ -31,7 +37,10 @@ import { policyDelayMs, retryAfter } from "./retry.ts";
 /** Applies `extendJobs`. */
 export function applyExtendJobs(core: Core, call: Call): void {
   settleEach(core, call, readExtendJobs(call.reader()), (queue, { progress, ...lease }) => {
-    const result = settle(core, queue, { kind: "extend", failure: "", ...lease });
+    const result =
+      lease.ms === KEEP_DEADLINE
+        ? keepDeadline(core, queue, lease)
+        : settle(core, queue, { kind: "extend", failure: "", ...lease });
     const found = locate(queue, lease.sequence);
     if (result !== SETTLED.ok || found === undefined || progress === "") return result;
     const { page, slot } = found;
@@ -40,6 +49,23 @@ export function applyExtendJobs(core: Core, call: Call): void {
       page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), progress });
     return result;
   });
+}
+
+/** Returns what an extension would, and leaves the lease as it is. */
+function keepDeadline(
+  core: Core,
+  queue: QueueState,
+  lease: Omit<JobExtension, "progress">,
+): number {
+  const found = locate(queue, lease.sequence);
+  if (found === undefined) return SETTLED.gone;
+  const { page, slot } = found;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
+  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  // The caller may store a progress report.
+  core.touch(page);
+  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
 }
 
 /** Applies `releaseJobs`. */

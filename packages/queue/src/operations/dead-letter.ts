@@ -15,6 +15,7 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { ExpiryRecord } from "../expiry-record.ts";
+import { dropIfCancelled } from "../jobs/cancelled-lease.ts";
 import type { Job } from "../jobs/job.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { attachJob, hasExpired, storeResult, successorOf } from "../jobs/job-index.ts";
@@ -88,11 +89,12 @@ export function requeue(core: Core, page: QueuePage, slot: number): void {
 }
 
 /**
- * Removes a detached message that must not be delivered again, because its slot has a newer message or its time to
- * live has ended. Returns whether it did.
+ * Removes a detached message that must not be delivered again, because it was cancelled, its slot has a newer message
+ * or its time to live has ended. Returns whether it did.
  */
 export function dropIfObsolete(core: Core, page: QueuePage, slot: number): boolean {
   if (page.jobs === undefined) return false;
+  if (dropIfCancelled(core, page, slot)) return true;
   if (successorOf(page, slot) !== undefined) {
     countEvent(page.queue, "replaced");
     storeResult(core, { page, slot }, "cancelled");
@@ -153,6 +155,7 @@ export function moveToDeadLetterQueue(
   slot: number,
   ending: "dead" | "expired" = "dead",
 ): void {
+  if (dropIfCancelled(core, page, slot)) return;
   const queue = page.queue;
   const policy = policyOf(core, queue);
   assert(policy !== undefined, "dead-lettering requires a usable dead-letter policy");

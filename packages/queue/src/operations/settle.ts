@@ -10,8 +10,9 @@ import { SETTLED } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { recordFinished } from "../history/recording.ts";
+import { dropIfCancelled } from "../jobs/cancelled-lease.ts";
 import { countEvent } from "../jobs/job-events.ts";
-import { recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
+import { isCancelled, recordFailedAttempt, storeResult } from "../jobs/job-index.ts";
 import { storeFailure } from "../jobs/memory-cap.ts";
 import { policyDelayMs } from "../jobs/retry.ts";
 import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
@@ -102,6 +103,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
       detach(core, page, slot);
+      if (dropIfCancelled(core, page, slot)) return SETTLED.ok;
       if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
       else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
       deleteMessage(core, page, slot);
@@ -169,7 +171,7 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
   page.setLeaseMs(slot, leaseMs);
   putLeased(core, page, slot, core.now + ms);
   core.chain.mix(ms);
-  return SETTLED.ok;
+  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
 }
 
 function release(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {

@@ -19,6 +19,7 @@ interface Message {
   receives: number;
   expiresAt: number;
   firstSentAt: number;
+  isCancelled?: true;
 }
 
 /** The model of one queue. */
@@ -93,7 +94,9 @@ export class JobModel {
     if (command.op !== "complete" && command.op !== "releaseJobs") throw new Error(command.op);
     const message = this.#leased(command.lease);
     if (typeof message === "string") return message;
+    if (message.isCancelled) this.#end(message, "cancelled");
     if (command.op === "complete") {
+      if (message.isCancelled) return "gone";
       if (this.#level < 6 && this.#isFull(command.messages ?? [], 1)) return "queue-full";
       this.#end(message, "done");
       for (const job of command.messages ?? []) this.#store(job);
@@ -105,6 +108,7 @@ export class JobModel {
     const heldUntil = this.now + (command.holdGroupMs ?? 0);
     if (group !== undefined)
       this.#holds.set(group, Math.max(this.#holds.get(group) ?? 0, heldUntil));
+    if (message.isCancelled) return "ok";
     if (command.isPostponed) {
       message.receives -= 1;
       message.token = 0;
@@ -220,11 +224,14 @@ export class JobModel {
   #change({
     action,
     message: key,
+    includesRunning,
     delayMs = 0,
   }: Extract<JobCommand, { op: "changeMessage" }>): string {
     const message = this.messages.findLast((m) => m.sequence === key || m.job.slot === key);
     if (message === undefined) return "gone";
-    if (message.state === "leased") return "in-flight";
+    const first = this.messages.find((m) => m.sequence === key || m.job.slot === key);
+    if (includesRunning && first?.state === "leased") first.isCancelled = true;
+    if (message.state === "leased") return includesRunning ? "cancelled" : "in-flight";
     if (action === "retry") return "not-dead-letter";
     if (action === "cancel") this.#end(message, "cancelled");
     else if (message.state === "blocked") message.until = this.now + delayMs;
@@ -263,7 +270,8 @@ export class JobModel {
   }
 
   #retry(message: Message, delayMs: number): void {
-    if (message.receives >= this.#maximumReceives) this.#end(message, "dead");
+    if (message.isCancelled) this.#end(message, "cancelled");
+    else if (message.receives >= this.#maximumReceives) this.#end(message, "dead");
     else if (this.#waitingIn(message.job.slot) !== undefined) this.#end(message, "cancelled");
     else if (message.expiresAt <= this.now) this.#expire(message);
     else this.#put(message, delayMs > 0 ? "delayed" : "ready", this.now + delayMs);

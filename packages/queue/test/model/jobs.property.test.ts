@@ -100,7 +100,8 @@ class Draws {
     if (op === "changeMessage") {
       const action = this.one("cancel", "reschedule", "reschedule", "retry");
       const message = this.rarely(4, "x", "y") ?? Math.max(0, end - this.below(8));
-      return { op, queue, action, message, delayMs: this.one(0, 80) };
+      const includesRunning = level >= 6 && action === "cancel" ? this.rarely(2, true) : undefined;
+      return { op, queue, action, message, includesRunning, delayMs: this.one(0, 80) };
     }
     const lease = this.lease(queue, this.one(0, 0, 60, DEAD_LETTER_NOW));
     const holdGroupMs = this.one(0, 0, 120);

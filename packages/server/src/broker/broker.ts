@@ -298,7 +298,7 @@ export interface Delivery {
 
 /** The result of acknowledging, extending or releasing one receipt. */
 export type ReceiptResult =
-  | { readonly ok: true; readonly effective: true }
+  | { readonly ok: true; readonly effective: true; readonly isCancelled?: true }
   /**
    * The handle is valid but its lease has ended, so nothing was changed. `reason` is "gone" if the message was already
    * deleted, or "stale" if the lease expired or the message was delivered again.
@@ -328,6 +328,8 @@ export interface MoveTask {
 export interface LeaseExtension {
   readonly receiptHandle: string;
   readonly visibilityTimeoutMs: number;
+  /** Only checks the lease and stores the progress. `visibilityTimeoutMs` does not apply. */
+  readonly keepsDeadline?: true | undefined;
   /** Shown by `getResult` and `peekMessages`. It is truncated to 256 bytes. */
   readonly progress?: string | undefined;
 }

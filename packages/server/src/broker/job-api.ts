@@ -12,6 +12,9 @@ export type MessageTarget =
   | { readonly slot: string }
   | { readonly key: string; readonly checkSender?: SenderCheck };
 
+/** The message to cancel. With `includesRunning`, it may be in flight. */
+export type CancelTarget = MessageTarget & { readonly includesRunning?: true };
+
 /** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
 export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";
 
@@ -137,7 +140,7 @@ export interface JobApi {
   cancelMessage(
     context: CallContext,
     queue: string,
-    target: MessageTarget,
+    target: CancelTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome>;
   /** Makes a waiting message available `delayMs` from now. */

@@ -33,6 +33,20 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "cancelled-lease-is-retried",
+    promise: "a message that is cancelled in flight is never delivered again",
+    patches: [
+      {
+        file: "queue/src/operations/dead-letter.ts",
+        find: "  if (dropIfCancelled(core, page, slot)) return true;\n",
+        replace: "",
+      },
+    ],
+    caughtBy: ["cancelled-messages"],
+    plan: tuned({ clients: { operators: 2 }, rates: { abandon: 3_000 } }),
+    seedsMax: 3,
+  },
+  {
     name: "reschedule-ignores-its-delay",
     promise: "a rescheduled message is not delivered early",
     patches: [

@@ -252,7 +252,7 @@ export class Rules {
       case "tombstone":
         // In a FIFO queue the group may have advanced since the lease expired.
         if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
-        this.remove(message, "tombstoned", at);
+        this.remove(message, message.job?.isCancelled ? "cancelled" : "tombstoned", at);
         return "ok";
       case "undelivered":
         if (message.isRegranted) return "stale";
@@ -277,7 +277,7 @@ export class Rules {
     if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
     grant.deadlines.push(at.now + ms);
     this.hold(message, "leased", at.now + ms);
-    return "ok";
+    return message.job?.isCancelled ? "cancelled" : "ok";
   }
 
   /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
@@ -380,6 +380,10 @@ export class Rules {
 
   /** Dead-letters the message: within a Raft group, it leaves one queue and enters the other in the same entry. */
   deadLetter(message: Message, at: Moment, status: MessageStatus["status"] = "dead"): void {
+    if (message.job?.isCancelled) {
+      this.remove(message, "cancelled", at);
+      return;
+    }
     const policy = this.#policyOf(message.queue);
     storeResult(message, { status, value: "" }, at);
     if (policy !== undefined && this.#isElsewhere(policy)) {

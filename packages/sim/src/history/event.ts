@@ -111,7 +111,7 @@ export interface GrantedMessage {
 }
 
 /** The result for one receipt. */
-export type Settled = "ok" | "gone" | "stale" | "not-in-flight" | "too-long";
+export type Settled = "ok" | "gone" | "stale" | "not-in-flight" | "too-long" | "cancelled";
 
 /** The fairness counters of a standard queue with message groups. */
 export interface FairnessCounts {

@@ -17,7 +17,14 @@ export const PADDING = ".";
 /** The placeholder body of a record that is corrupt. */
 export const CORRUPT_BODY = "(corrupt)";
 
-const SETTLED_NAMES: readonly Settled[] = ["ok", "gone", "stale", "not-in-flight", "too-long"];
+const SETTLED_NAMES: readonly Settled[] = [
+  "ok",
+  "gone",
+  "stale",
+  "not-in-flight",
+  "too-long",
+  "cancelled",
+];
 
 /** Builds a message id from the message's original queue or partition and its sequence number there. */
 export function messageIdOf(queue: number, sequence: number): MessageId {

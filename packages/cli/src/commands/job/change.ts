@@ -1,4 +1,4 @@
-/** `kqueuey message cancel`, `reschedule` and `retry`: change one message that no worker holds. */
+/** `kqueuey message cancel`, `reschedule` and `retry`: change one message. */
 import type {
   CancelOutcome,
   DueTime,
@@ -23,6 +23,7 @@ import { EXIT_CODE } from "../../errors/exit-code.ts";
 
 interface Options extends ClusterOptions {
   readonly slot?: string;
+  readonly running?: boolean;
   readonly key?: string;
   readonly delay?: number;
   readonly at?: Date;
@@ -42,19 +43,23 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
     .command("cancel")
     .summary("remove a waiting message or a dead letter")
     .description(
-      `Removes a waiting message or a dead letter. A message in flight is never interrupted. ${EXITS}`,
+      `Removes a waiting message or a dead letter. With --running, it also stops a running job. ${EXITS}`,
     )
     .argument("<queue>", "the queue that holds the message, or that dead-lettered it")
     .argument("[id]", ID)
     .option("--slot <name>", SLOT)
     .addOption(new Option("--key <key>", KEY).conflicts("slot"));
+  command.option(
+    "--running",
+    "also cancel a message in flight: abort its handler, and never retry it",
+  );
   addClusterOptions(command, [
     `kqueuey message cancel orders ${EXAMPLE_ID}`,
     "kqueuey message cancel reminders --slot user-7",
   ]).action(async (queue: string, id: string | undefined, options: Options) => {
     const target = targetOf(id, options);
     const outcome = await withClient(context, options, (client) =>
-      client.queue(queue).cancel(target, { signal: context.signal }),
+      client.queue(queue).cancel(target, { running: options.running, signal: context.signal }),
     );
     report(context, options, { queue, target, outcome });
   });
@@ -165,7 +170,7 @@ function whyUnchanged(
     case "retried":
       return undefined;
     case "in_flight":
-      return "is in flight, and a worker is never interrupted";
+      return "is in flight; only `message cancel --running` interrupts a worker";
     case "moving":
       return "is on its way to another queue; try again in a moment";
     case "gone":

@@ -13,6 +13,7 @@ import { printOutcomes } from "./receipts.ts";
 interface Options extends ClusterOptions {
   readonly delay?: number;
   readonly retry?: boolean;
+  readonly postpone?: boolean;
   readonly error?: string;
   readonly holdGroup?: number;
 }
@@ -29,6 +30,12 @@ export function addRelease(parent: Command, context: CliContext): void {
     .addOption(
       new Option("--retry", "take the delay from the queue's retry policy").conflicts("delay"),
     )
+    .addOption(
+      new Option("--postpone", "do not count this delivery as an attempt").conflicts([
+        "retry",
+        "error",
+      ]),
+    )
     .option("--error <text>", "why the attempt failed; `message explain` and `dlq list` show it")
     .option(
       "--hold-group <time>",
@@ -43,6 +50,7 @@ export function addRelease(parent: Command, context: CliContext): void {
   ]).action(async (queue: string, receipts: readonly string[], options: Options) => {
     const { delay = 0, retry, error, holdGroup } = options;
     const how = {
+      postpone: options.postpone,
       ...(retry === true ? { useRetryPolicy: true } : { delayMs: delay }),
       ...(error === undefined ? {} : { error }),
       ...(holdGroup === undefined ? {} : { holdGroupMs: holdGroup }),

@@ -34,6 +34,7 @@ import type {
   Broker,
   CallContext,
   Delivery,
+  LeaseExtension,
   NewMessage,
   PackedBodies,
   PackedSent,
@@ -229,19 +230,31 @@ export async function extend(
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
-  const entries = request.entries.map(({ receiptHandle, visibilityTimeoutMs, progress }) => ({
-    receiptHandle,
-    visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
-    ...(progress !== undefined && { progress }),
-  }));
-  return executeValidEntries(
-    entries,
-    ({ visibilityTimeoutMs }) =>
-      Number.isNaN(visibilityTimeoutMs)
-        ? new KQueueyError("INVALID_ARGUMENT", "visibility_timeout_ms is missing")
-        : outOfRange("visibility_timeout_ms", visibilityTimeoutMs, LIMITS.visibilityTimeoutMs),
-    (valid) => broker.extend(context, queue, valid),
+  const entries = request.entries.map(
+    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline }) => ({
+      receiptHandle,
+      visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
+      ...(keepDeadline && { keepsDeadline: keepDeadline }),
+      ...(progress !== undefined && { progress }),
+    }),
   );
+  return executeValidEntries(entries, validateExtension, (valid) =>
+    broker.extend(context, queue, valid),
+  );
+}
+
+function validateExtension({
+  visibilityTimeoutMs,
+  keepsDeadline,
+}: LeaseExtension): KQueueyError | undefined {
+  const isMissing = Number.isNaN(visibilityTimeoutMs);
+  if (keepsDeadline) {
+    const text = "keep_deadline and visibility_timeout_ms are alternatives: set only one";
+    return isMissing ? undefined : new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  return isMissing
+    ? new KQueueyError("INVALID_ARGUMENT", "visibility_timeout_ms is missing")
+    : outOfRange("visibility_timeout_ms", visibilityTimeoutMs, LIMITS.visibilityTimeoutMs);
 }
 
 /** Releases leases and returns one result per entry, in order. */

@@ -30,9 +30,10 @@ import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
 
 /** The handlers of JobService. */
 export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
-  async cancelMessage(broker, caller, { queue, target, requestId }) {
+  async cancelMessage(broker, caller, { queue, target, running, requestId }) {
     const context = contextFor(caller, queue, requestId);
-    return { outcome: await broker.cancelMessage(context, queue, fromTarget(target)) };
+    const which = { ...(running && { includesRunning: running }), ...fromTarget(target) };
+    return { outcome: await broker.cancelMessage(context, queue, which) };
   },
   async rescheduleMessage(broker, caller, { queue, target, requestId, ...delay }) {
     const context = contextFor(caller, queue, requestId);

@@ -160,6 +160,7 @@ export function toReceiptResults(
     if (!result.ok) {
       messages.push({ index, outcome: "error", error: errorToDetail(result.error) });
     } else if (!result.effective) messages.push({ index, outcome: result.reason });
+    else if (result.isCancelled) messages.push({ index, outcome: "effective", cancelled: true });
     else if (!omitSuccesses) messages.push({ index, outcome: "effective" });
   }
   return messages;

@@ -24,7 +24,7 @@ import {
 } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../engine-call.ts";
-import type { ChangeOutcome, JobApi, MessageTarget, QueueAccessCheck } from "../job-api.ts";
+import type { CancelTarget, ChangeOutcome, JobApi, QueueAccessCheck } from "../job-api.ts";
 import {
   type FoundMessage,
   findMessage,
@@ -37,6 +37,7 @@ import { UPGRADE_ADVICE } from "../messages/message-limits.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { isFirstTryAt } from "../request-ids.ts";
+import { requireLevel } from "../settings/feature-level.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, kindOf } from "./job-options.ts";
@@ -46,7 +47,7 @@ import { requireOwnership, senderOf } from "./ownership.ts";
 /** A request to change one message. */
 interface MessageChange {
   readonly action: "cancel" | "reschedule" | "retry";
-  readonly target: MessageTarget;
+  readonly target: CancelTarget;
   readonly delayMs?: number;
   readonly retainsFromDue?: true | undefined;
   readonly checkAccess?: QueueAccessCheck | undefined;
@@ -76,7 +77,7 @@ export class MessageChanges {
   cancelMessage(
     context: CallContext,
     queue: string,
-    target: MessageTarget,
+    target: CancelTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome> {
     return this.#change(context, queue, { action: "cancel", target, checkAccess });
@@ -114,6 +115,13 @@ export class MessageChanges {
   ): Promise<ChangeOutcome> {
     await requireJobsLevel(this.#calls.engine, `${ACTIONS[change.action]} a message`);
     const { target, delayMs = 0 } = change;
+    if (target.includesRunning) {
+      await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
+        action: "cancelling a running job",
+        because: "earlier releases would retry it",
+        code: "UNSUPPORTED",
+      });
+    }
     if ("checkSender" in target) await requireOwnership(this.#calls.engine);
     const problem = describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
@@ -240,6 +248,7 @@ export class MessageChanges {
       origin,
       delayMs,
       retainsFromDue: change.retainsFromDue,
+      includesRunning: change.target.includesRunning,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
     const reply = await this.#calls.callMessages(context, group, {
@@ -260,7 +269,8 @@ export class MessageChanges {
       "slot" in target
         ? [target.slot]
         : ["key" in target ? target : target.messageId, queueId, sent.get(queueId) ?? 0];
-    return this.#calls.ids.make(context, JSON.stringify([action, delayMs, ...which]), queue);
+    const name = target.includesRunning ? "cancel running" : action;
+    return this.#calls.ids.make(context, JSON.stringify([name, delayMs, ...which]), queue);
   }
 }
 

@@ -90,6 +90,8 @@ export class ReceiptActions {
       revives,
     }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
   ): Promise<readonly ReceiptResult[]> {
+    if (entries.some(({ keepsDeadline }) => keepsDeadline))
+      return this.#settleAtUniformLevel(context, queue, "keep_deadline", jobExtension(entries));
     // Below the level of job control nothing can show progress, and a worker must still be able to keep its lease.
     const hasProgress = entries.some(({ progress = "" }) => progress !== "");
     if (hasProgress && !revives && hasJobsLevel(this.#calls.engine))
@@ -417,6 +419,8 @@ function receiptResult(outcome: SettledOutcome | "gone", ordinal: number): Recei
   switch (outcome.results[ordinal] ?? SETTLED.stale) {
     case SETTLED.ok:
       return EFFECTIVE;
+    case SETTLED.cancelled:
+      return { ok: true, effective: true, isCancelled: true };
     case SETTLED.gone:
       return GONE;
     case SETTLED.tooLong:

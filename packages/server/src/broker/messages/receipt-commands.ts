@@ -16,6 +16,7 @@ import {
   encodeReleaseJobs,
   encodeStoreTraces,
   FAILURE_BYTES_MAX,
+  KEEP_DEADLINE,
   NO_REQUEST_ID,
   STACK_BYTES_MAX,
 } from "@kqueuey/queue";
@@ -57,8 +58,16 @@ export function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction 
     content: entries,
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
-        const { visibilityTimeoutMs: ms = 0, progress = "" } = entries[positions[i] ?? 0] ?? {};
-        return { ms, progress: truncateText(progress), ...lease };
+        const {
+          visibilityTimeoutMs: ms = 0,
+          progress = "",
+          keepsDeadline,
+        } = entries[positions[i] ?? 0] ?? {};
+        return {
+          ms: keepsDeadline ? KEEP_DEADLINE : ms,
+          progress: truncateText(progress),
+          ...lease,
+        };
       });
       encodeExtendJobs(writer, { ...command, leases });
     },

@@ -47,7 +47,7 @@ export interface ShippedJob {
 export interface JobLease {
   readonly sequence: number;
   readonly token: number;
-  /** The new duration or the delay. Undefined asks for the message to be dead-lettered. */
+  /** The new duration or the delay. Undefined keeps the deadline, or asks for the message to be dead-lettered. */
   readonly ms: number | undefined;
   /** The progress report or the failure reason. */
   readonly text: string;
@@ -80,6 +80,7 @@ export interface MessageChange {
   readonly action: (typeof MESSAGE_ACTIONS)[number];
   readonly delayMs: number;
   readonly retainsFromDue: boolean;
+  readonly includesRunning: boolean;
   readonly message: number | string;
 }
 
@@ -149,11 +150,18 @@ export function readJobCommand(
     }
     case 42: {
       const byte = reader.u8();
-      const action = must(MESSAGE_ACTIONS[byte % 128], "a known action");
+      const action = must(MESSAGE_ACTIONS[byte % 64], "a known action");
       const retainsFromDue = byte >= 128;
       const delayMs = retainsFromDue ? reader.u48() : reader.u32();
       const message = reader.u8() === 1 ? reader.text() : reader.u48();
-      return { step: "changeMessage", action, delayMs, retainsFromDue, message };
+      return {
+        step: "changeMessage",
+        action,
+        delayMs,
+        retainsFromDue,
+        includesRunning: (byte & 64) !== 0,
+        message,
+      };
     }
     case 53:
       // Any other fingerprint only tells the sender where to look for the message.

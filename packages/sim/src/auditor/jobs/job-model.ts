@@ -17,6 +17,8 @@ export interface Job {
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
+  /** Set if the message was cancelled during its current lease. */
+  readonly isCancelled?: true;
   readonly attempts: readonly FailedAttempt[];
 }
 

@@ -81,8 +81,11 @@ export class JobOperations {
     };
   }
 
-  #extend(queue: Queue, { ms = 0, text: progress, ...lease }: JobLease, at: Moment): Settled {
-    const result = this.#rules.settle(queue, "extend", { ms, revives: false, ...lease }, at);
+  #extend(queue: Queue, { ms, text: progress, ...lease }: JobLease, at: Moment): Settled {
+    const result =
+      ms === undefined
+        ? stateOfLease(queue, lease, at)
+        : this.#rules.settle(queue, "extend", { ms, revives: false, ...lease }, at);
     const message = queue.live.get(lease.sequence);
     if (result === "ok" && message?.state === "leased" && progress !== "")
       message.job = { ...(message.job ?? PLAIN_JOB), progress };
@@ -119,6 +122,10 @@ export class JobOperations {
     const message = heldBy(queue, completion);
     if (typeof message === "string") return jobOutcome(message);
     if (queue.fifo !== undefined && isExpired(message, at)) return jobOutcome("stale");
+    if (message.job?.isCancelled) {
+      this.#rules.remove(message, "cancelled", at);
+      return jobOutcome("gone");
+    }
     const { messages, result } = completion;
     for (const { target: id } of this.#rules.isUniform ? [] : messages) {
       const target = this.#reachable(id);
@@ -159,13 +166,18 @@ export class JobOperations {
 
   #change(
     queue: Queue,
-    { action, message: which, delayMs, retainsFromDue }: MessageChange,
+    { action, message: which, delayMs, retainsFromDue, includesRunning }: MessageChange,
     at: Moment,
   ): string {
     const message =
       typeof which === "string" ? messagesInSlot(queue, which).at(-1) : queue.live.get(which);
     if (message === undefined) return "gone";
-    if (message.state === "leased") return "in-flight";
+    for (const each of typeof which === "string" ? messagesInSlot(queue, which) : [message]) {
+      if (!includesRunning || each.state !== "leased") continue;
+      if (each.source === 0) releaseKey(each);
+      each.job = { ...(each.job ?? PLAIN_JOB), isCancelled: true };
+    }
+    if (message.state === "leased") return includesRunning ? "cancelled" : "in-flight";
     if (message.state === "outbox") return "moving";
     switch (action) {
       case "cancel":
@@ -206,6 +218,17 @@ function releaseKey({ queue: { fifo }, id }: Message): void {
 
 function settled(results: readonly Settled[]): AuditedOutcome {
   return { kind: "settled", results };
+}
+
+function stateOfLease(
+  queue: Queue,
+  lease: Pick<JobLease, "sequence" | "token">,
+  at: Moment,
+): Settled {
+  const message = heldBy(queue, lease);
+  if (typeof message === "string") return message;
+  if (isExpired(message, at)) return "not-in-flight";
+  return message.job?.isCancelled ? "cancelled" : "ok";
 }
 
 /** Returns the message of a receipt, or the reason why the receipt is not valid. */

@@ -18,7 +18,7 @@ export interface JobRulesDeps {
   readonly touched: Set<Queue>;
   hold(message: Message, state: "delayed", untilMs: number): void;
   requeue(message: Message, at: Moment): void;
-  remove(message: Message, fate: "replaced" | "expired", at: Moment): void;
+  remove(message: Message, fate: "cancelled" | "replaced" | "expired", at: Moment): void;
   deadLetter(message: Message, at: Moment, status?: "expired"): void;
   isExhausted(message: Message): boolean;
   hasDeadLetterQueue(queue: Queue): boolean;
@@ -84,9 +84,10 @@ export class JobRules {
     else this.putDue(message, dueAt, at);
   }
 
-  /** Removes a message whose slot has a newer message or whose time to live has ended. Returns whether it did. */
+  /** Removes a message that was cancelled, has a successor or is past its time to live. Returns whether it did. */
   dropIfObsolete(message: Message, at: Moment): boolean {
-    if (successorOf(message) !== undefined) this.#rules.remove(message, "replaced", at);
+    if (message.job?.isCancelled) this.#rules.remove(message, "cancelled", at);
+    else if (successorOf(message) !== undefined) this.#rules.remove(message, "replaced", at);
     else if (hasExpired(message, at)) this.#expire(message, at);
     else return false;
     return true;

@@ -154,7 +154,9 @@ export function changeRequest(
   // A change by slot keeps the form of feature level 5, so that the simulation covers both forms.
   const retainsFromDue =
     (change.action === "reschedule" && typeof change.message === "number") || undefined;
+  // A cancellation has no use for its random delay, which therefore selects its form.
+  const includesRunning = (change.action === "cancel" && change.delayMs > 0) || undefined;
   return jobRequest(change.action, queue, id, (writer, target) =>
-    encodeChangeMessage(writer, { retainsFromDue, ...target, ...change }),
+    encodeChangeMessage(writer, { retainsFromDue, includesRunning, ...target, ...change }),
   );
 }

@@ -2,6 +2,7 @@
  * A simulated consumer that uses job control. It reports progress, releases messages with a backoff or a hold of their
  * group, and acknowledges them with results and follow-up messages. Occasionally it is late or abandons a message.
  */
+import { KEEP_DEADLINE } from "@kqueuey/queue";
 import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
@@ -10,7 +11,7 @@ import { FIRST_GROUP } from "./job-plan.ts";
 import { completeRequest, progressRequest, releaseJobRequest } from "./job-requests.ts";
 
 const WORK_MS = [0, 10, 40, 150];
-const EXTENSIONS_MS = [0, 100, 600];
+const EXTENSIONS_MS = [0, 100, 600, KEEP_DEADLINE];
 const HOLDS_MS = [50, 400, 1_200];
 const POSTPONE_EVERY = 5;
 const FAILURES = ["", "a time-out", "no such order"];

@@ -29,9 +29,10 @@ export const JOB_GENERATORS = {
     generate: (choices) =>
       choices.sent().map(({ queue, label }) => {
         const slot = maybeSlot(choices);
+        const options = { running: choices.random.chance(1, 2) };
         return step(
-          callText("cancel", queue, slot ?? label),
-          (caller) => caller.queue(queue).cancel(slot ?? caller.id(label)),
+          callText("cancel", queue, slot ?? label, options),
+          (caller) => caller.queue(queue).cancel(slot ?? caller.id(label), options),
           (outcome) => outcome === "cancelled",
         );
       }),

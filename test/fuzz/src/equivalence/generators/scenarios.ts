@@ -1,5 +1,5 @@
 /** Generates the steps that belong to no single operation: time, partitions, workers and concurrent calls. */
-import { DeadLetter, type Message } from "../../../../../packages/client/src/index.ts";
+import { DeadLetter, type Message, Postpone } from "../../../../../packages/client/src/index.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, step } from "../step.ts";
@@ -156,6 +156,7 @@ function work(queue: string, next: string | undefined): Step {
           const label = caller.identify(queue, id, text, attributes["kqueuey.tick"]);
           handled.push({ label, groupId, receiveCount });
           if (label.endsWith("3")) throw new Error("failed");
+          if (label.endsWith("5")) throw new Postpone({ delayMs: DURATIONS.delay[0] });
           if (label.endsWith("7")) throw new DeadLetter("invalid");
           if (next !== undefined) context.send(next, `${label}-next`);
           return label;
