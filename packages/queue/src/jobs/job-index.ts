@@ -173,7 +173,7 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
 }
 
 /**
- * Stores how a message ends before it leaves its queue: in the queue's history, and as a result if its sender wants one.
+ * Stores how a message ends before it leaves its queue: in the history, and as a result if its sender wants one.
  */
 export function storeResult(
   core: Core,
