@@ -135,6 +135,7 @@ describe("job control in the console", () => {
     await content.getByText("page 3 of 9").waitFor();
     await page.getByText("A worker is processing the message").waitFor();
     expect(await button(page, "Reschedule …").isDisabled()).toBe(true);
+    expect(await button(page, "Cancel …").isDisabled()).toBe(false);
     await api("JobService/Complete", { queue, receiptHandle, text: "9 pages" });
     expect(await page.getByRole("textbox", { name: "Returned value" }).inputValue()).toBe(
       "9 pages",
@@ -306,7 +307,7 @@ describe("search, history and overviews in the console", () => {
     await page.getByLabel("Select all 4").check();
     await checkLayout(page, "search");
     await button(page, "Run selected now").click();
-    await page.getByText("2 delayed messages made available").waitFor();
+    await page.getByText("2 delayed messages made available", { exact: true }).waitFor();
 
     await page.getByLabel("Exact group name").fill("");
     await page.getByLabel("Search ids").fill("<h1>yearly");
@@ -365,10 +366,11 @@ describe("search, history and overviews in the console", () => {
     await page.locator("summary", { hasText: "ada@" }).click();
     await page.getByText("at Smtp.<anonymous>").waitFor();
 
+    await receive(queue, 1);
     await page.getByRole("tab", { name: "Messages" }).click();
     await button(page, 'Cancel {"to":"max@example.com"}').click();
     await button(page, "Cancel 1 message").click();
-    await page.getByText("1 message cancelled").waitFor();
+    await page.getByText("1 message cancelled", { exact: true }).waitFor();
     await button(page, "Finished").click();
     await page.getByText("The history reaches back to").waitFor();
     await screenshot(page, "finished", "light");

@@ -1,7 +1,7 @@
 /** A list of messages with the controls to select them, and to change them singly or in bulk. */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, type RefObject, useRef, useState } from "react";
-import { useWhyNoJobControl } from "../jobs/availability.ts";
+import { useCanCancelRunning, useWhyNoJobControl } from "../jobs/availability.ts";
 import { BULK_ACTIONS, type BulkAction, type BulkControls } from "../jobs/bulk-change.ts";
 import { count, plural } from "../text/format.ts";
 import { Confirm } from "./confirm.tsx";
@@ -32,6 +32,7 @@ export function SelectableList({
   onMore,
 }: SelectableListProps): ReactNode {
   const whyNot = useWhyNoJobControl();
+  const canCancelRunning = useCanCancelRunning();
   const [rows, setRows] = useState(ROWS_PER_PAGE);
   const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
   const [pending, setPending] = useState<Choice>({ action: "delete", ids: [] });
@@ -40,7 +41,7 @@ export function SelectableList({
   const start = (choice: Choice): void => {
     const started = new Set(choice.ids);
     setMarked(new Set([...marked].filter((id) => !started.has(id))));
-    bulk.start({ queue, ...choice });
+    bulk.start({ queue, canCancelRunning, ...choice });
     // The focused button is about to be disabled or removed.
     selectAll.current?.focus({ preventScroll: true });
   };

@@ -9,6 +9,7 @@ import {
   JOBS_LEVEL,
   QUEUE_FEATURES,
   type QueueFeature,
+  UNIFORM_LEVEL,
 } from "@kqueuey/contract";
 import { useCluster } from "../api/cluster.ts";
 
@@ -27,6 +28,11 @@ export function whyNoJobControl(level: number | undefined): string | undefined {
 /** Returns `whyNoJobControl` for the connected cluster. */
 export function useWhyNoJobControl(): string | undefined {
   return whyNoJobControl(useCluster().value?.level);
+}
+
+/** Returns whether the connected cluster can cancel a message that a worker is processing. */
+export function useCanCancelRunning(): boolean {
+  return (useCluster().value?.level ?? 0) >= UNIFORM_LEVEL;
 }
 
 /** Returns the reason why the kind of a queue rules out a feature, or undefined if the queue can have it. */

@@ -51,13 +51,16 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
     icon: "trash",
     noun: "message",
     done: "cancelled",
-    warning: "A cancelled message is not delivered again and cannot be restored.",
+    warning:
+      "A cancelled message is not delivered again and cannot be restored. A running one stays in flight until its worker stops.",
   },
 };
 
 /** What to do with which messages of a queue. */
 export interface BulkChange {
   readonly action: BulkAction;
+  /** Whether a cancellation also applies to the messages that are in flight. */
+  readonly canCancelRunning?: boolean;
   readonly queue: string;
   readonly ids: readonly string[];
 }
@@ -77,7 +80,7 @@ const CALLS_AT_ONCE = 3;
  * repeat for every message. Calls in flight are never aborted, so that the report is exact.
  */
 export async function changeAll(
-  { action, queue, ids }: BulkChange,
+  { action, queue, ids, canCancelRunning = false }: BulkChange,
   signal: AbortSignal,
   onProgress: (attempted: number) => void,
 ): Promise<BulkReport> {
@@ -88,6 +91,7 @@ export async function changeAll(
     return jobApi.cancelMessage({
       queue,
       target,
+      running: action === "cancel" && canCancelRunning,
     });
   };
   const outcomes: string[] = [];

@@ -1,7 +1,7 @@
 /** Explains why a request to cancel, reschedule or retry a message had no effect. */
 
 const REASONS: ReadonlyMap<string, string> = new Map([
-  ["in_flight", "A worker is processing the message, so nothing was changed."],
+  ["in_flight", "A worker is processing the message."],
   ["moving", "The message is being moved to another queue."],
   ["gone", "The message is no longer in the queue."],
   ["not_dead_letter", "The cluster has no source queue on record for the message."],

@@ -9,6 +9,7 @@ import { Confirm } from "../../components/confirm.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
+import { useCanCancelRunning } from "../../jobs/availability.ts";
 import { whyUnchanged } from "../../jobs/outcomes.ts";
 import { goTo } from "../../routes.ts";
 import type { MessageChoices } from "./message-choices.ts";
@@ -110,11 +111,12 @@ function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
 function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
+  const running = useCanCancelRunning() && choices.isRunning === true;
   const [verb, done] =
     choices.source === undefined ? ["Cancel", "cancelled"] : ["Delete", "deleted"];
   const cancel = async (): Promise<string | undefined> => {
     const target = { case: "messageId", value: id } as const;
-    const { outcome } = await jobApi.cancelMessage({ queue: choices.queue, target });
+    const { outcome } = await jobApi.cancelMessage({ queue: choices.queue, target, running });
     onChange();
     const reason = whyUnchanged(outcome);
     if (reason === undefined) toasts.add({ title: `Message ${done}` });
@@ -125,7 +127,7 @@ function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
       <button
         type="button"
         className="button"
-        disabled={choices.disabledReason !== undefined}
+        disabled={choices.disabledReason !== undefined && !running}
         onClick={() => setOpen(true)}
       >
         <Icon name="trash" />
@@ -135,7 +137,11 @@ function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
         isOpen={isOpen}
         onClose={() => setOpen(false)}
         title={`${verb} the message`}
-        text="The message is removed and cannot be restored."
+        text={
+          running
+            ? "The worker is asked to stop, and the message is not delivered again."
+            : "The message is removed and cannot be restored."
+        }
         action={`${verb} message`}
         onConfirm={cancel}
       />

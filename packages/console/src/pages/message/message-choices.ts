@@ -9,6 +9,8 @@ export interface MessageChoices {
   /** For a dead letter, the queue to which a retry returns it. */
   readonly source: string | undefined;
   readonly disabledReason: string | undefined;
+  /** A running message cannot be rescheduled, but a cluster at the newest feature level can cancel it. */
+  readonly isRunning?: true;
 }
 
 /** Returns the choices for a message that was looked up in `queue`, or undefined if the message is gone. */
@@ -22,6 +24,7 @@ export function choicesOf(
   const state = message?.state ?? explained.reason;
   const isHeld = state === "in_flight" || state === "moving";
   return {
+    ...(state === "in_flight" && { isRunning: true }),
     queue,
     source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
     disabledReason: whyNoJobControl ?? (isHeld ? whyUnchanged(state) : undefined),
