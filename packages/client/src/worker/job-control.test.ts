@@ -90,7 +90,7 @@ describe("follow-up messages and results", () => {
   };
   test.for<[string, JobHandler, string]>([
     ["a missing queue", (_, { send }) => send("missing", "x"), "QUEUE_NOT_FOUND"],
-    ["a key", (_, { send }) => send("other", { body: "x", key: "k" }), "INVALID_ARGUMENT"],
+    ["an empty key", (_, { send }) => send("other", { data: 1, key: "" }), "INVALID_ARGUMENT"],
     ["too many messages", tooMany, "INVALID_ARGUMENT"],
     ["too many bytes", tooLarge, "MESSAGE_TOO_LARGE"],
     ["a result that is too large", () => "x".repeat(65_535), "MESSAGE_TOO_LARGE"],

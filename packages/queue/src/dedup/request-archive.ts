@@ -253,7 +253,7 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
   return reader.position;
 }
 
-/** A key can be released and used again. Only its latest record in each generation is archived, which bounds lookups. */
+/** A released key can be used again. Only its latest record in each generation is archived, which bounds lookups. */
 function isSuperseded(record: Uint8Array, latest: Uint8Array = record): boolean {
   return latest.some((byte, at) => byte !== record[at]);
 }

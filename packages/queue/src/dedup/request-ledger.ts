@@ -224,7 +224,7 @@ export class RequestLedger {
     return mark !== undefined && this.orderOf(mark) !== undefined ? undefined : record;
   }
 
-  /** Looks up a hash in the ledger and in the archive. The archive is not replicated, so no command may depend on it. */
+  /** Looks up a hash in the ledger and the archive. The archive is not replicated, so no command may depend on it. */
   findAnywhere(hash: Uint8Array): Uint8Array | undefined {
     return this.findHash(hash) ?? this.#findInArchive(hash);
   }

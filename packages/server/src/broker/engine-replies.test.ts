@@ -59,7 +59,7 @@ async function callsOn(broker: Broker) {
     explain: () => broker.explainMessage(call, "q", messageId),
     stats: () => broker.listQueueStats(call, STATS_QUERY),
     receive: () => broker.receive(call, "q", { maxMessages: 1 }),
-    late: () => broker.send(call, "q", [{ ...MESSAGE, delayMs: 1_000_000 }]),
+    late: () => broker.send(call, "q", [{ ...MESSAGE, delayMs: 1_000_000, retainsFromDue: false }]),
     create: () => broker.createQueue(call, "new", PLAIN),
     send: () => broker.send(call, "q", [MESSAGE]),
     pack: () => broker.sendPacked(call, "q", bodies),

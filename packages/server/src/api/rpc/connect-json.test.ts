@@ -238,7 +238,7 @@ describe("native API over plain JSON", () => {
     const messages = [
       { text: "" },
       { text: "a" },
-      { text: "b", delayMs: 400_000_000 },
+      { text: "b", longDelayMs: 400 * 86_400_000 },
       { text: "c", attributes: [{ name: "n", type: "Number", text: "x" }] },
       { text: "d", attributes: [{ name: "a b", text: "x" }] },
       { text: "e", attributes: [{ name: "k", text: "v" }] },

@@ -117,7 +117,7 @@ describe("job options", () => {
     const cases: readonly [JobOptions, string][] = [
       [{ priority: "HIGH" }, 'priority is "HIGH"'],
       [{ ttlMs: 2 ** 32 }, "ttl_ms is 4294967296"],
-      [{ slot: "x".repeat(129) }, "1 to 128 printable"],
+      [{ slot: "x".repeat(129) }, "1 to 128 characters"],
       [{ maxDelayMs: 5 }, "only to a message with a slot"],
       [{ keepResultMs: 86_400_001 }, "keep_result_ms is 86400001"],
     ];

@@ -1,4 +1,4 @@
-/** Generates the scenarios for long delays and deduplication keys. They assert their rule, which one node must obey too. */
+/** Generates the scenarios for long delays and keys. They assert their rule, which one node must obey too. */
 import { strictEqual } from "node:assert";
 import { callText, step } from "../step.ts";
 import { DURATIONS, ROUND_MS } from "../timing.ts";

@@ -94,7 +94,7 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
     { ttlSeconds: "1.5" },
     { ttlSeconds: "4294968" },
     { keepResultSeconds: "86401" },
-    { slot: "has space" },
+    { slot: "two\nlines" },
     { slot: "s".repeat(129) },
     { maxDelaySeconds: "5" },
     { completes: "source" },
