@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "414172ed07ba49a8",
+    schemas: "cae8f49310a425a1",
     summary: "Messages in transit in queue descriptions, the history of finished messages.",
   },
 ];

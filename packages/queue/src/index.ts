@@ -216,6 +216,7 @@ export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
 export { KEY_WINDOW_MS } from "./dedup/dedup-key-archive.ts";
 export { KEY_BYTES } from "./dedup/key-index.ts";
 export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
+export { decodeReplacements, isReplacement } from "./dedup/replacements.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";

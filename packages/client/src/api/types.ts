@@ -20,6 +20,8 @@ export interface Sent {
    * sequence are then those of the other message. The client's own retries do not count as duplicates.
    */
   readonly duplicate?: boolean;
+  /** Present and `true` if this message replaced the waiting message of its `slot`. It needs feature level 6. */
+  readonly replaced?: boolean;
 }
 
 /** A message of a batch that was not stored. */
@@ -47,6 +49,8 @@ export interface SendBatchResult {
   readonly sent: number;
   /** How many of the accepted messages were dropped as duplicates. Absent if there were none. */
   readonly duplicates?: number;
+  /** How many of the accepted messages replaced the waiting message of their `slot`. Absent if none did. */
+  readonly replaced?: number;
   /** The messages that were not stored. Always empty unless the call had `failures: "return"`. */
   readonly failures: readonly SendFailure[];
   /** With `ids: true`, one entry per message in input order. The entry of a failed message is `undefined`. */

@@ -130,12 +130,13 @@ export class Sender {
     const ids: (Sent | undefined)[] = [];
     const failures: SendFailure[] = [];
     let stored = 0;
-    let duplicates = 0;
+    const counts = { duplicates: 0, replaced: 0 };
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
       if (wantIds) for (const _ of messages) ids.push(undefined);
       try {
         const response = await this.#call(messages, !wantIds, options);
-        duplicates += response.duplicates ?? 0;
+        counts.duplicates += response.duplicates ?? 0;
+        counts.replaced += response.replaced ?? 0;
         stored += messages.length;
         for (const result of response.results) {
           const index = first + result.index;
@@ -176,14 +177,14 @@ export class Sender {
         (least, { index }) => Math.min(least, index),
         chunks.count,
       );
-      throw endedEarly(thrown, { sent: stored, firstFailed, ...unlessZero(duplicates) });
+      throw endedEarly(thrown, { sent: stored, firstFailed, ...unlessZero(counts) });
     }
     const sent = count - failures.length;
     failures.sort((a, b) => a.index - b.index);
     const first = failures[0];
     if (first !== undefined && options.failures !== "return")
-      throw batchError(first, { sent, ...unlessZero(duplicates) }, failures);
-    return { sent, failures, ids: wantIds ? ids : undefined, ...unlessZero(duplicates) };
+      throw batchError(first, { sent, ...unlessZero(counts) }, failures);
+    return { sent, failures, ids: wantIds ? ids : undefined, ...unlessZero(counts) };
   }
 
   /** Flushes, and resolves when no send is waiting or in flight. */
@@ -407,12 +408,15 @@ function packedWriter(
   return (writer) => encodePackedSendRequest(writer, { bodies, bodyBytes, ...head });
 }
 
-function sentOf({ messageId, sequence, duplicate }: Sent): Sent {
+function sentOf({ messageId, sequence, duplicate, replaced }: Sent): Sent {
+  if (replaced === true) return { messageId, sequence, replaced };
   return duplicate === true ? { messageId, sequence, duplicate } : { messageId, sequence };
 }
 
-function unlessZero(duplicates: number): { readonly duplicates?: number } {
-  return duplicates === 0 ? {} : { duplicates };
+type BatchCounts = Pick<SendBatchResult, "duplicates" | "replaced">;
+
+function unlessZero({ duplicates, replaced }: Required<BatchCounts>): BatchCounts {
+  return { ...(duplicates > 0 && { duplicates }), ...(replaced > 0 && { replaced }) };
 }
 
 /** Adds the progress so far to the error that ended `sendBatch`, so that the caller can resume from there. */

@@ -56,6 +56,7 @@ export type HotSendResult =
       readonly messageId: string;
       readonly sequence: number;
       readonly duplicate?: true;
+      readonly replaced?: true;
       readonly warning?: string;
     }
   | { readonly ok: false; readonly error: KQueueyError };
@@ -67,6 +68,7 @@ export type HotIndexedSendResult = HotSendResult & { readonly index: number };
 export interface SendSummary {
   /** Absent if there were none. */
   readonly duplicates?: number;
+  readonly replaced?: number;
   readonly warning?: string;
 }
 
@@ -195,21 +197,24 @@ export function encodePackedSendResponse(
   writer.bytesField(3, sent.messageIds);
 }
 
-/** Counts the duplicates among the results, and picks the first warning. */
+/** Counts the duplicates and slot replacements among the results, and picks the first warning. */
 export function summarizeSend(results: readonly HotSendResult[]): SendSummary {
   let duplicates = 0;
+  let replaced = 0;
   let warning: string | undefined;
   for (const result of results) {
     if (!result.ok) continue;
     if (result.duplicate === true) duplicates += 1;
+    if (result.replaced === true) replaced += 1;
     warning ??= result.warning;
   }
-  return summaryOf(duplicates, warning);
+  return summaryOf(duplicates, replaced, warning);
 }
 
-function summaryOf(duplicates: number, warning: string | undefined): SendSummary {
+function summaryOf(duplicates: number, replaced: number, warning: string | undefined): SendSummary {
   return {
     ...(duplicates === 0 ? {} : { duplicates }),
+    ...(replaced === 0 ? {} : { replaced }),
     ...(warning === undefined ? {} : { warning }),
   };
 }
@@ -229,14 +234,16 @@ export function encodeSendResponse(
       writer.textField(2, result.messageId);
       writer.uintField(3, result.sequence);
       writer.boolFieldUnlessFalse(5, result.duplicate === true);
+      writer.boolFieldUnlessFalse(6, result.replaced === true);
     } else {
       writer.bytesField(4, encodeErrorPayload(result.error));
     }
     writer.end(mark);
   }
-  const { duplicates = 0, warning } = summarizeSend(results);
+  const { duplicates = 0, replaced = 0, warning } = summarizeSend(results);
   writer.uintFieldUnlessZero(4, duplicates);
   if (warning !== undefined) writer.textField(5, warning);
+  writer.uintFieldUnlessZero(6, replaced);
 }
 
 /** Reads the results of a SendResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -251,6 +258,7 @@ export function decodeFullSendResponse(bytes: Uint8Array, start = 0): HotSendRes
   let firstSequence: number | undefined;
   let messageIds = EMPTY;
   let duplicates = 0;
+  let replaced = 0;
   let warning: string | undefined;
   while (reader.next()) {
     if (reader.field === 1) results.push(decodeSendResult(reader));
@@ -258,9 +266,10 @@ export function decodeFullSendResponse(bytes: Uint8Array, start = 0): HotSendRes
     else if (reader.field === 3) messageIds = reader.data();
     else if (reader.field === 4) duplicates = reader.uint32();
     else if (reader.field === 5) warning = reader.text();
+    else if (reader.field === 6) replaced = reader.uint32();
     else reader.skip();
   }
-  const response = { results, ...summaryOf(duplicates, warning) };
+  const response = { results, ...summaryOf(duplicates, replaced, warning) };
   if (firstSequence === undefined) return response;
   for (let index = 0; index * MESSAGE_ID_BYTES < messageIds.length; index++) {
     const messageId = uuidText(messageIds, index * MESSAGE_ID_BYTES);
@@ -338,6 +347,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   let sequence: number | undefined;
   let error: KQueueyError | undefined;
   let duplicate = false;
+  let replaced = false;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -355,6 +365,9 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
       case 5:
         duplicate = reader.bool();
         break;
+      case 6:
+        replaced = reader.bool();
+        break;
       default:
         reader.skip();
     }
@@ -365,6 +378,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
     throw malformed("a send result has neither an id and a sequence nor an error");
   }
   if (duplicate) return { ok: true, index, messageId, sequence, duplicate };
+  if (replaced) return { ok: true, index, messageId, sequence, replaced };
   return { ok: true, index, messageId, sequence };
 }
 

@@ -80,6 +80,8 @@ export interface SentOutcome {
   readonly newFrom?: Sequence | undefined;
   /** The duplicates of follow-up messages that came from an outbox. It is never empty, and needs feature level 6. */
   readonly originals?: readonly Original[] | undefined;
+  /** The bitmap of the messages that replaced another in its slot, if any did. It needs feature level 6. */
+  readonly replacements?: Uint8Array | undefined;
   /** True if this is the stored outcome for a retry, so that nothing was enqueued this time. */
   readonly replayed: boolean;
 }

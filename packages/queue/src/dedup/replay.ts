@@ -23,6 +23,7 @@ import { hasToken } from "../operations/granting.ts";
 import { grantedOutcome } from "../operations/receive.ts";
 import { STATE } from "../pages/page.ts";
 import { decodeOriginals } from "./originals.ts";
+import { decodeReplacements, HAS_REPLACEMENTS } from "./replacements.ts";
 
 /**
  * Gives the call the outcome of its first execution. A retried receive gets only those of its messages whose leases are
@@ -64,7 +65,10 @@ function outcomeOf(
   switch (spec.replay) {
     case "sent": {
       const firstSequence = reader.u48() as Sequence;
-      const sent = { kind: "sent", queueId, firstSequence, count: reader.u16() } as const;
+      const word = reader.u16();
+      const count = word % HAS_REPLACEMENTS;
+      const replaced = word === count ? {} : { replacements: decodeReplacements(reader, count) };
+      const sent = { kind: "sent", queueId, firstSequence, count, ...replaced } as const;
       const each = reader.remaining > 0 ? { sequences: readSequences(reader, sent.count) } : {};
       const ids = reader.remaining > 0 ? { originals: decodeOriginals(reader) } : {};
       return { ...sent, ...each, ...ids, replayed: true };

@@ -1,13 +1,21 @@
 /** Applies sends of messages with job options. */
 
 import { type Core, STEP } from "../core.ts";
+import { markReplacement } from "../dedup/replacements.ts";
 import { isKeyHash } from "../dedup/request-hash.ts";
 import { sequence } from "../ids.ts";
+import { UNIFORM_LEVEL } from "../limits.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../operations/call.ts";
 import { completeSend } from "../operations/send-fifo.ts";
 import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
 import { readSendMessages } from "../partitions/send-messages.ts";
-import { exceedsHardLimits, exceedsLength, findOriginalId, storeMessage } from "./store-message.ts";
+import {
+  exceedsHardLimits,
+  exceedsLength,
+  findOriginalId,
+  storeMessage,
+  waitingInSlot,
+} from "./store-message.ts";
 
 /** Applies `sendJobs` or `sendFifoJobs`, or any standard send to a sealed partition. */
 export function applySendJobs(core: Core, call: Call): void {
@@ -47,8 +55,12 @@ export function applySendJobs(core: Core, call: Call): void {
   core.chain.mix(STEP.send);
   core.chain.number(queue.id);
   const sequences = new Float64Array(messages.length);
+  let replacements: Uint8Array | undefined;
   for (const [i, message] of messages.entries()) {
     const isMoved = isSelective && turnsMessageAway(core, queue, message.options);
+    const slot = isMoved || core.level < UNIFORM_LEVEL ? undefined : message.options.slot;
+    if (slot !== undefined && waitingInSlot(queue, slot) !== undefined)
+      replacements = markReplacement(replacements, i, messages.length);
     sequences[i] = isMoved
       ? MOVED_SEQUENCE
       : storeMessage(core, queue, message, messages.length - i);
@@ -59,5 +71,5 @@ export function applySendJobs(core: Core, call: Call): void {
     return id === undefined ? [] : { position, ...id };
   });
   const duplicates = hasDuplicates ? { newFrom: sequence(first), originals } : undefined;
-  completeSend(call, queue, sequences, duplicates);
+  completeSend(call, queue, sequences, duplicates ?? { replacements });
 }

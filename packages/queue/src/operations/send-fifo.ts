@@ -2,12 +2,13 @@
 
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
-import type { Original, StoredMessage } from "../commands/outcome.ts";
+import type { Original, SentOutcome, StoredMessage } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { fifoMarkOf } from "../dedup/key-marks.ts";
 import { encodeOriginals } from "../dedup/originals.ts";
+import { HAS_REPLACEMENTS } from "../dedup/replacements.ts";
 import type { WindowLog } from "../dedup/window-log.ts";
 import { sequence as asSequence, queueId, type Sequence } from "../ids.ts";
 import {
@@ -239,11 +240,11 @@ export function completeSend(
   call: Call,
   queue: QueueState,
   sequences: Float64Array,
-  duplicates: { readonly newFrom: Sequence; readonly originals: readonly Original[] } | undefined,
+  details: Pick<SentOutcome, "newFrom" | "originals" | "replacements"> | undefined,
 ): void {
-  const newFrom = duplicates?.newFrom;
+  const { newFrom, replacements } = details ?? {};
   // The caller derives every other id from the sequence number.
-  const foreign = duplicates?.originals.filter(
+  const foreign = details?.originals?.filter(
     (each) => each.queueId !== queue.id || each.sequence !== sequences[each.position],
   );
   const originals = foreign?.length === 0 ? undefined : foreign;
@@ -255,7 +256,8 @@ export function completeSend(
     sequences.every((sequence, i) => sequence === first + i);
   const record = call.beginRecord();
   record?.u48(first);
-  record?.u16(count);
+  record?.u16(count + (replacements === undefined ? 0 : HAS_REPLACEMENTS));
+  if (replacements !== undefined) record?.raw(replacements);
   if (!isRun) for (const sequence of sequences) record?.u48(sequence);
   if (record !== undefined && originals !== undefined) encodeOriginals(record, originals);
   if (!call.needsOutcome) return;
@@ -267,6 +269,7 @@ export function completeSend(
     ...(isRun ? {} : { sequences }),
     ...(newFrom === undefined ? {} : { newFrom }),
     ...(originals && { originals }),
+    ...(replacements && { replacements }),
     replayed: false,
   };
 }

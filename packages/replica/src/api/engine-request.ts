@@ -137,6 +137,8 @@ export interface SentMessage {
   readonly sequence: Sequence;
   /** True if another call is known to have stored the message. */
   readonly isDuplicate: boolean;
+  /** Set if the message has replaced the waiting message of its slot. */
+  readonly hasReplaced?: true;
   /** Set if the message duplicates a follow-up message, whose id does not follow from the two numbers above. */
   readonly original?: StoredMessage;
 }

@@ -5,6 +5,7 @@
  */
 import { must } from "@kqueuey/base";
 import {
+  isReplacement,
   keyRouteIn,
   MOVED_SEQUENCE,
   type Partition,
@@ -210,6 +211,7 @@ function resultOf(outcome: SentOutcome, at: number): SentMessage | undefined {
   const number = sequences?.[at] ?? firstSequence + at;
   if (number === MOVED_SEQUENCE) return undefined;
   const sent = { queueId, sequence: sequence(number), isDuplicate: !replayed && number < newFrom };
+  if (isReplacement(outcome.replacements, at)) return { hasReplaced: true, ...sent };
   const original = outcome.originals?.find(({ position }) => position === at);
   return original === undefined ? sent : { original, ...sent };
 }

@@ -15,6 +15,7 @@ import type {
 } from "@kqueuey/queue";
 import {
   decodeOriginals,
+  decodeReplacements,
   encodeOriginals,
   JOB_RESULTS,
   queueId,
@@ -47,6 +48,8 @@ const HAS_SEQUENCES = 2;
 const HAS_NEW_FROM = 4;
 /** A flag of a `sent` outcome: the originals of duplicates follow, before the sequence numbers. */
 const HAS_ORIGINALS = 8;
+/** A flag of a `sent` outcome, from feature level 6: the bitmap of slot replacements follows first. */
+const HAS_REPLACEMENTS = 16;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
   "session-expired",
@@ -126,7 +129,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
 }
 
 function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
-  const { firstSequence, count, sequences, newFrom, originals } = outcome;
+  const { firstSequence, count, sequences, newFrom, originals, replacements } = outcome;
   const hasSequences = sequences !== undefined || newFrom !== undefined;
   writer.u48(outcome.queueId);
   writer.u48(newFrom ?? firstSequence);
@@ -135,8 +138,10 @@ function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
     (outcome.replayed ? 1 : 0) |
       (hasSequences ? HAS_SEQUENCES : 0) |
       (newFrom === undefined ? 0 : HAS_NEW_FROM) |
-      (originals === undefined ? 0 : HAS_ORIGINALS),
+      (originals === undefined ? 0 : HAS_ORIGINALS) |
+      (replacements === undefined ? 0 : HAS_REPLACEMENTS),
   );
+  if (replacements !== undefined) writer.raw(replacements);
   if (originals !== undefined) encodeOriginals(writer, originals);
   if (!hasSequences) return;
   for (let at = 0; at < count; at++) writer.u48(sequences?.[at] ?? firstSequence + at);
@@ -210,6 +215,8 @@ function decodeSent(reader: ByteReader): SentOutcome | undefined {
   const [id, first, count] = [reader.u48(), reader.u48(), reader.u16()];
   if (!reader.ok || id === 0 || first === 0) return undefined;
   const flags = reader.u8();
+  const replacements =
+    (flags & HAS_REPLACEMENTS) === 0 ? undefined : decodeReplacements(reader, count);
   const originals = (flags & HAS_ORIGINALS) === 0 ? undefined : decodeOriginals(reader);
   const sequences = (flags & HAS_SEQUENCES) === 0 ? undefined : readSequences(reader, count);
   if (!reader.ok) return undefined;
@@ -221,6 +228,7 @@ function decodeSent(reader: ByteReader): SentOutcome | undefined {
     count,
     replayed,
     ...(originals && { originals }),
+    ...(replacements && { replacements }),
   } as const;
   if (sequences === undefined) return sent;
   if ((flags & HAS_NEW_FROM) === 0) return { sequences, ...sent };

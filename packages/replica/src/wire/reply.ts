@@ -32,9 +32,10 @@ import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
 import { IN_TRANSIT, QUEUE_VIEW } from "./queue-view.ts";
 
-/** The flags of a message in a `sentEach` reply. The second occurs only from feature level 6 on. */
+/** The flags of a message in a `sentEach` reply. All but the first occur only from feature level 6 on. */
 const IS_DUPLICATE = 1;
 const HAS_ORIGINAL = 2;
+const HAS_REPLACED = 4;
 
 const OUTCOME = 1;
 const GRANTED = 2;
@@ -147,7 +148,11 @@ function encodeSentEach(writer: ByteWriter, messages: readonly SentMessage[]): v
     writer.u48(message.queueId);
     writer.u48(message.sequence);
     const { isDuplicate, original } = message;
-    writer.u8((isDuplicate ? IS_DUPLICATE : 0) | (original === undefined ? 0 : HAS_ORIGINAL));
+    writer.u8(
+      (isDuplicate ? IS_DUPLICATE : 0) |
+        (original === undefined ? 0 : HAS_ORIGINAL) |
+        (message.hasReplaced ? HAS_REPLACED : 0),
+    );
     if (original === undefined) continue;
     writer.u48(original.queueId);
     writer.u48(original.sequence);
@@ -162,7 +167,7 @@ function decodeSentEach(reader: ByteReader): EngineReply | undefined {
     const isDuplicate = (flags & IS_DUPLICATE) !== 0;
     const message = { queueId: queueId(id), sequence: sequence(number), isDuplicate };
     if ((flags & HAS_ORIGINAL) === 0) {
-      messages.push(message);
+      messages.push((flags & HAS_REPLACED) === 0 ? message : { hasReplaced: true, ...message });
       continue;
     }
     const [origin, first] = [reader.u48(), reader.u48()];

@@ -140,6 +140,8 @@ export type SendResult =
       readonly sequenceNumber?: string;
       /** Set if nothing was stored, because another message had the same deduplication id. See duplicates.ts. */
       readonly duplicate?: true;
+      /** Set if the message has replaced the waiting message of its slot. */
+      readonly replaced?: true;
       /** Set if the message was stored but may expire before a consumer can process it. */
       readonly warning?: string;
     }

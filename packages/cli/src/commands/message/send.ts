@@ -147,7 +147,7 @@ async function sendOne(
   const text =
     sent.duplicate === true
       ? `dropped as a duplicate of ${sent.messageId}\n`
-      : `sent ${sent.messageId}\n`;
+      : `sent ${sent.messageId}${sent.replaced === true ? ", which replaced the message in its slot" : ""}\n`;
   if (options.wait === undefined) return print(context, options, { json: sent, text });
   // The id is printed first, so that the user can still ask for the result after an interruption.
   if (options.json !== true) context.err(text);

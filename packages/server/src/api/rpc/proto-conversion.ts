@@ -138,12 +138,13 @@ export function toSendResults(
   for (const [index, result] of results.entries()) {
     if (!result.ok) messages.push({ index, error: errorToDetail(result.error) });
     else if (!omitSuccesses) {
-      const { messageId, sequence, duplicate } = result;
+      const { messageId, sequence, duplicate, replaced } = result;
       messages.push({
         index,
         messageId,
         sequence: BigInt(sequence),
         ...(duplicate && { duplicate }),
+        ...(replaced && { replaced }),
       });
     }
   }

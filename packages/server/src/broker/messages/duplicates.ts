@@ -149,7 +149,10 @@ export function markRepeats(
   return results.map((result, at) => {
     if (!result.ok || result.duplicate === true) return result;
     const identity = identityAt?.(at) ?? result.messageId;
-    if (seen.has(identity)) return { duplicate: true, ...result };
+    if (seen.has(identity)) {
+      const { replaced: _replaced, ...original } = result;
+      return { duplicate: true, ...original };
+    }
     seen.add(identity);
     return result;
   });

@@ -8,7 +8,7 @@ import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
-import { encodePackedSend, messageId, messageIdRun, sequence } from "@kqueuey/queue";
+import { encodePackedSend, isReplacement, messageId, messageIdRun, sequence } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
@@ -354,11 +354,12 @@ export class Sender {
             new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
         };
       }
-      const { queueId, sequence: number, isDuplicate, original } = stored.at(ordinal);
+      const { queueId, sequence: number, isDuplicate, hasReplaced, original } = stored.at(ordinal);
       ordinal += 1;
       const id = messageId(secret, original?.queueId ?? queueId, original?.sequence ?? number);
       let sent: SendResult & { ok: true } = { ok: true, messageId: id, sequence: number };
       const warning = delayWarning(message, attributes);
+      if (hasReplaced && !isDuplicate) sent = { replaced: true, ...sent };
       if (isDuplicate) sent = { duplicate: true, ...sent };
       else if (warning !== undefined) sent = { warning, ...sent };
       return attributes.fifo === undefined
@@ -408,6 +409,7 @@ function storedBy(
   const at = (ordinal: number): SentMessage => {
     const number = sequence(sequences?.[ordinal] ?? firstSequence + ordinal);
     const sent = { queueId, sequence: number, isDuplicate: number < newFrom };
+    if (isReplacement(outcome.replacements, ordinal)) return { hasReplaced: true, ...sent };
     const original = outcome.originals?.find(({ position }) => position === ordinal);
     return original === undefined ? sent : { original, ...sent };
   };

@@ -1,9 +1,11 @@
 /** Generates the native calls that send, receive, acknowledge, extend and release messages. */
+import { ok } from "node:assert";
 import type {
   Message,
   ReceiptOutcome,
   ReceiveOptions,
   ReleaseOptions,
+  Sent,
 } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
@@ -113,6 +115,7 @@ export function send(queue: string, batch: readonly LabelledMessage[]): Step {
           const sent = result.ids?.[at];
           if (sent !== undefined) caller.learn(body, queue, sent.messageId);
         }
+        assertReplacements(messages, result.ids ?? []);
         return result;
       },
       ({ sent }) => sent > 0,
@@ -215,4 +218,20 @@ function receipts(caller: Caller, labels: readonly string[]) {
 
 function isEffective(outcomes: readonly ReceiptOutcome[]): boolean {
   return outcomes.some(({ outcome }) => outcome === "effective");
+}
+
+/** Only a message with a slot replaces another, and one that repeats a slot within a command always does. */
+function assertReplacements(
+  messages: readonly LabelledMessage[],
+  ids: readonly (Sent | undefined)[],
+): void {
+  const filled = new Set<string>();
+  for (const [at, { slot, key }] of messages.entries()) {
+    const hasReplaced = ids[at]?.replaced === true;
+    if (slot === undefined) ok(!hasReplaced, "a message without a slot replaces nothing");
+    else if (ids[at] !== undefined && key === undefined) {
+      ok(hasReplaced || !filled.has(slot), "a send reports a replacement");
+      filled.add(slot);
+    }
+  }
 }
