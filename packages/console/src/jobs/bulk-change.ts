@@ -52,7 +52,7 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
     noun: "message",
     done: "cancelled",
     warning:
-      "A cancelled message is not delivered again and cannot be restored. A running one stays in flight until its worker stops.",
+      "A cancelled message cannot be restored. A running one stays in flight until its worker stops.",
   },
 };
 
