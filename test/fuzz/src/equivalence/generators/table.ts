@@ -9,6 +9,7 @@ import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
+import { LIMITED_GROUPS } from "./limited-groups.ts";
 import { OPTION_GENERATORS } from "./message-options.ts";
 import { MESSAGE_GENERATORS, receiveAll } from "./messages.ts";
 import { MOVE_GENERATORS } from "./moves.ts";
@@ -35,6 +36,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   ...SQS_MESSAGE_GENERATORS,
   ...SQS_QUEUE_GENERATORS,
   ...SCENARIO_GENERATORS,
+  limitedGroups: LIMITED_GROUPS,
   ...OPTION_GENERATORS,
   ...DEAD_LETTER_GENERATORS,
   history: HISTORY,
