@@ -87,7 +87,7 @@ describe("slots in a partitioned queue", () => {
     );
     for (const slotOf of [() => "", () => "k0", (key: string) => key]) {
       expect(await bench.send("q", keyed("repeat", slotOf))).toEqual(
-        sent.map((each) => ({ ...each, duplicate: true })),
+        sent.map((each) => ({ ...each, replaced: undefined, duplicate: true })),
       );
     }
     expect((await bench.texts("q")).sort()).toEqual([
