@@ -108,10 +108,11 @@ export class JobsView {
     return hasLimits(queue.attributes.jobs) || queue.jobs.buckets.size > 0;
   }
 
-  /** Whether any message group has a concurrency limit, a hold, or a token bucket that is not full. */
+  /** Whether any message group can be at its concurrency limit, or has a hold or a token bucket that is not full. */
   mayLimitGroups(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);
     if ((queue?.jobs?.buckets.size ?? 0) > 0) return true;
+    if (queue?.inFlight === 0) return false;
     const { groupLimit, groupOverrides = [] } = queue?.attributes.jobs ?? {};
     return (
       (groupLimit?.inFlight ?? 0) > 0 || groupOverrides.some(({ limit }) => limit.inFlight > 0)
