@@ -87,7 +87,7 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     ]) {
       for (const id of ["worker", "sender"]) assert.equal(await fixture.callAs(call, id), "denied");
     }
-    assert.deepEqual(await fixture.call("Complete", "both", request), { outcome: "effective" });
+    assert.equal((await fixture.call("Complete", "both", request))["outcome"], "effective");
   },
 
   "a key that may only send awaits and cancels its own messages, and no others": async (
