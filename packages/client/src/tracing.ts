@@ -10,8 +10,8 @@ import type { NewMessage } from "./api/new-message.ts";
 import type { Message, SendBatchResult, Sent } from "./api/types.ts";
 import { isAbort } from "./async/is-abort.ts";
 import { isPromiseLike } from "./async/promise-like.ts";
+import { failureText } from "./consumer/failure-text.ts";
 import { InvalidMessage } from "./validation/data-schema.ts";
-import { failureText } from "./worker/failure-text.ts";
 import { Postpone } from "./worker/postpone.ts";
 
 /** The methods of an OpenTelemetry span that the client uses. */

@@ -2,7 +2,7 @@
 import { JOBS_LEVEL } from "@kqueuey/contract";
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
-import { failureText } from "../worker/failure-text.ts";
+import { failureText } from "./failure-text.ts";
 import type { OperationArguments } from "./receipts.ts";
 
 /** Returns the arguments of a release. */

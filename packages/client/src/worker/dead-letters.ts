@@ -12,7 +12,7 @@ import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { truncateFailure } from "./failure-text.ts";
+import { truncateFailure } from "../consumer/failure-text.ts";
 
 /** The maximum length of the reason in a copy. */
 const REASON_MAX = 1_024;

@@ -3,6 +3,7 @@ import { isRecord, JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { truncateFailure } from "../consumer/failure-text.ts";
 import { warnProgressUnsupported } from "../consumer/receipt-options.ts";
 import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.ts";
 import type { JobCalls } from "../jobs/job-calls.ts";
@@ -10,7 +11,6 @@ import { JobMethods } from "../jobs/job-methods.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { Tracing } from "../tracing.ts";
 import { invalidValue } from "../validation/arguments.ts";
-import { truncateFailure } from "./failure-text.ts";
 
 /** The pause before an acknowledgement is repeated that the cluster had no room for. */
 const NO_ROOM_PAUSE_MS = 1_000;

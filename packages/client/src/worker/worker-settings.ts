@@ -2,11 +2,11 @@
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, WorkOptions } from "../api/types.ts";
 import { contained, warn } from "../async/warning.ts";
+import { failureText } from "../consumer/failure-text.ts";
 import { retryDelaysOf } from "../consumer/retry-delays.ts";
 import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { DeadLetter } from "./dead-letters.ts";
-import { failureText } from "./failure-text.ts";
 import { RetryLater } from "./retry-later.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;

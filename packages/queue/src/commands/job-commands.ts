@@ -72,7 +72,7 @@ export interface JobRelease {
   readonly ms: number;
   /** Replaces the delay with that of the queue's retry policy, if it has one. */
   readonly usesRetryPolicy: boolean;
-  /** The delivery is not counted, and the failure reason and the retry policy do not apply. It needs feature level 6. */
+  /** From feature level 6: the delivery is not counted, and has no failure reason or retry policy. */
   readonly isPostponed?: boolean | undefined;
   /** Suspends the leases of the message's group for 0 to 86,400,000 ms. */
   readonly holdGroupMs: number;

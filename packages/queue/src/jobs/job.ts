@@ -221,3 +221,6 @@ export function decodeShortText(reader: ByteReader): string {
   if (text === undefined) reader.fail();
   return text ?? "";
 }
+
+/** The kinds of details that a queue drops when it is short of memory. */
+export type Detail = "attempt" | "failure" | "progress" | "bucket";

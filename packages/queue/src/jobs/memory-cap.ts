@@ -4,10 +4,7 @@
  */
 import type { Core } from "../core.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { carriedJob, type Job } from "./job.ts";
-
-/** The kinds of details that can be dropped. */
-export type Detail = "attempt" | "failure" | "progress" | "bucket";
+import { carriedJob, type Detail, type Job } from "./job.ts";
 
 /** Returns true, and counts an eviction, if the queue is capped or has reached its fixed limit of such details. */
 export function dropsDetail(

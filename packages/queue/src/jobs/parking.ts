@@ -13,7 +13,6 @@ import type { JobAttributes, Limit } from "../commands/job-attributes.ts";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
-import type { Allowance } from "../operations/granting.ts";
 import { hasReadyHead, joinRoundIfReady } from "../order/fifo.ts";
 import { UNTIL_LEASE_ENDS } from "../order/group-table.ts";
 import { jobsOf, type QueueState } from "../queue.ts";
@@ -27,6 +26,14 @@ import {
 } from "./delivery-limits.ts";
 import { countEvent } from "./job-events.ts";
 
+/** The part of a receive's budget that parking uses. */
+export interface ParkingAllowance {
+  /** How many more message groups that are at their limit the receive may park. */
+  parks: number;
+  /** Set if the receive has stopped at a group that it could not park. */
+  isInterrupted: boolean;
+}
+
 const overrideKey: Key = new Uint32Array(KEY_WORDS);
 
 /**
@@ -37,7 +44,7 @@ export function skipIfLimited(
   core: Core,
   queue: QueueState,
   group: number,
-  allowance: Allowance,
+  allowance: ParkingAllowance,
 ): boolean {
   const restriction = groupRestriction(core, queue, group);
   if (restriction === undefined) return false;

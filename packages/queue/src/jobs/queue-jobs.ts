@@ -7,7 +7,7 @@ import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
 import type { UnitDeps } from "../dedup/window-log.ts";
 import { decodeRunDecision, type RunDecision } from "../schedules/run-records.ts";
 import type { Unit } from "../snapshot/units.ts";
-import type { Detail } from "./memory-cap.ts";
+import type { Detail } from "./job.ts";
 import type { Bucket } from "./rate-bucket.ts";
 import { type ByteTotal, RecordTable } from "./record-table.ts";
 import {

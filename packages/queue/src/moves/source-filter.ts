@@ -5,8 +5,7 @@
  */
 import type { Core } from "../core.ts";
 import type { Located } from "../jobs/job-index.ts";
-import { isReady } from "../operations/peek-view.ts";
-import { STATE } from "../pages/page.ts";
+import { isReady, STATE } from "../pages/page.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { MoveTask, SourceFilter } from "./move-tasks.ts";
 

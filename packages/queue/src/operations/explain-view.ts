@@ -10,10 +10,10 @@ import { type Restriction, restrictionOf } from "../jobs/delivery-limits.ts";
 import { locateSent } from "../jobs/job-index.ts";
 import { FIFO_IN_FLIGHT_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { noisyTenants, priorityOf } from "../order/fair.ts";
-import { STATE } from "../pages/page.ts";
+import { isReady, STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { isReady, type MessageView, viewMessage } from "./peek-view.ts";
+import { type MessageView, viewMessage } from "./peek-view.ts";
 
 /** The maximum number of messages that one scan visits, which takes a few milliseconds. */
 const SCAN_MAX = 1_000_000;

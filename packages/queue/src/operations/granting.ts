@@ -5,7 +5,7 @@ import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import { chargeGroup } from "../jobs/delivery-limits.ts";
 import { hasExpired } from "../jobs/job-index.ts";
-import { parkEarly } from "../jobs/parking.ts";
+import { type ParkingAllowance, parkEarly } from "../jobs/parking.ts";
 import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { FLAG_LEASE } from "../pages/page.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
@@ -15,15 +15,11 @@ import type { Call } from "./call.ts";
 import { expireMessage, isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 
 /** The remaining budget of a receive. */
-export interface Allowance {
+export interface Allowance extends ParkingAllowance {
   messages: number;
   bytes: number;
   /** How many more messages that have expired or reached their maximum receive count the receive may remove. */
   moves: number;
-  /** How many more message groups that are at their limit the receive may park. */
-  parks: number;
-  /** Set if the receive has stopped at a group that it could not park. */
-  isInterrupted: boolean;
   readonly leaseMs: number;
 }
 

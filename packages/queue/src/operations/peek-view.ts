@@ -13,7 +13,7 @@ import { isSuccessor } from "../jobs/job-index.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
 import type { FifoState } from "../order/fifo-state.ts";
-import { STATE } from "../pages/page.ts";
+import { isReady, STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../pages/page-pool.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
@@ -156,11 +156,6 @@ function stateOf(slotState: number): MessageState {
   if (slotState === STATE.delayed) return "delayed";
   if (slotState === STATE.leased) return "in-flight";
   return slotState === STATE.outbox ? "moving" : "ready";
-}
-
-/** Whether a slot state is one of the two ready states, fresh or redelivered. */
-export function isReady(slotState: number): boolean {
-  return slotState === STATE.fresh || slotState === STATE.redelivered;
 }
 
 function readyIn(page: QueuePage): number {

@@ -624,3 +624,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     if ((flags & FLAG_FAILED) !== 0) writer.text(this.failure(slot));
   }
 }
+
+/** Whether a slot state is one of the two ready states, fresh or redelivered. */
+export function isReady(slotState: number): boolean {
+  return slotState === STATE.fresh || slotState === STATE.redelivered;
+}

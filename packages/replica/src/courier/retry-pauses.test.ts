@@ -1,3 +1,4 @@
+/** Tests the growth and the reset of the pauses between failed deliveries. */
 import { expect, test } from "vitest";
 import { RetryPauses } from "./retry-pauses.ts";
 
