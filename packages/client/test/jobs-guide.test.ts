@@ -10,6 +10,7 @@ const snippets = snippetsOf(new URL("../../../docs/guides/jobs.md", import.meta.
 const EXPECTED: readonly (readonly [section: string, lines: readonly string[]])[] = [
   ["attempts", ["gave up", "receipt 7 failed 5 times"]],
   ["retry policy", ["attempt 3 succeeded after Error: the tax office is offline"]],
+  ["postponing", ["export 7 1 false"]],
   ["limits", ["delivered order 2", "delivered order 1"]],
   ["schedules", ["nightly report: sales"]],
   ["cancellation", ["rescheduled", "not_dead_letter", "cancelled", "gone"]],
