@@ -169,3 +169,21 @@ test("long delays, monthly rates and the new uses of keys name the upgrade at le
   await bench.sendOne("q", "beyond the quota");
   expect(await bench.texts("q")).toEqual(["next"]);
 });
+
+test("postponing, checking and cancelling a lease need level 6, and then work on a lease from level 5", async () => {
+  const bench = await atLevelFour();
+  await raiseLevel(bench, JOBS_LEVEL);
+  const messageId = await bench.sendOne("q", "a");
+  const { receiptHandle } = await bench.receiveOne("q");
+  const check = { receiptHandle, visibilityTimeoutMs: 0, keepsDeadline: true } as const;
+  const calls: readonly ((broker: Broker) => Promise<unknown>)[] = [
+    (broker) => broker.cancelMessage(context(), "q", { messageId, includesRunning: true }),
+    (broker) => broker.extend(context(), "q", [check]),
+    (broker) => broker.release(context(), "q", [{ receiptHandle, delayMs: 0, isPostponed: true }]),
+  ];
+  for (const call of calls) await expect(bench.run(call)).rejects.toMatchObject(REFUSAL);
+  await raiseLevel(bench, UNIFORM_LEVEL);
+  const results: unknown[] = [];
+  for (const call of calls) results.push(await bench.run(call));
+  expect(results).toMatchObject(["cancelled", [{ isCancelled: true }], [{ effective: true }]]);
+});
