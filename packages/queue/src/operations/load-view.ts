@@ -3,7 +3,7 @@
 import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { FLAG_ORIGIN, type Page, STATE } from "../pages/page.ts";
+import { type Page, STATE } from "../pages/page.ts";
 import type { QueueState } from "../queue.ts";
 
 /** The current message counts of a queue. */
@@ -95,12 +95,12 @@ function waitingSinceOf({ pages, available, inFlight }: QueueState): number {
   if (available + inFlight === 0) return since;
   for (let position = 0; ; position++) {
     const page = pages.at(position);
-    if (page === undefined || (page.live > 0 && page.oldestSecond >= since)) return since;
+    if (page === undefined) return since;
     if (position >= PAGES_READ_MAX) {
       if (Number.isFinite(since) || available === 0) return since;
       if (page.freshCount + page.redeliveredCount + page.groupedReady === 0) continue;
     }
-    since = Math.min(since, waitingSinceIn(page));
+    if (page.oldestSecond < since) since = Math.min(since, waitingSinceIn(page));
   }
 }
 
@@ -116,8 +116,8 @@ function waitingSinceIn(page: Page): number {
     const enqueued = page.enqueuedSecond(slot);
     const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
     since = Math.min(since, Math.max(due, enqueued));
-    // A replacement in a slot or a message that was delayed can be younger than the messages after it.
-    if (due <= enqueued && (page.flags(slot) & FLAG_ORIGIN) === 0) return since;
+    // Dead letters, replacements in slots and delayed messages are not stored in the order of their ages.
+    if (since <= page.oldestSecond || (due <= enqueued && page.origin === undefined)) return since;
   }
   return since;
 }
