@@ -22,7 +22,7 @@ test.each(["10", "0/s", "0.5/s", "10/", "/s", "10/0", "10/0s", "10/5", "10/week"
   },
 );
 
-test.each(["100001/s", "101/ms", "1000001/h", "1/25h"])(
+test.each(["100001/s", "101/ms", "1000001/h", "1/32d"])(
   "%s exceeds the limits of a rate",
   (text) => {
     expect(parseRateText(text)).toMatchObject({ reason: expect.stringContaining("at most") });

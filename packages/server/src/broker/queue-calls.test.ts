@@ -67,7 +67,10 @@ test.each([true, false])(
     expect(await requestsOf(broker.tombstone(call, "q", [handle]))).toBe("command");
     expect(await requestsOf(broker.tombstoneRuns(call, "q", [receipts]))).toBe("command");
     expect(await requestsOf(broker.tombstone(call, "q", ["none"]))).toBe("find");
-    expect(await requestsOf(broker.deleteQueue(call, "q"))).toBe(groups ? "command command" : made);
+    // Only the leader can rule out that the queue has just got a managed dead-letter queue.
+    expect(await requestsOf(broker.deleteQueue(call, "q"))).toBe(
+      `${groups ? "command command" : made} find`,
+    );
     expect(await requestsOf(node.settings.put("a", "1"))).toBe(made);
   },
 );
