@@ -69,6 +69,6 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "send",
-    seed: 2,
+    seed: 16,
   },
 ];
