@@ -55,9 +55,11 @@ export function concurrentChangeError(queue: string): KQueueyError {
 }
 
 /** Creates the error for a queue that cannot begin another generation. `what` says what was refused. */
-function generationLimitError(what: string): KQueueyError {
+function generationLimitError(what: string, keepsHistory: boolean): KQueueyError {
   const text = `${what}: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
-  return new KQueueyError("LIMIT_REACHED", text);
+  const history =
+    "; an earlier partition that has no messages still counts as draining while it keeps history records: wait until they expire, or first shorten the history with kqueuey queue set --history, in a separate call (--history off deletes all records)";
+  return new KQueueyError("LIMIT_REACHED", keepsHistory ? text + history : text);
 }
 
 /** The number of partitions that an update needs, and what its job attributes require of them. */
@@ -96,10 +98,12 @@ export async function changePartitions(
     if (reason === "wrong-kind") throw wideDeduplicationError(name);
     if (reason === "not-as-expected") throw concurrentChangeError(name);
     if (reason !== "limit-reached") throw rejectionError(reason, name);
+    const remote = calls.engine.replica(METADATA_GROUP)?.machine.remoteQueues.get(queueId);
     throw generationLimitError(
       change.keepsCount === true
         ? `the first group limit of queue ${name} needs new partitions, which cannot be added now`
         : `the partitions of queue ${name} cannot be changed now`,
+      remote?.definition.attributes.jobs?.historyMs !== undefined,
     );
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));
