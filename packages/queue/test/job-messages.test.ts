@@ -255,6 +255,27 @@ describe("the time to live", () => {
     expect(driver.take()).toEqual([1]);
   });
 
+  it.each([0, 900])(
+    "a FIFO queue's new delay of %i ms does not shift a postponed job",
+    (delayMs) => {
+      const driver = new JobDriver({ ...FIFO_QUEUE, delayMs: 100 });
+      driver.job({
+        op: "sendFifoJobs",
+        queue: 1,
+        messages: [{ group: "g", deduplicationId: "d" }],
+      });
+      driver.advance(100);
+      const [number, token] = driver.leaseOne();
+      driver.job({ op: "releaseJobs", queue: 1, lease: [number, token, 500], isPostponed: true });
+      driver.replace(resumed(driver).machine);
+      driver.run([{ op: "set", queue: 1, attributes: { delayMs } }]);
+      driver.advance(499);
+      expect(driver.take()).toEqual([]);
+      driver.advance(1);
+      expect(driver.take()).toEqual([1]);
+    },
+  );
+
   it("a running handler may finish, but its message is not delivered again", () => {
     const driver = new JobDriver({ ...deadLettersTo(2, 5), jobs: { deadLetterExpired: true } }, {});
     driver.send({ ttlMs: 100 }, { ttlMs: 100 });

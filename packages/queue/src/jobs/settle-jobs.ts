@@ -22,7 +22,7 @@ import {
   settle,
   uncountReceive,
 } from "../operations/settle.ts";
-import { STATE } from "../pages/page.ts";
+import { FLAG_BACKOFF, STATE } from "../pages/page.ts";
 import { detach } from "../pages/state-transitions.ts";
 import { raiseLevel } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
@@ -141,7 +141,9 @@ function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease)
   detach(core, page, slot);
   uncountReceive(page, slot);
   restartRetention(core, message, core.now + ms);
-  retryAfter(core, page, slot, ms);
+  const isDelayed = retryAfter(core, page, slot, ms);
+  // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
+  if (isDelayed && page.queue.fifo !== undefined) page.setFlag(slot, FLAG_BACKOFF);
   return SETTLED.ok;
 }
 

@@ -207,6 +207,7 @@ export function undoLease(core: Core, page: QueuePage, slot: number): number {
   core.touch(page);
   const delayed = page.state(slot) === STATE.delayed;
   if (!delayed) detach(core, page, slot);
+  page.clearFlag(slot, FLAG_BACKOFF);
   uncountReceive(page, slot);
   if (!delayed) requeue(core, page, slot);
   return SETTLED.ok;

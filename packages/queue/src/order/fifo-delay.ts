@@ -1,7 +1,7 @@
 /** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
 import type { Core } from "../core.ts";
 import { startTimeToLive } from "../jobs/job-index.ts";
-import { STATE } from "../pages/page.ts";
+import { FLAG_BACKOFF, STATE } from "../pages/page.ts";
 import { detach, putDelayed } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
 
@@ -11,8 +11,9 @@ export function changeDelays(core: Core, queue: QueueState, changeMs: number): v
   core.chain.mix(changeMs);
   for (const page of queue.pages.all()) {
     for (let slot = 0; slot < page.used; slot++) {
-      // A message that was released with a delay keeps that delay.
+      // A message that was released with a delay, or postponed, keeps that delay.
       if (page.state(slot) !== STATE.delayed || page.receivesHere(slot) > 0) continue;
+      if ((page.flags(slot) & FLAG_BACKOFF) !== 0) continue;
       core.touch(page);
       const time = Math.max(core.now, page.visibleAt(slot) + changeMs);
       detach(core, page, slot);

@@ -73,7 +73,7 @@ export const FLAG_ORIGIN = 16;
 export const FLAG_REISSUED = 32;
 /** The message has a failure reason in the queue's `failures` table. */
 export const FLAG_FAILED = 64;
-/** The retry policy delays the message because its lease has expired. That lease can still be renewed. */
+/** The delay follows an expired lease, which can still be renewed, or else the postponement of a FIFO message. */
 export const FLAG_BACKOFF = 128;
 /** The number of words per row of the base plane. */
 export const BASE_WORDS = 6;

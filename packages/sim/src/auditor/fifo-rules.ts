@@ -138,7 +138,7 @@ export class FifoRules {
   changeDelay(queue: Queue, byMs: number, at: Moment): void {
     if (byMs === 0) return;
     for (const message of queue.live.values()) {
-      if (message.state !== "delayed" || isRedelivered(message)) continue;
+      if (message.state !== "delayed" || isRedelivered(message) || message.isPostponed) continue;
       message.delayedUntil = Math.max(at.now, message.visibleAt + byMs);
       this.#rules.hold(message, "delayed", message.delayedUntil);
     }

@@ -84,6 +84,8 @@ export interface Message {
   failure: string;
   /** Cluster time before which the message must not be delivered for the first time. */
   delayedUntil: number;
+  /** Whether the latest delay or lease is a postponement. */
+  isPostponed: boolean;
   state: MessageState;
   /** Cluster time at which the current delay or lease expires. */
   visibleAt: number;

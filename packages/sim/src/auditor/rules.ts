@@ -146,6 +146,7 @@ export class Rules {
       source,
       count,
       delayedUntil,
+      isPostponed: false,
       failure,
       queue,
       sequence,
@@ -177,6 +178,7 @@ export class Rules {
 
   hold(message: Message, state: "delayed" | "leased", untilMs: number): void {
     message.visibleAt = untilMs;
+    message.isPostponed = false;
     setState(message, state);
     this.#timers.push({ atMs: untilMs, message });
   }

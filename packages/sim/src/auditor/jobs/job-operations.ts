@@ -115,6 +115,7 @@ export class JobOperations {
     const byPolicy = usesRetryPolicy ? policyDelayMs(message) : undefined;
     if (ms === undefined && rules.hasDeadLetterQueue(queue)) rules.deadLetter(message, at);
     else rules.jobs.retryAfter(message, byPolicy ?? ms ?? 0, at);
+    message.isPostponed = lease.isPostponed;
     return "ok";
   }
 
