@@ -37,6 +37,18 @@ export class OutboxLane {
     return this.length;
   }
 
+  /** Moves the messages at these ascending positions to the front, where removing them in order is cheap. */
+  moveToFront(positions: readonly number[]): void {
+    const moved = positions.map((position) => this.at(position));
+    const sequences = this.#sequences;
+    let left = moved.length;
+    for (let position = positions.at(-1) ?? -1; position >= 0; position--) {
+      if (left > 0 && position === positions[left - 1]) left -= 1;
+      else sequences[this.#head + position + moved.length - left] = this.at(position);
+    }
+    for (const [position, sequence] of moved.entries()) sequences[this.#head + position] = sequence;
+  }
+
   /** Removes a message. The cost grows with its position, which is 0 unless earlier messages are held back. */
   remove(sequence: number): void {
     const sequences = this.#sequences;

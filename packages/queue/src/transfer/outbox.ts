@@ -143,9 +143,17 @@ export function returnWaitingMoves(core: Core, queue: QueueState): void {
   if (queue.outboxMoves === 0) return;
   const waiting: Slot[] = [];
   for (const lane of queue.lanes?.values() ?? []) {
+    const positions: number[] = [];
+    let position = 0;
     for (const message of messagesOf(core, lane)) {
-      if (purposeOf(message) === "move" && !isShipped(message)) waiting.push(message);
+      if (purposeOf(message) === "move" && !isShipped(message)) {
+        waiting.push(message);
+        positions.push(position);
+      }
+      position += 1;
     }
+    // Otherwise each removal would shift all the dead letters that precede the message in its lane.
+    lane.moveToFront(positions);
   }
   // The order of the lanes differs between replicas, so sort by outbox number.
   waiting.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
