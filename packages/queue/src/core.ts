@@ -12,6 +12,7 @@ import { GroupJobs } from "./jobs/queue-jobs.ts";
 import { DELETED_QUEUES_MAX, UNIFORM_LEVEL } from "./limits.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { EntryBudget } from "./operations/entry-budget.ts";
+import { DelayIndex } from "./order/delay-index.ts";
 import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
@@ -127,6 +128,7 @@ export class Core {
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
   readonly wheel: TimingWheel;
+  readonly delays: DelayIndex = new DelayIndex();
   readonly units: UnitTracker = new UnitTracker();
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));

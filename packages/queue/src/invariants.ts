@@ -31,9 +31,10 @@ export function findViolation(core: Core): string | undefined {
   if (core.queues.size !== core.queueOrder.length)
     return "the id list does not contain every queue";
   if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
-  // Purged messages stay in the timing wheel until their pages are swept.
-  if (core.purgedPages.length === 0 && core.wheel.size !== timed) {
-    return `the timing wheel holds ${core.wheel.size} messages, but ${timed} are leased or delayed`;
+  // Purged messages stay in the timing wheel and the delay index until their pages are swept.
+  const indexed = core.wheel.size + core.delays.size;
+  if (core.purgedPages.length === 0 && indexed !== timed) {
+    return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
   }
   const moving = checkMoves(core) ?? checkTransfers(core);
   if (moving !== undefined) return moving;

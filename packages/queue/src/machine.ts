@@ -163,6 +163,7 @@ export class QueueMachine {
     const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;
     const due = Math.min(
       deadline,
+      core.delays.dueAt,
       retention,
       move,
       core.jobs.timers.dueAt,

@@ -98,3 +98,18 @@ test("messages with the same deadline expire in the same order on a machine rest
   expect(driver.machine.stateHash()).toBe(other.machine.stateHash());
   expect(driver.machine.available(queueId(1))).toBe(2_000);
 });
+
+test.each([false, true])(
+  "an entry visits few of the many messages that are due at the same time (purged: %s)",
+  (isPurged) => {
+    const driver = filled(1);
+    const messages = Array.from({ length: 1_000 }, () => ({ size: 1, delayMs: 5_000 }));
+    for (let i = 0; i < 20; i++) driver.run([{ op: "send", queue: 1, messages }]);
+    if (isPurged) driver.run([{ op: "purge", queue: 1 }]);
+    const spy = vi.spyOn(PagePool.prototype, "pageOf");
+    driver.run([], driver.timeMs + 5_000);
+    expect(driver.machine.available(queueId(1))).toBe(isPurged ? 0 : 1 + 1_024);
+    expect(driver.machine.pending()).toBe(!isPurged);
+    expect(spy.mock.calls.length).toBeLessThan(2_000);
+  },
+);

@@ -22,7 +22,7 @@ import { FIFO_EXPIRY_BYTES_MAX, HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "..
 import { stepMoves } from "../moves/move.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
 import { STATE } from "../pages/page.ts";
-import { referenceTo, slotOf } from "../pages/page-pool.ts";
+import { NO_REFERENCE, referenceTo, slotOf } from "../pages/page-pool.ts";
 import { deleteMessage, detach, putReady } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { MARK } from "../snapshot/units.ts";
@@ -42,12 +42,13 @@ export function runHousekeeping(core: Core): void {
 
 /** Whether work that is already due was deferred to the next entry. */
 export function isHousekeepingPending(core: Core): boolean {
-  if (core.histories.timers.dueAt <= core.now) return true;
+  if (core.histories.timers.dueAt <= core.now || core.delays.dueAt <= core.now) return true;
   if (core.wheel.due(core.now) >= 0 || core.jobs.timers.dueAt <= core.now) return true;
   if (core.retentionSecond < Math.floor(core.now / 1_000)) return true;
   return (core.moves.nextStep() ?? Number.POSITIVE_INFINITY) <= core.now;
 }
 
+/** Merges the leases and the delays that are due into one order, and returns the remaining steps. */
 function expireDeadlines(core: Core, steps: number): number {
   let left = steps;
   const due: number[] = [];
@@ -55,7 +56,7 @@ function expireDeadlines(core: Core, steps: number): number {
     const deadline = core.wheel.due(core.now);
     if (deadline < 0) break;
     due.length = 0;
-    // If many messages share a deadline, processing them takes several log entries. They are sorted only once, and the
+    // If many leases share a deadline, processing them takes several log entries. They are sorted only once, and the
     // timing wheel then keeps that order.
     const isArranged = core.wheel.isArranged(deadline);
     core.wheel.collect(deadline, due, isArranged ? left : undefined);
@@ -65,10 +66,30 @@ function expireDeadlines(core: Core, steps: number): number {
       if (messages.length > left) core.wheel.arrange(deadline, messages);
     }
     for (const reference of messages) {
+      left = expireDelays(core, left, deadline, reference);
       if (left === 0) break;
       left -= 1;
       expireDeadline(core, core.pool.pageOf(reference), slotOf(reference));
     }
+  }
+  return expireDelays(core, left, core.now, NO_REFERENCE);
+}
+
+/** Ends the delays that are due by `time` and precede `lease`, if one expires then. Returns the remaining steps. */
+function expireDelays(core: Core, steps: number, time: number, lease: number): number {
+  const { delays, pool } = core;
+  let left = steps;
+  while (left > 0 && delays.dueAt <= time) {
+    const reference = delays.first;
+    const page = pool.pageOf(reference);
+    if (page.purged) {
+      delays.removePage(page);
+      continue;
+    }
+    const isTie = lease !== NO_REFERENCE && delays.dueAt === time;
+    if (isTie && compare(page, reference, pool.pageOf(lease), lease) > 0) break;
+    left -= 1;
+    expireDeadline(core, page, slotOf(reference));
   }
   return left;
 }
@@ -244,7 +265,7 @@ function sweepPage(core: Core, page: QueuePage): void {
     const state = page.state(slot);
     if (state === STATE.dead) continue;
     core.releasedBodies.add(page.entry(slot), 1);
-    if (state !== STATE.delayed && state !== STATE.leased) continue;
+    if (state !== STATE.leased) continue;
     const next = page.lease?.[page.row(slot) * LEASE_WORDS + NEXT_WORD];
     if (next !== UNLINKED) unlinkPurged(core, page, slot);
   }
@@ -252,5 +273,6 @@ function sweepPage(core: Core, page: QueuePage): void {
     if (table.size === 0) continue;
     for (let slot = 0; slot < page.used; slot++) table.delete(page.firstSequence + slot);
   }
+  core.delays.removePage(page);
   core.pool.free(page);
 }

@@ -1,10 +1,10 @@
 /**
- * A two-level timing wheel for the deadlines of delays and leases. Each bucket is a doubly linked list of messages
+ * A two-level timing wheel for the deadlines of leases. Each bucket is a doubly linked list of messages
  * (slots of pages). The links are stored in the pages' lease arrays, so insertion and removal take constant time and
  * leave no stale entries.
  *
  * A "second" in this file is 1,024 ms. 65,536 coarse buckets of one second span 18.6 hours, more than the longest
- * lease; a longer delay stays in its bucket for further rotations. The current second is spread over 1,024 fine buckets
+ * lease; a later deadline stays in its bucket for more rotations. The current second is spread over 1,024 fine buckets
  * of 1 ms, each of which holds equal deadlines.
  *
  * The order within a bucket depends on history and differs between replicas. The caller must therefore sort a bucket by
@@ -18,7 +18,7 @@ import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../pages/page-
 const FINE = 1_024;
 const COARSE = 65_536;
 
-/** Orders the delayed and leased messages of all queues by deadline. */
+/** Orders the leased messages of all queues by deadline. */
 export class TimingWheel {
   readonly #pool: PagePool;
   readonly #fine: Uint32Array = new Uint32Array(FINE).fill(NO_REFERENCE);

@@ -5,8 +5,8 @@
  *     0  fencing token, relative to the page's base
  *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26
  *     2  time of the first receive in wall-clock ms, relative to the page's base
- *     3  next slot in the timing wheel's bucket (while delayed or leased)
- *     4  previous slot in that bucket
+ *     3  next slot in the timing wheel's bucket (while leased), or in the page's list of delays (while delayed)
+ *     4  previous slot in that bucket or list
  *
  * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is a tag
  * (see transfer/outbox.ts), and words 3 and 4 are the target queue. A slot's words are undefined until written.

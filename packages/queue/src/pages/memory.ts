@@ -49,6 +49,7 @@ export function measureMemory(core: Core): MemoryView {
     chainBytes += (page.chain?.byteLength ?? 0) + (page.tree?.byteLength ?? 0);
     objectBytes += PAGE_OBJECT_BYTES + arraysOf(page) * ARRAY_OBJECT_BYTES;
   }
+  tableBytes += core.delays.bytes;
   for (const queue of core.queues.values()) tableBytes += queue.tableBytes;
   const { spareBytes } = core.pool;
   const planes = { planeBytes, bitmapBytes, originBytes, chainBytes };

@@ -1,6 +1,6 @@
 /**
  * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
- * timing wheel and checkpoint marks consistent with the slot states.
+ * delay index, timing wheel and checkpoint marks consistent with the slot states.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
  *     (new) --> ready                      leased --> delayed (release with delay)
@@ -117,7 +117,7 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.delayed);
   page.setVisibleAt(slot, time);
-  core.wheel.insert(referenceTo(page, slot), time);
+  core.delays.insert(page, slot);
   page.queue.delayed += 1;
 }
 
@@ -150,7 +150,7 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
       break;
     }
     case STATE.delayed:
-      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
+      core.delays.remove(page, slot);
       queue.delayed -= 1;
       page.clearFlag(slot, FLAG_BACKOFF);
       break;

@@ -268,13 +268,13 @@ export class CheckpointLoader {
     return this.#link() ? undefined : "a message belongs to a missing group";
   }
 
-  /** Rebuilds the structures derived from the slots: ready sets, timing wheel, outbox order and retention bounds. */
+  /** Rebuilds the structures derived from the slots: ready sets, deadlines, outbox order and retention bounds. */
   #link(): boolean {
     const core = this.#core;
     let first = core.now;
     for (const page of core.pool.all()) {
       for (let slot = 0; slot < page.used; slot++) {
-        if (isTimed(page.state(slot))) first = Math.min(first, page.visibleAt(slot));
+        if (page.state(slot) === STATE.leased) first = Math.min(first, page.visibleAt(slot));
       }
     }
     core.wheel.start(first);
@@ -290,10 +290,6 @@ export class CheckpointLoader {
     }
     return true;
   }
-}
-
-function isTimed(state: number): boolean {
-  return state === STATE.delayed || state === STATE.leased;
 }
 
 /** Adds a chunk of groups, deduplication records or attempt records to its queue. Returns false if it is malformed. */
@@ -335,7 +331,9 @@ function linkPage(core: Core, page: QueuePage, outbox: Slot[]): boolean {
       if (state === STATE.outbox) fifo.groups.retain(group);
       else linkLast(core.pool, fifo, page, slot);
     } else if (!linkToTenant(page, slot)) return false;
-    if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
+    if (state === STATE.delayed) core.delays.insert(page, slot);
+    else if (state === STATE.leased)
+      core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
     else if (state === STATE.outbox) outbox.push({ page, slot });
     else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
     else page.setReady(slot, state === STATE.redelivered);

@@ -91,8 +91,8 @@ function reindex(core: Core, message: Slot, formerGroups: GroupTable | undefined
 /** Deletes a purged message, which the counters and indexes of its queue no longer include. */
 function erase(core: Core, page: QueuePage, slot: number): void {
   const state = page.state(slot);
-  if (state === STATE.delayed || state === STATE.leased)
-    core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
+  if (state === STATE.delayed) core.delays.remove(page, slot);
+  if (state === STATE.leased) core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
   core.releasedBodies.add(page.entry(slot), 1);
   page.queue.countsInTable.delete(page.firstSequence + slot);
   page.queue.failures.delete(page.firstSequence + slot);
