@@ -1,4 +1,5 @@
 /** Shrunk programs that once had different results on a cluster, and that need its stepwise network to show it. */
+import { EventEmitter, once } from "node:events";
 import { expect, test } from "vitest";
 import { lateRenewal, redriveOneSource, retryIntoSlot } from "./generators/dead-letters.ts";
 import { pausedQueues } from "./generators/inspection.ts";
@@ -6,6 +7,7 @@ import { receiveAll, release, send } from "./generators/messages.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
 import { formatFinding } from "./shrink.ts";
 import { type Step, step } from "./step.ts";
+import { DURATIONS, ROUND_MS } from "./timing.ts";
 
 const DEAD_LETTERING = [
   step("createQueues('dead', 'q')", async ({ client }) => {
@@ -76,5 +78,49 @@ test("redrives and late renewals follow their rules on every layout", async () =
   ];
   const lines = steps.map((each, at) => ({ step: each, node: at + 1, slowNode: 2 }));
   const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
+  expect(finding && formatFinding(finding)).toBeUndefined();
+});
+
+test("a prefetched job can be cancelled or expires after about a second on every layout", async () => {
+  const prefetch = step("prefetchBehindSlowJob('q')", async (caller) => {
+    const { client, deployment } = caller;
+    const partitions = deployment.layout.hasPartitions ? 2 : 1;
+    await client.createQueue("q", { attributes: { partitions } });
+    const queue = caller.queue("q");
+    const job = { body: "job", ttlMs: DURATIONS.ttl[0], keepResultMs: DURATIONS.keepResult[0] };
+    const unstarted = new Set<string>();
+    while (unstarted.size < 4) unstarted.add((await queue.send(job)).messageId);
+    const slowJob = new EventEmitter();
+    // The first job is fast, which makes the worker prefetch. The second occupies its only handler.
+    const worker = queue.work(
+      async ({ id }) => {
+        unstarted.delete(id);
+        if (unstarted.size === 2) await once(slowJob, "end");
+      },
+      { concurrency: 1, prefetch: 5, blockedMaxMs: 0 },
+    );
+    for (let ms = 100; ms <= 500; ms += 100) await caller.sleepUntil(ms);
+    const { inFlight } = await client.describeQueue("q");
+    const [toCancel = "", toExpire = ""] = unstarted;
+    for (let ms = 600; ms <= 1_500; ms += 100) await caller.sleepUntil(ms);
+    const cancellation = await queue.cancel(toCancel);
+    await caller.sleepUntil(job.ttlMs + 1_000);
+    slowJob.emit("end");
+    await caller.sleepUntil(ROUND_MS);
+    await worker.stop();
+    const statuses = [(await queue.result(toCancel)).status, (await queue.result(toExpire)).status];
+    return { inFlight, cancellation, statuses, unstarted: unstarted.size };
+  });
+  const program = await recordProgram({ seed: 1, without: [] }, [
+    { step: prefetch, node: 1, slowNode: 2 },
+  ]);
+  const result = {
+    inFlight: 3,
+    cancellation: "cancelled",
+    statuses: ["cancelled", "expired"],
+    unstarted: 2,
+  };
+  expect(program.results).toMatchObject([{ result }]);
+  const finding = await checkOnClusters(program);
   expect(finding && formatFinding(finding)).toBeUndefined();
 });
