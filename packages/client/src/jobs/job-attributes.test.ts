@@ -44,6 +44,7 @@ test("invalid job attributes are rejected with an error that names them", async 
   const tooMany = Object.fromEntries(Array.from({ length: 1_001 }, (_, at) => [`g${at}`, {}]));
   const cases: [object, string][] = [
     [{ retry: { maxMs: 5 } }, "retry.initialMs"],
+    [{ retry: { initialMs: 5, attempts: 3 } }, "set the queue attribute attempts"],
     [{ limit: { inflight: 5 } }, '"inflight"'],
     [{ limit: 5 }, "limit is 5"],
     [{ groupLimit: { rate: { count: 0 } } }, "groupLimit.rate.count"],

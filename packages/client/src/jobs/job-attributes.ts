@@ -7,6 +7,7 @@ import {
   JOB_SCALARS,
   JobAttributesSchema,
   type JobScalar,
+  KQueueyError,
   type LimitSchema,
   mapScalars,
   retryWithDefaults,
@@ -96,6 +97,10 @@ function ruleOf(row: JobScalar): Rule {
 
 function checkAttribute(name: string, value: unknown): unknown {
   if (!isRecord(value)) return value;
+  if (name === "retry" && Object.hasOwn(value, "attempts")) {
+    const advice = "set the queue attribute attempts, next to retry";
+    throw new KQueueyError(CODE, `retry.attempts is not part of a retry policy: ${advice}`);
+  }
   if (name === "retry") return checkProperties(name, value, RETRY, "initialMs");
   if (name !== "groupOverrides") return checkLimit(name, value);
   const entries = Object.entries(value);

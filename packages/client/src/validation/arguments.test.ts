@@ -189,7 +189,7 @@ test("each unknown option causes one warning, with a suggestion if a known optio
     await queue
       .work(
         js(() => undefined),
-        js({ concurency: 1, retry: { initial: 1 } }),
+        js({ concurency: 1, retry: { initial: 1, attempts: 3 } }),
       )
       .stop();
   }
@@ -202,5 +202,6 @@ test("each unknown option causes one warning, with a suggestion if a known optio
     "receive has no option max: did you mean maxMessages?",
     "work has no option concurency: did you mean concurrency?",
     "retry has no option initial: did you mean initialMs?",
+    "retry has no option attempts: set the queue attribute attempts instead",
   ]);
 });

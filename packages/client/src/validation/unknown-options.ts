@@ -16,6 +16,7 @@ export function warnUnknownOptions(owner: string, given: object, known: object):
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
     warnOnce(`${owner} has no option ${name}`, () => {
+      if (name === "attempts") return "set the queue attribute attempts instead";
       const names = Object.keys(known);
       const suggestion = names.find((other) => isSimilar(name, other));
       return suggestion === undefined

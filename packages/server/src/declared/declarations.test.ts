@@ -159,6 +159,8 @@ describe("an invalid file", () => {
     ["fifo: {}", "queues.a.fifo applies only to a FIFO queue"],
     ["deadLetter: { queue: x, maximumReceives: 1 }", "names x, which the file does not declare"],
     ["deadLetter: { queue: f.fifo, maximumReceives: 1 }", "must be a standard queue"],
+    ["deadLetter: { queue: f.fifo, maximumReceives: 2 }", "replace deadLetter with attempts"],
+    ["retry: { initial: 1s, attempts: 3 }", "write attempts next to retry"],
     ["schedules: [a]", 'queues.a.schedules must have one "name:" for each entry, not a list'],
     ["schedules: { s: { body: x } }", "queues.a.schedules.s must have either cron or every"],
     ["schedules: { s: { cron: 0 3 * * } }", "queues.a.schedules.s.cron is invalid"],

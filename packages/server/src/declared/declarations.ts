@@ -156,7 +156,7 @@ function describeDeadLetterProblem(
     return `names ${name}, which the file does not declare: add "${name}:" under queues${hint}`;
   }
   if (isFifoQueueName(name) !== isFifoQueueName(queue.name)) {
-    return `must be a ${isFifoQueueName(queue.name) ? "FIFO" : "standard"} queue, like its source`;
+    return `must be a ${isFifoQueueName(queue.name) ? "FIFO" : "standard"} queue, like its source; or replace deadLetter with attempts`;
   }
   if (!chain.has(target)) return undefined;
   return `names ${name}, whose own dead letters lead back to ${queue.name}: remove one of these dead-letter queues`;

@@ -102,6 +102,7 @@ const retry = settings(
     ["delay", "initial"],
     ["maxDelay", "max"],
   ]),
+  new Map([["attempts", "is not part of a retry policy: write attempts next to retry"]]),
 );
 
 const schedule = settings({

@@ -115,10 +115,14 @@ export function withExtensions<T>(schema: z.ZodType<T>): z.ZodType<T> {
   });
 }
 
-/** A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. */
+/**
+ * A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. `misplaced`
+ * has the error texts for keys that belong elsewhere in the file.
+ */
 export function settings<Shape extends z.ZodRawShape>(
   shape: Shape,
   deprecated: ReadonlyMap<string, string> = new Map(),
+  misplaced: ReadonlyMap<string, string> = new Map(),
 ): z.ZodType<z.output<z.ZodObject<Shape>>> {
   const names = Object.keys(shape);
   const schema = z.object(shape);
@@ -131,7 +135,8 @@ export function settings<Shape extends z.ZodRawShape>(
     for (const [key, field] of entries) {
       const name = deprecated.get(key) ?? key;
       if (!names.includes(name)) {
-        context.addIssue({ code: "custom", path: [key], message: describeUnknown(key, names) });
+        const message = misplaced.get(key) ?? describeUnknown(key, names);
+        context.addIssue({ code: "custom", path: [key], message });
       } else if (name !== key && entries.some(([other]) => other === name)) {
         context.addIssue({
           code: "custom",

@@ -458,9 +458,9 @@ function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges)
 }
 
 /** Returns an error text if exactly one of `queue` and `target` is a FIFO queue, and undefined otherwise. */
-function describeTypeMismatch(queue: string, target: string): string | undefined {
+function describeTypeMismatch(queue: string, target: string, advice = ""): string | undefined {
   if (isFifoQueueName(queue) === isFifoQueueName(target)) return undefined;
-  return `cannot move messages from ${queue} to ${target}: both must be FIFO queues or both must be standard queues`;
+  return `cannot move messages from ${queue} to ${target}: both must be FIFO queues or both must be standard queues${advice}`;
 }
 
 function checkAttributes(queue: string, attributes: QueueAttributeChanges): void {
@@ -476,8 +476,9 @@ function checkAttributes(queue: string, attributes: QueueAttributeChanges): void
   const { deadLetter } = attributes;
   if (deadLetter === undefined) return;
   const parsed = parseQueueName(deadLetter.queue);
+  const advice = "; or set attempts instead, and the cluster creates the dead-letter queue";
   const problem = parsed.ok
-    ? (describeTypeMismatch(queue, deadLetter.queue) ??
+    ? (describeTypeMismatch(queue, deadLetter.queue, advice) ??
       describeOutOfRange(
         "dead_letter.maximum_receives",
         deadLetter.maximumReceives,

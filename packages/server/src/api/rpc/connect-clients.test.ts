@@ -174,6 +174,8 @@ describe("native API with generated clients", () => {
       "INVALID_ATTRIBUTE",
       "INVALID_ARGUMENT",
     ]);
+    const namesAttempts = rejected.map(({ detail }) => detail.includes("set attempts"));
+    expect(namesAttempts).toEqual([true, true, false]);
   });
 
   it("SetQueueAttributes rejects attributes that belong to the other queue type", async () => {
