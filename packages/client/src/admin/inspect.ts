@@ -18,6 +18,7 @@ import type {
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { jobDetailsOf } from "../jobs/job-details.ts";
+import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -65,6 +66,9 @@ export class Inspector {
       "peekMessages",
       { queue, state, after: BigInt(after), limit, bodyBytes },
       options,
+      state === "finished"
+        ? { jobFeature: "the history of finished messages", protocolMin: UNIFORM_PROTOCOL_VERSION }
+        : {},
     );
     const { nextAfter } = response;
     return {

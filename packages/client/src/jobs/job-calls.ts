@@ -3,7 +3,7 @@ import { KQueueyError, type RpcRequestInit, type RpcResponse } from "@kqueuey/co
 import type { Admin } from "../admin/admin.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
+import type { CallOverrides, ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 
 /** Sends job control calls with the generated protobuf codec. */
@@ -29,8 +29,9 @@ export class JobCalls {
     method: M,
     request: RpcRequestInit<M>,
     options: CallOptions,
+    feature: CallOverrides = { jobFeature: method },
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options, { jobFeature: method });
+    return this.#admin.exchange(method, request, options, feature);
   }
 }
 

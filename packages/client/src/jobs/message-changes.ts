@@ -12,6 +12,7 @@ import type {
 } from "../api/job-queue-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
+import type { CallOverrides } from "../rpc/protobuf-call.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -24,7 +25,7 @@ import {
 } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
-import { uniformLevelError } from "./required-level.ts";
+import { UNIFORM_PROTOCOL_VERSION, uniformLevelError } from "./required-level.ts";
 
 const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
@@ -37,7 +38,12 @@ export async function cancelMessage(
 ): Promise<CancelOutcome> {
   const { running = false, ...options } = checkOptions("cancel", given, CANCEL_RULES);
   const request = { running, target: targetOf(target), ...calls.head() };
-  const { outcome } = await calls.execute("cancelMessage", request, options);
+  const { outcome } = await calls.execute(
+    "cancelMessage",
+    request,
+    options,
+    featureOf(request.target),
+  );
   // A node of an earlier release ignores the option.
   if (running && outcome === "in_flight") throw uniformLevelError("cancelling a running job");
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
@@ -58,9 +64,9 @@ export async function rescheduleMessage(
   };
   const response = await calls.execute(
     "rescheduleMessage",
-
     request,
     options,
+    featureOf(request.target),
   );
   return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
 }
@@ -90,6 +96,12 @@ function targetOf(target: MessageTarget | KeyTarget): {
     'a message id, or a slot such as { slot: "user-7" }, or { key }, because a call changes one message: ' +
     "find the ids of several with peekMessages";
   throw invalidValue("the target", target, expected);
+}
+
+/** A node of an earlier release ignores a key, and would report that the request has no target. */
+function featureOf(target: ReturnType<typeof targetOf>): CallOverrides | undefined {
+  if (target.case !== "deduplicationId") return undefined;
+  return { jobFeature: "selecting a message by its key", protocolMin: UNIFORM_PROTOCOL_VERSION };
 }
 
 function delayUntil(to: DueTime, { timers }: JobCalls): number {

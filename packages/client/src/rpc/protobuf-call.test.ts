@@ -12,6 +12,8 @@ type Row = readonly [
   jobFeature?: string,
 ];
 
+const BY_KEY = "selecting a message by its key";
+const HISTORY = "the history of finished messages";
 const JOB_ATTRIBUTES = "the job control attributes of a queue";
 
 test("each call states its queue, whether it mutates, and the job control feature that it needs", async () => {
@@ -41,11 +43,14 @@ test("each call states its queue, whether it mutates, and the job control featur
     [() => client.cancelMoveTask("q", "id"), "cancelMoveTask", "q", true],
     [() => client.clusterStatus(), "clusterStatus", "", false],
     [() => client.peekMessages("q"), "peekMessages", "q", false],
+    [() => client.peekMessages("q", { state: "finished" }), "peekMessages", "q", false, HISTORY],
     [() => client.explainMessage("q", "id"), "explainMessage", "q", false],
     [() => client.listQueueStats({ queues: ["q"] }), "listQueueFigures", "", false],
     [() => client.queueHistory({ queue: "q" }), "getQueueHistory", "", false, "queueHistory"],
     [() => queue.cancel("id"), "cancelMessage", "q", true, "cancelMessage"],
     [() => queue.reschedule("id", dueTime), "rescheduleMessage", "q", true, "rescheduleMessage"],
+    [() => queue.cancel({ key: "k" }), "cancelMessage", "q", true, BY_KEY],
+    [() => queue.reschedule({ key: "k" }, dueTime), "rescheduleMessage", "q", true, BY_KEY],
     [() => queue.retry("id"), "retryMessage", "q", true, "retryMessage"],
     [() => queue.complete("handle", {}), "complete", "q", true, "complete"],
     [() => queue.result("id"), "getResult", "q", false, "results"],
