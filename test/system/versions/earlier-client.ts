@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withCorrectedResults } from "./corrected-results.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const OUTPUT_BYTES_MAX = 64 * 1_048_576;
@@ -66,7 +67,7 @@ export function extractClientTests(commit: string, folder: string): number {
   let unchangedTests = 0;
   for (const path of tests) {
     const source = readFileSync(join(release, path), "utf8");
-    write(path, withoutErrorWording(source));
+    write(path, withCorrectedResults(withoutErrorWording(withTestData(source))));
     if (source !== currentSource(path)) changed.push(`tests/${path}`);
     else unchangedTests += source.match(/^ *(test|it)\b/gm)?.length ?? 0;
   }
@@ -139,6 +140,12 @@ function usesOnlyPublicApi(release: string, path: string): boolean {
   const imports = readFileSync(join(release, path), "utf8").matchAll(/from "(\.[^"]*)"/g);
   const modules = [...imports].map(([, relative = ""]) => join(path, "..", relative));
   return modules.length > 0 && modules.every((name) => name in PUBLIC_MODULES);
+}
+
+/** Points a test at the server's test data, which it cannot reach by a relative path from its temporary folder. */
+function withTestData(source: string): string {
+  const folder = new URL("../../../packages/server/testdata/", import.meta.url);
+  return source.replaceAll("../../../server/testdata/", folder.href);
 }
 
 /** Error codes are stable but their messages are not, so this removes the expected phrases from assertions. */
