@@ -292,7 +292,7 @@ export type Handler<Data = unknown> = (
 /** Options of {@link JobQueue.cancel}. */
 export interface CancelOptions extends CallOptions {
   /**
-   * Also cancels a message that a worker holds. Its handler's signal is aborted within about four seconds, and the
+   * Also cancels a message that a worker holds. Its handler's signal is aborted within about six seconds, and the
    * message is never retried. For a slot, it cancels both messages. It needs feature level 6. Default: `false`.
    */
   readonly running?: boolean | undefined;

@@ -43,7 +43,7 @@ const SHORTEN_RETRY_MS = 5_000;
  * A renewal reports whether the message has been cancelled. A lease that is not renewed for this long is checked
  * instead. Shortened leases are renewed more often, and so need no checks.
  */
-const CHECK_EVERY_MS = 4_000;
+const CHECK_EVERY_MS = 6_000;
 /**
  * By default, a process whose main thread is blocked for longer than this is considered hung, and its leases expire.
  */

@@ -34,7 +34,7 @@ test.each(QUEUE_KINDS)(
       "in_flight",
       "cancelled",
     ]);
-    await kq.advance(4_500);
+    await kq.advance(6_500);
     expect(events).toEqual(["first", "ended", "second"]);
     expect([(await queue.result(id)).status, await deadLetters()]).toEqual(["cancelled", 0]);
   },
@@ -55,7 +55,7 @@ test.each<[string, (context: JobContext) => unknown]>([
     });
     await kq.until(() => worker.stats().running === 1);
     await queue.cancel(id, RUNNING);
-    await kq.advance(4_500);
+    await kq.advance(6_500);
     expect((await queue.result(id)).status).toBe("cancelled");
     expect([await textsIn(client, "other"), await deadLetters()]).toEqual([[], 0]);
   },

@@ -172,7 +172,7 @@ test("a stopping worker releases blocked messages in order, without counting the
   const given = left.map(({ text, receiveCount }) => `${text} ${receiveCount}`);
   const expected = Array.from({ length: 30 }, (_, i) => `a${i} 1`).slice(started.length);
   expect(given).toEqual(expected);
-  expect(expected.length).toBeGreaterThanOrEqual(prefetched);
+  expect(expected.length).toBeGreaterThan(prefetched);
   await kq.stop();
 });
 

@@ -24,6 +24,8 @@ const BLOCKED_MAX = 1_000;
 const SLOW_MS = 100;
 /** The most work that is prefetched for one group, so that its last message starts before it becomes stale. */
 const GROUP_WORK_MAX_MS = 250;
+/** A poll requests at most this multiple of the largest response so far, so a new worker takes no whole backlog. */
+const GROWTH_MAX = 16;
 /** The weight of the newest sample in the moving average. */
 const SMOOTHING = 1 / 8;
 
@@ -48,6 +50,7 @@ export class GroupPrefetch {
   /** The estimated number of messages per group in a response. */
   #depth = 1;
   #meanMs = 0;
+  #largestResponse = 0;
 
   /** Records the duration of one handler. */
   recordDuration(ms: number): void {
@@ -62,6 +65,7 @@ export class GroupPrefetch {
   /** Records the numbers of messages and groups in the response to a poll that requested `requested` messages. */
   recordResponse(messages: number, groups: number, requested: number): void {
     if (groups === 0) return;
+    this.#largestResponse = Math.max(this.#largestResponse, messages);
     // A full response from a single group suggests that the group has more messages.
     const isTruncated = groups === 1 && messages === requested;
     const depth = isTruncated ? Math.max(this.#depth, 2 * messages) : messages / groups;
@@ -92,6 +96,7 @@ export class GroupPrefetch {
     if (!hasFreeHandler && freeCapacity === 0) return 0;
     const groups = Math.max(1, (concurrency + prefetch - expected) / freePolls);
     const fits = Math.floor(freeCapacity / freePolls) + (hasFreeHandler ? 1 : 0);
-    return Math.max(1, Math.min(Math.ceil(groups * this.#depth), fits));
+    const sizeMax = Math.min(fits, GROWTH_MAX * Math.max(1, this.#largestResponse));
+    return Math.max(1, Math.min(Math.ceil(groups * this.#depth), sizeMax));
   }
 }

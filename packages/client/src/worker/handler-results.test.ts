@@ -64,7 +64,7 @@ test("a handler interrupted by a shutdown has not failed, and its message is ava
   expect(errors).toEqual([]);
   expect(worker.stats()).toMatchObject({ completed: 0, failed: 0 });
   const left = await jobs.receive({ maxMessages: 2 });
-  const next = { receiveCount: 1, lastError: undefined };
+  const next = { receiveCount: 2, lastError: "the worker stopped while processing this message" };
   expect(left).toMatchObject([next, next]);
   await kq.stop();
 });

@@ -275,8 +275,9 @@ describe("pacing", () => {
       await queue.sendBatch(
         Array.from({ length: 100 }, () => ({ body: "x", priority: "low" as const })),
       );
-      let runs = 0;
-      const worker = queue.work(() => sleep(kq, runs++ === 0 ? 1 : 1_000), {
+      // Without the option, a worker prefetches only after a fast handler.
+      let fastRuns = "prefetch" in options ? 0 : 1;
+      const worker = queue.work(() => sleep(kq, fastRuns-- > 0 ? 1 : 1_000), {
         concurrency: 3,
         ...options,
       });

@@ -79,6 +79,8 @@ class Fetcher implements Iteration {
       stalled: () => this.#stopPrefetching(),
     });
     this.#tuner = new PrefetchTuner(settings.prefetch, settings.prefetch, timers.nowMs());
+    // A loop has a count by default, so it waits for a fast iteration before it prefetches.
+    this.#tuner.reset();
     if (settings.signal?.aborted === true) this.#onSignal();
     else this.#endSignal = whenAborted(settings.signal, this.#onSignal);
   }
@@ -169,7 +171,7 @@ class Fetcher implements Iteration {
       const options = { maxMessages, visibilityTimeoutMs, waitMs, signal };
       const messages = await this.#deps.receiver.receive(options);
       const nowMs = timers.nowMs();
-      this.#tuner.update(nowMs);
+      this.#tuner.update(messages.length, nowMs);
       for (const message of messages) this.#prefetched.push(message);
       this.#prefetched.limitWait(messages, nowMs);
       this.#leases.track(messages, configuredMs);

@@ -181,7 +181,7 @@ export class Poller {
         this.#backoff.reset();
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        worker.prefetchTuner.update(nowMs);
+        worker.prefetchTuner.update(received.length, nowMs);
         if (received.length === 0) this.#afterEmptyPoll(pauseAfterEmpty(startedMs, nowMs));
         worker.deliver(received, maxMessages);
         this.fill();

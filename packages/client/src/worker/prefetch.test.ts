@@ -46,14 +46,12 @@ test("fast handlers raise the prefetch count, and the surplus is released when t
   await kq.stop();
 });
 
-test("a configured prefetch count is an upper bound, and does not apply to slow handlers", async () => {
+test("a configured prefetch count applies until the handlers become slow", async () => {
   const kq = await startTestCluster();
   const { worker, pass, ends } = await start(kq, { concurrency: 10, prefetch: 30 });
-  const mostWaiting = await pass(100);
-  expect(mostWaiting).toBeGreaterThan(20);
-  expect(mostWaiting).toBeLessThanOrEqual(30);
+  expect(await pass(100)).toBe(30);
   const { waiting } = worker.stats();
-  expect(waiting).toBeGreaterThan(0);
+  expect(waiting).toBeGreaterThan(10);
   await kq.advance("2s");
   expect(worker.stats()).toMatchObject({ running: 10, waiting: 0 });
   const stopped = worker.stop();

@@ -2,8 +2,8 @@
  * Decides how many messages a consumer prefetches. With too few, fast handlers wait for polls. With too many, messages
  * wait behind slow handlers although another worker could process them.
  *
- * A consumer prefetches no more than its fast handlers have recently finished. A new, idle or slow worker therefore
- * requests only what it can start, and spends no tokens of a rate limit that it has not heard of.
+ * By default, a worker prefetches no more than its fast handlers have recently finished. A new, idle or slow worker
+ * therefore requests only what it can start, and spends no tokens of a rate limit that it has not heard of.
  */
 import type { Pacing } from "../consumer/receiver.ts";
 
@@ -26,8 +26,12 @@ export class PrefetchTuner {
   #fastBefore = 0;
   #periodEndsMs = Number.NEGATIVE_INFINITY;
   #isFirstHandler = true;
+  /** Whether prefetched messages have waited too long since the last fast handler. */
+  #hasStalled = false;
+  /** Only a response with messages shows whether the queue has limits or priorities. */
+  #knowsPacing = false;
 
-  /** If `configured` is set, it is the upper bound. Otherwise that bound is tuned, and is at least `concurrency`. */
+  /** If `configured` is set, the count is fixed. Otherwise its upper bound is tuned, and is at least `concurrency`. */
   constructor(configured: number | undefined, concurrency: number, nowMs: number) {
     this.#concurrency = concurrency;
     this.#isFixed = configured !== undefined;
@@ -36,9 +40,9 @@ export class PrefetchTuner {
     this.#sinceMs = nowMs;
   }
 
-  /** Whether any handler has recently ended fast. */
-  get isFast(): boolean {
-    return this.#fast + this.#fastBefore > 0;
+  /** Whether the consumer prefetches at all. */
+  get isActive(): boolean {
+    return this.#isFixed ? !this.#hasStalled : this.#fast + this.#fastBefore > 0;
   }
 
   /**
@@ -46,22 +50,26 @@ export class PrefetchTuner {
    * limits how long an urgent message waits behind prefetched ones.
    */
   allowance(pacing: Pacing): number {
-    if (pacing === "limited") return 0;
-    const count = Math.min(this.#count, Math.max(this.#fast, this.#fastBefore));
-    return pacing === "prioritized" && this.#isFixed ? Math.min(count, this.#concurrency) : count;
+    if (pacing === "limited" || this.#hasStalled || !this.#knowsPacing) return 0;
+    if (!this.#isFixed) return Math.min(this.#count, Math.max(this.#fast, this.#fastBefore));
+    return pacing === "prioritized" ? Math.min(this.#count, this.#concurrency) : this.#count;
   }
 
   /** Records the end of a handler. */
   recordHandler(startedMs: number, nowMs: number): void {
     this.#advance(nowMs);
     this.#done += 1;
-    // If the first handler is fast, the initial count applies at once.
-    if (nowMs - startedMs < FAST_MS) this.#fast += this.#isFirstHandler ? this.#minimum : 1;
+    if (nowMs - startedMs < FAST_MS) {
+      // If the first handler is fast, the initial count applies at once.
+      this.#fast += this.#isFirstHandler ? this.#minimum : 1;
+      this.#hasStalled = false;
+    }
     this.#isFirstHandler = false;
   }
 
   /** Stops prefetching until another handler is fast, because prefetched messages have waited too long. */
   reset(): void {
+    this.#hasStalled = true;
     this.#fast = 0;
     this.#fastBefore = 0;
   }
@@ -74,8 +82,9 @@ export class PrefetchTuner {
     this.#periodEndsMs = nowMs + FAST_MS;
   }
 
-  /** Updates the count after a response. */
-  update(nowMs: number): void {
+  /** Updates the count after a response with `received` messages. */
+  update(received: number, nowMs: number): void {
+    this.#knowsPacing ||= received > 0;
     this.#advance(nowMs);
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;

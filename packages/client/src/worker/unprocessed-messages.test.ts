@@ -16,7 +16,6 @@ test("workers that are restarted repeatedly dead-letter nothing, because releasi
   for (let deployment = 0; deployment < 4; deployment++) {
     const started: Message[] = [];
     const handler = (message: Message): Promise<void> => {
-      // The worker prefetches once its first handler has been fast.
       if (started.push(message) === 1) return Promise.resolve();
       return new Promise(() => undefined);
     };

@@ -23,9 +23,6 @@ async function start() {
   return { cluster, client, queue: client.queue("q"), rules, count };
 }
 
-/** A worker prefetches only once a handler has been fast, so `gate` lets this message pass. */
-const FAST = "fast";
-
 /** Returns a handler that runs until the test finishes or fails it. */
 function gate() {
   const started: {
@@ -36,8 +33,7 @@ function gate() {
   }[] = [];
   const handler = (message: Message, context: JobContext): Promise<void> =>
     new Promise((resolve, reject) => {
-      if (message.text === FAST) resolve();
-      else started.push({ message, context, finish: resolve, fail: reject });
+      started.push({ message, context, finish: resolve, fail: reject });
     });
   return { started, handler };
 }
@@ -57,7 +53,6 @@ describe("Queue.work", () => {
 
   test("a worker respects its concurrency and prefetch limits", async () => {
     const { cluster, client, queue } = await start();
-    await queue.send(FAST);
     await queue.sendBatch(Array.from({ length: 20 }, (_, i) => `${i}`));
     const { started, handler } = gate();
     const worker = queue.work(handler, { concurrency: 3, prefetch: 4 });
@@ -71,7 +66,7 @@ describe("Queue.work", () => {
       for (const each of started) each.finish();
       await cluster.advance(20);
     }
-    expect(worker.stats()).toMatchObject({ running: 0, waiting: 0, completed: 21 });
+    expect(worker.stats()).toMatchObject({ running: 0, waiting: 0, completed: 20 });
     await worker.stop();
   });
 
@@ -89,9 +84,9 @@ describe("Queue.work", () => {
     expect(started[0]?.context.signal.aborted).toBe(false);
     expect(worker.stats()).toMatchObject({ running: 1, waiting: 0, lost: 0 });
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 1 });
-    // The lease is renewed each time that half of its length has elapsed, and checked once in between.
-    expect(count("extend")).toBeGreaterThanOrEqual(2 * 119);
-    expect(count("extend")).toBeLessThanOrEqual(2 * 130);
+    // The lease is renewed each time that half of its length has elapsed.
+    expect(count("extend")).toBeGreaterThanOrEqual(119);
+    expect(count("extend")).toBeLessThanOrEqual(130);
     started[0]?.finish();
     await cluster.advance(1);
     started[1]?.finish();
@@ -238,7 +233,6 @@ describe("Queue.work", () => {
     await client.createQueue("dead");
     const deadLetter = { queue: "dead", maximumReceives: 2 };
     await client.setQueueAttributes("q", { deadLetter });
-    await queue.send(FAST);
     await queue.sendBatch(Array.from({ length: 6 }, (_, i) => `${i}`));
     const { started, handler } = gate();
     const options = { concurrency: 1, prefetch: 5, retryDelayMs: () => 0, onError: () => {} };
@@ -383,7 +377,7 @@ describe("Queue.work", () => {
 describe("Worker.stop", () => {
   test("stopping releases prefetched messages at once and waits for running handlers", async () => {
     const { cluster, client, queue } = await start();
-    await queue.sendBatch([FAST, "a", "b", "c"]);
+    await queue.sendBatch(["a", "b", "c"]);
     const { started, handler } = gate();
     const abort = new AbortController();
     const worker = queue.work(handler, { concurrency: 1, prefetch: 2, signal: abort.signal });

@@ -48,6 +48,8 @@ import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 const HOLD_MS = 1_000;
 /** Leases shorter than this cannot be renewed reliably. */
 const LEASE_MIN_MS = 1_000;
+/** The release of a message whose handler was interrupted by `stop`. */
+const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
 /** The collaborators of a worker. */
 export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
@@ -227,7 +229,7 @@ export class QueueWorker implements Worker {
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     const free = Math.max(0, concurrency - this.#occupiedSlots);
     // The poll may have been sent before the handlers became slow.
-    if ((free === 0 && !this.#prefetchTuner.isFast) || this.#hasLastAttempt()) {
+    if ((free === 0 && !this.#prefetchTuner.isActive) || this.#hasLastAttempt()) {
       this.#waiting.releaseBeyond(free);
       this.#releaseBlocked();
     } else if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
@@ -465,7 +467,10 @@ export class QueueWorker implements Worker {
         else this.#deadLetter(running, reason, error);
         return;
       }
-      this.#releaseUnprocessed(message);
+      // The attempt counts, unless that could dead-letter the message.
+      if (this.#shutdown.hasBegun && message.isLastAttempt === false)
+        this.#release(message, INTERRUPTED);
+      else this.#releaseUnprocessed(message);
     }
     this.#handlerEnded(running);
   }
