@@ -29,8 +29,9 @@ export const retriedDeadLetters: JobCheck = {
         ),
       ({ id }) => id,
     );
+    // A replacement in a slot takes over a position, so a position alone does not identify a message.
     const stays = queues.flatMap(({ model, arrivals }) =>
-      arrivals.map(({ id, view }) => ({ id, view, key: `${model.id} ${view.sequence}` })),
+      arrivals.map(({ id, view }) => ({ id, view, key: `${model.id} ${view.sequence} ${id}` })),
     );
     const inSources = stays.filter(({ view }) => view.sourceQueue === undefined);
     const appearances = countBy(
