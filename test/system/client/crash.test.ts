@@ -29,7 +29,7 @@ test("a poison message that crashes its worker is dead-lettered without affectin
   const attributes = { deadLetter, visibilityTimeoutMs: 600_000 };
   await client.createQueue("jobs", { attributes });
   const neighbours = Array.from({ length: 9 }, (_, i) => `neighbour-${i}`);
-  // A worker starts to prefetch once a handler has been fast.
+  // A worker starts to prefetch after its first response.
   await client.queue("jobs").sendBatch(neighbours.toSpliced(1, 0, "poison"));
   const done: string[] = [];
   for (let crashes = 0; crashes < 2; crashes++) {

@@ -70,10 +70,12 @@ export class DeadLetters {
   }
 
   /**
-   * Whether the message will be dead-lettered if this attempt fails. Returns false until the dead-letter policy is
-   * known. The policy is first fetched when the worker sees a redelivered message.
+   * Whether the message will be dead-lettered if this attempt fails. Unless a redelivery says so itself, this is false
+   * until the dead-letter policy is known, which is first fetched when the worker sees a redelivered message.
    */
-  isLastAttempt({ receiveCount }: DeliveredMessage): boolean {
+  isLastAttempt(message: DeliveredMessage): boolean {
+    const { receiveCount } = message;
+    if (receiveCount > 1 && message.isLastAttempt === true) return true;
     // This check is only a precaution, so a stale policy is acceptable.
     if (receiveCount > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
     return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;

@@ -65,3 +65,16 @@ test("a postponement needs a time, and cannot also be a failure", async () => {
   const outcomes = await queue.release(await queue.receive(), { postpone: true, error: "no" });
   expect(outcomes).toMatchObject([{ error: { code: "INVALID_ARGUMENT" } }]);
 });
+
+test("a new worker prefetches nothing beside a last attempt, which may crash its process", async () => {
+  const { kq, queue, send } = await startKindOfQueue("standard", 2);
+  await send("poison");
+  await queue.release(await queue.receive());
+  const worker = queue.work(() => sleep(kq, 500), { concurrency: 1, prefetch: 9 });
+  await kq.advance(10);
+  await send("neighbour");
+  await kq.advance(10);
+  // The poison message had the first two fencing tokens, so any delivery to the worker would have taken the third.
+  const [neighbour] = await queue.receive();
+  expect([worker.stats().running, Number(neighbour?.fencingToken)]).toEqual([1, 3]);
+});
