@@ -6,6 +6,7 @@ import { type ErrorCode, type ErrorDetails, KQueueyError } from "./errors.ts";
 
 /** A cause of an error to which clients react. */
 export type ErrorReason =
+  | "backlog-full"
   | "deduplication-id-required"
   | "deduplication-scope"
   | "partition-unavailable"
@@ -14,6 +15,7 @@ export type ErrorReason =
 
 const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly text: RegExp }>> =
   {
+    "backlog-full": { code: "THROTTLED", text: /^the backlog of / },
     "deduplication-id-required": { code: "INVALID_ARGUMENT", text: /ContentBasedDeduplication/ },
     "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },
     "partition-unavailable": { code: "UNAVAILABLE", text: /^partition / },

@@ -44,6 +44,10 @@ export type ErrorCode =
   | "TASK_RUNNING"
   | "TASK_NOT_FOUND"
   | "SCHEDULE_NOT_FOUND"
+  | "TOPIC_NOT_FOUND"
+  | "TOPIC_EXISTS"
+  | "SUBSCRIPTION_NOT_FOUND"
+  | "SUBSCRIPTION_EXISTS"
   | "JOB_FAILED"
   | "RESULT_EXPIRED"
   | "QUEUE_FULL"
@@ -156,6 +160,30 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     retryable: false,
     doc: "The queue has no schedule with this name.",
   },
+  TOPIC_NOT_FOUND: {
+    http: 404,
+    rpc: "not_found",
+    retryable: false,
+    doc: "The topic does not exist or was deleted. Subscribe a queue to it or create it, or check the name and the cluster.",
+  },
+  TOPIC_EXISTS: {
+    http: 409,
+    rpc: "already_exists",
+    retryable: false,
+    doc: "A topic with this name exists with a different value for the attribute or tag named in the error message. Update the topic instead.",
+  },
+  SUBSCRIPTION_NOT_FOUND: {
+    http: 404,
+    rpc: "not_found",
+    retryable: false,
+    doc: "The queue is not subscribed to this topic.",
+  },
+  SUBSCRIPTION_EXISTS: {
+    http: 409,
+    rpc: "already_exists",
+    retryable: false,
+    doc: "The queue is already subscribed to this topic with different attributes, and the call does not update subscriptions.",
+  },
   JOB_FAILED: {
     http: 409,
     rpc: "failed_precondition",
@@ -184,7 +212,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 429,
     rpc: "resource_exhausted",
     retryable: true,
-    doc: "The node is overloaded. Retry after the suggested delay; the client does this automatically.",
+    doc: "The node is overloaded, or the backlog of a topic's subscription is full. Retry after the suggested delay; the client does this automatically.",
   },
   STORAGE_FULL: {
     http: 507,
