@@ -70,6 +70,9 @@ export {
   PARTITIONS_LEVEL,
   UNIFORM_LEVEL,
 } from "./feature-levels.ts";
+export { compileFilter, type Filter } from "./filters/filter.ts";
+export { FilterError } from "./filters/filter-error.ts";
+export { type FilterAttribute, FilterInput, type FilterScope } from "./filters/filter-input.ts";
 export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
