@@ -37,7 +37,7 @@ export {
   RESULT_IDS_MAX,
 } from "./api/inspect-query.ts";
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
-export type { Calendar, Channel, EnginePorts, Net, Urgency } from "./api/ports.ts";
+export type { Calendar, Channel, CopyPermission, EnginePorts, Net, Urgency } from "./api/ports.ts";
 export type { ReplicaLimits } from "./api/replica-deps.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";

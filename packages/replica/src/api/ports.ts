@@ -1,5 +1,6 @@
 /** The I/O interfaces of the node engine. The server and the simulator implement them. */
 import type { NodeId, Random } from "@kqueuey/base";
+import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import type { StoragePorts } from "@kqueuey/storage";
 
 /** The connection that carries a frame. Large transfers such as snapshots use `bulk`, so they do not delay `main`. */
@@ -34,11 +35,29 @@ export interface Calendar {
   next(cron: string, timeZone: string, afterMs: number): number | undefined;
 }
 
+/** A queue to which a subscription delivers the copies of a topic's messages, or their dead letters. */
+export interface CopyTarget {
+  /** The topic's name as its users know it. */
+  readonly topic: string;
+  readonly queue: string;
+  readonly queueId: QueueId;
+  /** True if the access key that named the queue in the subscription could send to it at that time. */
+  readonly isTrusted: boolean;
+}
+
+/**
+ * Decides whether a queue accepts copies from a topic. The result must depend only on the arguments and on the node's
+ * fixed configuration, because the courier keeps it until `metadata`, the node's replica of group 0, changes.
+ */
+export type CopyPermission = (target: CopyTarget, metadata: QueueMachine) => boolean;
+
 /** All the I/O that a node engine needs. */
 export interface EnginePorts extends StoragePorts {
   readonly net: Net;
   readonly random: Random;
   readonly calendar: Calendar;
+  /** If it is absent, every queue accepts copies. */
+  readonly acceptsCopies?: CopyPermission | undefined;
   /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
   /** Asks the host to call `run` soon, because input is queued. It may be called many times. */
