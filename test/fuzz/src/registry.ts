@@ -8,6 +8,7 @@ import { clientPort } from "./targets/client-port.ts";
 import { commands } from "./targets/commands.ts";
 import { configuration } from "./targets/configuration.ts";
 import { edgeFrames } from "./targets/edge-frames.ts";
+import { filters } from "./targets/filters.ts";
 import { handshake } from "./targets/handshake.ts";
 import { logEntries } from "./targets/log-entries.ts";
 import { peerFrames } from "./targets/peer-frames.ts";
@@ -39,6 +40,7 @@ export const TARGETS: readonly Target[] = [
   store,
   snapshots,
   configuration,
+  filters,
   clientCodecs,
   streamFrames,
   rpcBodies,
