@@ -47,6 +47,7 @@ export type {
   StartMoveTaskOptions,
   WantedQueueAttributes,
 } from "./api/client-types.ts";
+export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type {
   Explanation,
   ListQueueFiguresOptions,
@@ -121,6 +122,25 @@ export type {
   SchemaResult,
   StandardSchema,
 } from "./api/standard-schema.ts";
+export type { TopicClient } from "./api/topic-client.ts";
+export type {
+  CreateTopicOptions,
+  ListSubscriptionsOptions,
+  ListTopicsOptions,
+  SubscribeOptions,
+  Subscription,
+  SubscriptionCounts,
+  SubscriptionDescription,
+  SubscriptionPage,
+  SubscriptionSettings,
+  Topic,
+  TopicAttributes,
+  TopicCounts,
+  TopicDescription,
+  TopicPage,
+  TopicSummary,
+  UpdateTopicOptions,
+} from "./api/topic-types.ts";
 export type { SocketEvents, StreamSocket, Timers, Transport } from "./api/transport.ts";
 export type {
   CallOptions,

@@ -26,6 +26,8 @@ const FIFO_SUFFIX = ".fifo";
 /** A longer queue name is rejected for its length alone. */
 const INSPECTED_LENGTH_MAX = 1_024;
 const NAME_CHARACTER = /^[A-Za-z0-9_-]$/;
+const TOPIC_NAME = /^[A-Za-z0-9_-]+(\.fifo)?$/;
+const TOPIC_NAME_LENGTH_MAX = 256;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
 /** Returns whether `name` is the name of a FIFO queue. */
@@ -62,6 +64,16 @@ export function parseQueueName(text: string): Parsed<QueueName> {
 function nameTooLong(characters: number): Parsed<QueueName> {
   return invalid(
     `the queue name has ${characters} characters; at most ${QUEUE_NAME_LENGTH_MAX} are allowed`,
+  );
+}
+
+/** Parses and validates a topic name, by the rules of Amazon SNS. The suffix `.fifo` counts towards its length. */
+export function parseTopicName(text: string): Parsed<string> {
+  if (text.length <= TOPIC_NAME_LENGTH_MAX && TOPIC_NAME.test(text))
+    return { ok: true, value: text };
+  return invalid(
+    `the topic name ${JSON.stringify(text.slice(0, 80))} must have 1 to ${TOPIC_NAME_LENGTH_MAX} ` +
+      "letters, digits, hyphens and underscores, and may end in .fifo",
   );
 }
 

@@ -82,6 +82,7 @@ export * from "./gen/kqueuey/v1/jobs_pb.ts";
 export * from "./gen/kqueuey/v1/look_pb.ts";
 export * from "./gen/kqueuey/v1/queue_pb.ts";
 export * from "./gen/kqueuey/v1/stream_pb.ts";
+export * from "./gen/kqueuey/v1/topics_pb.ts";
 export type { GroupProblem, GroupSummary } from "./group-status.ts";
 export {
   dataGroupsOf,
@@ -98,6 +99,7 @@ export {
   parseMessageId,
   parseQueueName,
   parseReceiptHandle,
+  parseTopicName,
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
@@ -170,6 +172,7 @@ export {
 } from "./stream.ts";
 export { decodeText } from "./text-file.ts";
 export { isTextId, TEXT_ID_FORM } from "./text-ids.ts";
+export { TOPIC_PAGE_SIZE } from "./topics.ts";
 export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";

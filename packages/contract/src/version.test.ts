@@ -19,6 +19,7 @@ import { file_kqueuey_v1_jobs } from "./gen/kqueuey/v1/jobs_pb.ts";
 import { file_kqueuey_v1_look } from "./gen/kqueuey/v1/look_pb.ts";
 import { file_kqueuey_v1_queue } from "./gen/kqueuey/v1/queue_pb.ts";
 import { file_kqueuey_v1_stream } from "./gen/kqueuey/v1/stream_pb.ts";
+import { file_kqueuey_v1_topics } from "./gen/kqueuey/v1/topics_pb.ts";
 import { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 
 const protoFolder = new URL("../proto/kqueuey/v1/", import.meta.url);
@@ -69,6 +70,7 @@ test("the generated code matches the proto files (run `npm run generate` if not)
     file_kqueuey_v1_look,
     file_kqueuey_v1_queue,
     file_kqueuey_v1_stream,
+    file_kqueuey_v1_topics,
   ].map((file) => describeFile(file.proto));
   expect(built.toSorted()).toEqual(generated.toSorted());
 });

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "cae8f49310a425a1",
-    summary: "Messages in transit in queue descriptions, the history of finished messages.",
+    schemas: "e45e38f38c009976",
+    summary: "Messages in transit in queue descriptions, the history of finished messages, topics.",
   },
 ];
