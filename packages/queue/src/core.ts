@@ -221,6 +221,7 @@ export class Core {
       if (queue.history !== undefined) yield* queue.history.chunks;
     }
     yield* this.catalogue.units();
+    yield* this.catalogue.subscriptions.units();
     yield* this.schedules.units();
     yield* this.moves.all();
     yield* this.requests.allUnits();

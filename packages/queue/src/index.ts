@@ -24,6 +24,7 @@ export {
   type SettingPage,
   type SettingView,
 } from "./catalogue/settings-view.ts";
+export { isTopicName, storedTopicName, topicNameOf } from "./catalogue/topic-names.ts";
 export type {
   DeadLetter,
   FifoAttributes,
@@ -337,6 +338,23 @@ export {
   readQueueCounts,
 } from "./snapshot/queue-counts.ts";
 export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";
+export {
+  SUBSCRIPTION_LIMITS,
+  type Subscription,
+  type SubscriptionSettings,
+} from "./subscriptions/subscription.ts";
+export {
+  encodeDeleteTopic,
+  encodeForgetSubscriptions,
+  encodePutSubscription,
+  encodeRemoveSubscription,
+} from "./subscriptions/subscription-commands.ts";
+export type { SubscriptionLimit } from "./subscriptions/subscription-table.ts";
+export type {
+  SubscriptionLane,
+  SubscriptionsView,
+  TopicEntry,
+} from "./subscriptions/subscriptions-view.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
 export type {
   Lane,

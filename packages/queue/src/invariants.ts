@@ -14,6 +14,7 @@ import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "./pages/page.ts";
 import { acceptsMessages, stateName } from "./pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
+import { checkSubscriptions } from "./subscriptions/topic-rules.ts";
 import { checkTransfers } from "./transfer/transfer-invariants.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
@@ -36,7 +37,7 @@ export function findViolation(core: Core): string | undefined {
   if (core.purgedPages.length === 0 && indexed !== timed) {
     return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
   }
-  const moving = checkMoves(core) ?? checkTransfers(core);
+  const moving = checkMoves(core) ?? checkTransfers(core) ?? checkSubscriptions(core.catalogue);
   if (moving !== undefined) return moving;
   const next = core.wheel.nextDeadline();
   if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";

@@ -63,6 +63,7 @@ import { type MemoryView, measureMemory } from "./pages/memory.ts";
 import { PartitionView } from "./partitions/partition-view.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
+import { SubscriptionsView } from "./subscriptions/subscriptions-view.ts";
 import { TransferView } from "./transfer/transfer-view.ts";
 import { TransitView } from "./transfer/transit-view.ts";
 
@@ -73,6 +74,8 @@ const SWEEP_PAGES_PER_ENTRY = 4;
 export class QueueMachine {
   /** The queues whose messages are in data groups. Raft group 0 only. */
   readonly remoteQueues: RemoteQueuesView;
+  /** The topics and their subscriptions. Raft group 0 only. */
+  readonly subscriptions: SubscriptionsView;
   /** The outboxes, and the streams to and from other Raft groups. */
   readonly transfers: TransferView;
   /** The messages that have left their queue and wait for their target. */
@@ -92,6 +95,7 @@ export class QueueMachine {
     this.#core = new Core(options.group, options);
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
+    this.subscriptions = new SubscriptionsView(this.#core.catalogue);
     this.transfers = new TransferView(this.#core);
     this.transit = new TransitView(this.#core);
     this.partitions = new PartitionView(this.#core);

@@ -92,6 +92,11 @@ settleShipment                  24     61577f02  4              2           []  
 settleShipment, queue full      24     ff33eaa1  6              2           []            3
 recall                          51     a02a0d0c  4              2           []            3
 reportRoom                      28     910ae0ae  7              1           []            3
+putSubscription                 46     43ad6310  7              1           []            3
+removeSubscription              18     a0f9288c  7              1           []            3
+deleteTopic                     12     5eddc9a1  7              1000        []            3
+forgetSubscriptions             26     c9a2cc7f  7              2           []            3
+reserveQueue, topic             47     d18d614e  7              1           []            3
 storeExcerpts                   22     7c80b797  7              1           []            3
 storeTraces                     31     c7e99e67  7              1           []            3
 receive, worker                 24     a027eb3f  7              3           []            3
@@ -155,6 +160,10 @@ deliver           none
 settleShipment    30             done                yes
 recall            31             done                yes
 reportRoom        62             done                yes
+putSubscription   100            done                yes
+removeSubscription  101          done                yes
+deleteTopic       102            done                yes
+forgetSubscriptions  103         done                yes
 storeExcerpts     70             done                yes
 storeTraces       71             settled             no
 hold              32             done                yes

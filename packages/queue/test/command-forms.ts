@@ -39,6 +39,13 @@ import {
 } from "./group-commands.ts";
 import { deadLettersTo, encodeJobCommand, FIFO_QUEUE, JOB_COMMANDS } from "./job-driver.ts";
 import { adoptSchedules, dropSchedules, settleRuns, storeRuns } from "./schedule-commands.ts";
+import {
+  deleteTopic,
+  forgetSubscriptions,
+  putSubscription,
+  removeSubscription,
+  reserveTopic,
+} from "./subscriptions.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 const queue = 1;
@@ -127,6 +134,11 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "settleShipment, queue full": command(settle(1, DELIVERY.stored, DELIVERY.queueFull)),
   recall: command(recall(itemsOf(queue, 2, 3, 4))),
   reportRoom: encoded((writer) => encodeReportRoom(writer, { source: queue, target: 2, room: 3 })),
+  putSubscription: putSubscription(queue, { queue: "billing", filter: "{}" }),
+  removeSubscription: removeSubscription(queue, 2),
+  deleteTopic: deleteTopic(queue),
+  forgetSubscriptions: forgetSubscriptions(queue, 2, 4),
+  "reserveQueue, topic": reserveTopic("orders"),
   storeExcerpts: encoded((writer) =>
     encodeStoreExcerpts(writer, { queueId: queueId(queue), chunk: 2, first: 3 }, [
       new Uint8Array(0),

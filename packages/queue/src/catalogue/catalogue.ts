@@ -29,12 +29,19 @@ import {
 } from "../partitions/partition.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../snapshot/units.ts";
+import {
+  SUBSCRIPTION_UNIT_VERSION,
+  SubscriptionTable,
+} from "../subscriptions/subscription-table.ts";
 import { RemoteIndex } from "./remote-index.ts";
 import { decodeRemoteQueue, encodeRemoteQueue, type RemoteQueue } from "./remote-queue.ts";
 import { SETTING_PREFIX } from "./setting-prefix.ts";
+import { isTopicName } from "./topic-names.ts";
 
 /** The smallest string that sorts after every name with `SETTING_PREFIX`. */
 const AFTER_SETTINGS = "0";
+/** The smallest string that sorts after the stored name of every topic. */
+const AFTER_TOPICS = "$";
 const CATALOGUE_UNIT_VERSION = 1;
 /** The unit version of a record that also stores a remote queue. */
 const REMOTE_UNIT_VERSION = 2;
@@ -66,7 +73,8 @@ export interface CatalogueEntry {
 
 /** The mutable state of a catalogue entry. Each record is stored as its own checkpoint unit. */
 export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
-  readonly name: string;
+  /** It changes only when a topic is deleted. */
+  name: string;
   readonly queueId: QueueId;
   group: GroupId;
   placement: number;
@@ -91,7 +99,12 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   get entry(): CatalogueEntry {
     const known = this.#entry;
     // The other fields change only together with one of these.
-    if (known?.state === this.state && known.partitions === this.partitions) return known;
+    if (
+      known?.state === this.state &&
+      known.partitions === this.partitions &&
+      known.name === this.name
+    )
+      return known;
     const { name, queueId, group, placement, partitions, state, creation } = this;
     this.#entry = { name, queueId, group, placement, partitions, state, creation };
     return this.#entry;
@@ -126,12 +139,14 @@ export class Catalogue {
   /** The entries that are reserved or being deleted. */
   readonly #unfinished = new Map<number, CatalogueRecord>();
   readonly remotes: RemoteIndex = new RemoteIndex();
+  readonly subscriptions: SubscriptionTable;
   nextQueueId = 1;
 
   /** `removed` is called for each entry that is removed. */
   constructor(units: UnitTracker, removed?: (id: QueueId) => void) {
     this.#removed = removed;
     this.#units = units;
+    this.subscriptions = new SubscriptionTable(units);
   }
 
   get size(): number {
@@ -219,19 +234,31 @@ export class Catalogue {
 
   /** Removes an entry, which frees its name. */
   remove(record: CatalogueRecord): void {
+    this.#unindex(record);
+    this.#units.remove(record);
+    this.#removed?.(record.queueId);
+  }
+
+  /** Gives an entry a name that is not in use, which frees its former name. */
+  rename(record: CatalogueRecord, name: string): void {
+    this.#units.touch(record);
+    this.#unindex(record);
+    record.name = name;
+    this.#add(record);
+  }
+
+  #unindex(record: CatalogueRecord): void {
     this.#byId.delete(record.queueId);
     this.#byName.delete(record.name);
     this.#unfinished.delete(record.queueId);
     const index = this.#lowerBound(record.name);
     this.#names.splice(index, 1);
     this.remotes.remove(record);
-    this.#units.remove(record);
-    this.#removed?.(record.queueId);
   }
 
   /**
    * Lists the active entries whose names start with `prefix` and sort after `after`, in name order. Cluster settings
-   * are skipped unless the prefix selects them.
+   * are skipped unless the prefix selects them, and topics are always skipped.
    */
   list(options: { prefix: string; after: string; limit: number }): CatalogueEntry[] {
     const { prefix, after, limit } = options;
@@ -245,10 +272,23 @@ export class Catalogue {
         index = this.#lowerBound(AFTER_SETTINGS) - 1;
         continue;
       }
+      if (isTopicName(name)) {
+        index = this.#lowerBound(AFTER_TOPICS) - 1;
+        continue;
+      }
       const record = this.#byName.get(name);
       if (name !== after && record?.state === "active") found.push(record.entry);
     }
     return found;
+  }
+
+  /** Yields the active records of any kind whose names start with `prefix` and do not sort before `from`. */
+  *activeFrom(prefix: string, from: string = prefix): Iterable<CatalogueRecord> {
+    for (let index = this.#lowerBound(from > prefix ? from : prefix); ; index++) {
+      const record = this.#byName.get(this.#names[index] ?? "");
+      if (record === undefined || !record.name.startsWith(prefix)) return;
+      if (record.state === "active") yield record;
+    }
   }
 
   /** Lists the incomplete creations and deletions, sorted by id, except those that wait for a data group. */
@@ -266,6 +306,7 @@ export class Catalogue {
   /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */
   load(queueId: QueueId, reader: ByteReader): boolean {
     const first = reader.u8();
+    if (first === SUBSCRIPTION_UNIT_VERSION) return this.subscriptions.load(queueId, reader);
     const isPartitioned = first > PARTITIONED_VERSIONS;
     const version = isPartitioned ? first - PARTITIONED_VERSIONS : first;
     if (version !== CATALOGUE_UNIT_VERSION && version !== REMOTE_UNIT_VERSION) return false;

@@ -5,8 +5,6 @@
 import type { Core } from "../core.ts";
 import { losesSchedules } from "../schedules/handover.ts";
 
-const ALL = { prefix: "", after: "", limit: Number.POSITIVE_INFINITY };
-
 /** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
 export function findQueueMismatch(metadata: Core, data: Core): string | undefined {
   const { catalogue } = metadata;
@@ -18,7 +16,7 @@ export function findQueueMismatch(metadata: Core, data: Core): string | undefine
     if (version < (partition ?? remote).confirmed) return name;
     if (losesSchedules(metadata, data, id)) return name;
   }
-  for (const { group, name, queueId, partitions } of catalogue.list(ALL)) {
+  for (const { group, name, queueId, partitions } of catalogue.activeFrom("")) {
     const confirmed = catalogue.byId(queueId)?.remote?.confirmed ?? 0;
     const needed = partitions?.filter(({ stage }) => stage !== "finished");
     for (const each of needed ?? [{ group, queueId, confirmed }]) {

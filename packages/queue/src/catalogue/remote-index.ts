@@ -3,9 +3,11 @@ import type { GroupId } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import type { Partition } from "../partitions/partition.ts";
 import type { RemoteQueue } from "./remote-queue.ts";
+import { isDeletedTopicName, isTopicName } from "./topic-names.ts";
 
 /** The part of a catalogue record that is indexed. */
 interface Indexed {
+  readonly name: string;
   readonly queueId: QueueId;
   readonly group: GroupId;
   readonly state: string;
@@ -17,6 +19,12 @@ interface Indexed {
 export class RemoteIndex {
   /** The number of queues in each data group that has any, including those that are being created or deleted. */
   readonly counts: Map<GroupId, number> = new Map();
+  /** The same for topics, which `counts` leaves out. */
+  readonly topicCounts: Map<GroupId, number> = new Map();
+  /** The topics in any state. The order differs between replicas. */
+  readonly topics: Set<QueueId> = new Set();
+  /** The topics that have given up their names. */
+  readonly deletedTopics: Set<QueueId> = new Set();
   /** For each group that lacks any change, the queues concerned. The order differs between replicas. */
   readonly unconfirmed: Map<GroupId, Set<QueueId>> = new Map();
   /** The wall-clock time at which each paused queue was paused. */
@@ -33,22 +41,26 @@ export class RemoteIndex {
   /** Indexes a record. Before the record changes, the caller must `remove` it. */
   add(record: Indexed): void {
     const { queueId, group, remote, partitions } = record;
+    this.#count(record, 1);
+    if (isTopicName(record.name)) this.topics.add(queueId);
+    if (isDeletedTopicName(record.name)) this.deletedTopics.add(queueId);
     const pausedAtMs = remote?.definition.pausedAtMs;
     if (pausedAtMs !== undefined) this.paused.set(queueId, pausedAtMs);
     const target = remote?.definition.attributes.deadLetter?.queueId;
     if (target !== undefined && record.state !== "deleting")
       addMember(this.deadLetterSources, target, queueId);
     const version = remote?.version ?? 0;
-    if (partitions === undefined)
-      this.#addQueue(group, queueId, (remote?.confirmed ?? 0) < version);
-    for (const partition of partitions ?? []) {
+    if (partitions === undefined && (remote?.confirmed ?? 0) < version)
+      addMember(this.unconfirmed, group, queueId);
+    this.#addPartitions(record, version);
+  }
+
+  #addPartitions({ queueId, state, partitions = [] }: Indexed, version: number): void {
+    for (const partition of partitions) {
       const { queueId: id, stage, confirmed } = partition;
-      const isDeleting = record.state === "deleting";
-      this.#addQueue(
-        partition.group,
-        id,
-        confirmed < version && (isDeleting || stage !== "finished"),
-      );
+      const isDeleting = state === "deleting";
+      if (confirmed < version && (isDeleting || stage !== "finished"))
+        addMember(this.unconfirmed, partition.group, id);
       this.parents.set(id, queueId);
       if (confirmed === 0) this.uncreated.set(id, partition);
       const isDraining = stage === "sealed" || stage === "quiet" || stage === "finished";
@@ -58,21 +70,29 @@ export class RemoteIndex {
 
   /** Removes a record from all indexes. */
   remove(record: Indexed): void {
-    this.paused.delete(record.queueId);
+    this.#count(record, -1);
+    for (const index of [this.paused, this.topics, this.deletedTopics])
+      index.delete(record.queueId);
     const target = record.remote?.definition.attributes.deadLetter?.queueId;
     if (target !== undefined) removeMember(this.deadLetterSources, target, record.queueId);
     for (const { group, queueId } of record.partitions ?? [record]) {
       removeMember(this.unconfirmed, group, queueId);
-      const left = (this.counts.get(group) ?? 0) - 1;
-      if (left > 0) this.counts.set(group, left);
-      else this.counts.delete(group);
       for (const index of [this.parents, this.uncreated, this.draining]) index.delete(queueId);
     }
   }
 
-  #addQueue(group: GroupId, queueId: QueueId, isUnconfirmed: boolean): void {
-    if (group !== 0) this.counts.set(group, (this.counts.get(group) ?? 0) + 1);
-    if (isUnconfirmed) addMember(this.unconfirmed, group, queueId);
+  /** Returns the number of queues and topics in a group, by which new ones are placed. */
+  loadOf(group: GroupId): number {
+    return (this.counts.get(group) ?? 0) + (this.topicCounts.get(group) ?? 0);
+  }
+
+  #count(record: Indexed, change: 1 | -1): void {
+    const counts = isTopicName(record.name) ? this.topicCounts : this.counts;
+    for (const { group } of record.partitions ?? [record]) {
+      const count = (counts.get(group) ?? 0) + change;
+      if (count > 0 && group !== 0) counts.set(group, count);
+      else counts.delete(group);
+    }
   }
 }
 

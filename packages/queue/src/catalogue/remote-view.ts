@@ -6,6 +6,7 @@ import { numberOffset } from "../partitions/numbering.ts";
 import type { Partition } from "../partitions/partition.ts";
 import type { Catalogue, CatalogueEntry } from "./catalogue.ts";
 import type { RemoteQueue } from "./remote-queue.ts";
+import { isTopicName } from "./topic-names.ts";
 
 /** The queues whose messages are in data groups. */
 export class RemoteQueuesView {
@@ -52,8 +53,9 @@ export class RemoteQueuesView {
 
   /** The number of active queues that have partitions. It reads all partitions. */
   get partitionedCount(): number {
-    const parents = [...new Set(this.#catalogue.remotes.parents.values())];
-    return parents.filter((id) => this.#catalogue.byId(id)?.state === "active").length;
+    const { parents, topics } = this.#catalogue.remotes;
+    const queues = [...new Set(parents.values())].filter((id) => !topics.has(id));
+    return queues.filter((id) => this.#catalogue.byId(id)?.state === "active").length;
   }
 
   /** Returns the id of the queue that a partition belongs to, or undefined if `queueId` is not a partition. */
@@ -89,7 +91,8 @@ export class RemoteQueuesView {
     const createdBelow = this.#catalogue.lowestReservedId((partition ?? record).group);
     const sync = { queueId, version: remote.version, createdBelow };
     if (state === "deleting") return { queue: undefined, ...sync };
-    const queue = { name, placement, definition: remote.definition };
+    const ofTopic = isTopicName(name) ? this.#subscriptionIds(record.queueId) : undefined;
+    const queue = { name, placement, definition: remote.definition, ...ofTopic };
     if (partition === undefined) return { queue, ...sync };
     const { stage, firstNumber } = partition;
     if (stage === "finished") return { queue: undefined, isRetirement: true, ...sync };
@@ -100,5 +103,11 @@ export class RemoteQueuesView {
       queue: { partition: { role, isSealed, ...(keepsGroups && { keepsGroups }) }, ...queue },
       ...sync,
     };
+  }
+
+  #subscriptionIds(topic: QueueId): Record<"subscriptions" | "draining", readonly number[]> {
+    const all = this.#catalogue.subscriptions.ofTopic(topic);
+    const draining = all.filter(({ isDraining }) => isDraining);
+    return { subscriptions: all.map(({ id }) => id), draining: draining.map(({ id }) => id) };
   }
 }

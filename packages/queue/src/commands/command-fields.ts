@@ -3,6 +3,7 @@
  * command, fails the reader if they are invalid, and returns the number of message operations.
  */
 import { type ByteReader, decodeUtf8 } from "@kqueuey/base";
+import { isTopicName, STORED_TOPIC_NAME_BYTES_MAX } from "../catalogue/topic-names.ts";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import {
   COMMAND_OPERATIONS_MAX,
@@ -135,7 +136,8 @@ export function walkReserveQueue(reader: ByteReader): number {
 function walkNewQueue(reader: ByteReader): void {
   const nameStart = reader.position;
   const name = reader.text();
-  if (name === "" || reader.position - nameStart > NAME_BYTES_MAX + 2) reader.fail();
+  const bytesMax = isTopicName(name) ? STORED_TOPIC_NAME_BYTES_MAX : NAME_BYTES_MAX;
+  if (name === "" || reader.position - nameStart > bytesMax + 2) reader.fail();
   decodeAttributes(reader);
   for (let texts = 0; texts < 2; texts++) {
     for (const value of decodeTexts(reader).values()) if (value === undefined) reader.fail();

@@ -15,6 +15,11 @@ import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
 import { readAdoptSchedules, readDropSchedules } from "../schedules/handover-commands.ts";
 import { readSettleRuns, readStoreRuns } from "../schedules/run-commands.ts";
+import { SUBSCRIPTION_LIMITS } from "../subscriptions/subscription.ts";
+import {
+  readForgetSubscriptions,
+  readPutSubscription,
+} from "../subscriptions/subscription-commands.ts";
 import type { CommandKind } from "./command.ts";
 import {
   DELIVERED_BODIES,
@@ -449,6 +454,37 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: "none",
     replay: "settled",
     isSafeToRepeat: true,
+  },
+
+  // Subscriptions
+  putSubscription: {
+    version: 7,
+    target: "catalogue",
+    walk: one(readPutSubscription),
+    bodies: "none",
+    replay: "done",
+  },
+  removeSubscription: {
+    version: 7,
+    target: "catalogue",
+    walk: fixed(6),
+    bodies: "none",
+    replay: "done",
+  },
+  // A deletion changes every subscription of its topic, so only a few fit into one entry.
+  deleteTopic: {
+    version: 7,
+    target: "catalogue",
+    walk: () => SUBSCRIPTION_LIMITS.perTopic,
+    bodies: "none",
+    replay: "done",
+  },
+  forgetSubscriptions: {
+    version: 7,
+    target: "catalogue",
+    walk: (reader) => Math.max(1, readForgetSubscriptions(reader).length),
+    bodies: "none",
+    replay: "done",
   },
 
   // The schedule registry

@@ -71,6 +71,10 @@ export const COMMAND = {
   limitMemory: 80,
   storeExcerpts: 70,
   storeTraces: 71,
+  putSubscription: 100,
+  removeSubscription: 101,
+  deleteTopic: 102,
+  forgetSubscriptions: 103,
 } as const;
 
 /** The name of a command. */

@@ -1,9 +1,10 @@
 /**
  * The entry versions of the commands that have several forms, because later releases added optional fields to them.
- * Each function takes a validated command and the offset of its fields.
+ * Each function takes a validated command and the offset of its fields. Every form that names a topic has version 7.
  */
 
 import { ByteReader } from "@kqueuey/base";
+import { isTopicName } from "../catalogue/topic-names.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { isKeyedFollowUp } from "../transfer/keyed-follow-up.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
@@ -42,14 +43,14 @@ export function extendVersion(command: Uint8Array, fields: number): number {
 /** A `createQueue` needs the version of its attributes. */
 export function createVersion(command: Uint8Array, fields: number): number {
   const reader = new ByteReader(command, fields + 4);
-  reader.text();
+  if (isTopicName(reader.text())) return 7;
   return readSettingsVersion(reader);
 }
 
 /** A `reserveQueue` needs the version of its attributes, and at least 4 with candidate groups or 5 with partitions. */
 export function reserveVersion(command: Uint8Array, fields: number): number {
   const reader = new ByteReader(command, fields + 2);
-  reader.text();
+  if (isTopicName(reader.text())) return 7;
   const version = readSettingsVersion(reader);
   if (reader.remaining === 0) return version;
   reader.skip(2 * reader.u16());
@@ -68,7 +69,7 @@ export function updateVersion(command: Uint8Array, fields: number): number {
 /** A `syncQueue` needs the version of its attributes, and at least 4, 5 for a partition, or 7 if that keeps groups. */
 export function syncVersion(command: Uint8Array, fields: number): number {
   const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
-  if (queue?.partition?.keepsGroups === true) return 7;
+  if (queue?.partition?.keepsGroups === true || queue?.subscriptions !== undefined) return 7;
   const isPartition = isRetirement === true || queue?.partition !== undefined;
   return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
 }

@@ -4,15 +4,20 @@
  *
  *     syncQueue    u48 version · u48 created below · u8 form · [u32 placement · name · definition] · [role · u8 sealed]
  *     confirmSync  u48 version
+ *
+ * The definition of a topic is followed by two lists, each a u16 count and u48 ids: all its subscriptions, and those
+ * that are draining.
  */
-import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { type ByteReader, type ByteWriter, list, u16, u48 } from "@kqueuey/base";
 import {
   decodeDefinition,
   encodeDefinition,
   type QueueDefinition,
 } from "../catalogue/remote-queue.ts";
+import { isTopicName } from "../catalogue/topic-names.ts";
 import type { QueueId } from "../ids.ts";
 import { decodeRole, encodeRole, type PartitionRole } from "../partitions/partition-role.ts";
+import { SUBSCRIPTION_LIMITS } from "../subscriptions/subscription.ts";
 import { COMMAND, NO_REQUEST_ID } from "./command.ts";
 import { begin, end } from "./command-encoders.ts";
 
@@ -20,6 +25,7 @@ import { begin, end } from "./command-encoders.ts";
 const FORM = { deletion: 0, queue: 1, partition: 2, retirement: 3 } as const;
 /** Whether a partition is sealed. The last value needs feature level 6. */
 const SEAL = { open: 0, sealed: 1, keepsGroups: 2 } as const;
+const SUBSCRIPTION_IDS = list(u16, u48, SUBSCRIPTION_LIMITS.recordsPerTopic);
 
 /** For group 0: records that the queue's data group has applied `version`. */
 export interface ConfirmSyncCommand {
@@ -37,6 +43,10 @@ export interface SyncQueueCommand extends ConfirmSyncCommand {
         readonly name: string;
         readonly placement: number;
         readonly definition: QueueDefinition;
+        /** For a topic, the ascending ids of its subscriptions, including those that are draining. */
+        readonly subscriptions?: readonly number[];
+        /** For a topic, the ascending ids of its draining subscriptions. */
+        readonly draining?: readonly number[];
         /** Present if the queue is a partition. */
         readonly partition?: {
           readonly role: PartitionRole;
@@ -64,6 +74,10 @@ export function encodeSyncQueue(writer: ByteWriter, command: SyncQueueCommand): 
     writer.text(queue.name);
     encodeDefinition(writer, queue.definition);
   }
+  if (queue !== undefined && isTopicName(queue.name)) {
+    SUBSCRIPTION_IDS.write(writer, queue.subscriptions ?? []);
+    SUBSCRIPTION_IDS.write(writer, queue.draining ?? []);
+  }
   if (queue?.partition !== undefined) {
     encodeRole(writer, queue.partition.role);
     const seal = queue.partition.keepsGroups ? SEAL.keepsGroups : SEAL.sealed;
@@ -84,7 +98,12 @@ export function decodeSyncQueue(reader: ByteReader): Omit<SyncQueueCommand, "que
   const placement = reader.u32();
   const name = reader.text();
   if (name === "") reader.fail();
-  const queue = { name, placement, definition: decodeDefinition(reader) };
+  const definition = decodeDefinition(reader);
+  const ofTopic = isTopicName(name) && {
+    subscriptions: readIds(reader),
+    draining: readIds(reader),
+  };
+  const queue = { name, placement, definition, ...ofTopic };
   if (form === FORM.queue) return { version, createdBelow, queue };
   const role = decodeRole(reader);
   const sealed = reader.u8();
@@ -98,6 +117,12 @@ export function decodeSyncQueue(reader: ByteReader): Omit<SyncQueueCommand, "que
       ...queue,
     },
   };
+}
+
+function readIds(reader: ByteReader): readonly number[] {
+  const ids = SUBSCRIPTION_IDS.read(reader) ?? [];
+  if (ids.some((id, at) => id <= (ids[at - 1] ?? 0))) reader.fail();
+  return ids;
 }
 
 /** Appends a `confirmSync`. */

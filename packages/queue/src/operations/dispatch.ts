@@ -18,6 +18,12 @@ import { raiseLevel } from "../partitions/sealed.ts";
 import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.ts";
 import { applySettleRuns } from "../schedules/runs.ts";
 import { applyStoreRuns } from "../schedules/store-runs.ts";
+import {
+  applyDeleteTopic,
+  applyForgetSubscriptions,
+  applyPutSubscription,
+  applyRemoveSubscription,
+} from "../subscriptions/topic-admin.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
@@ -96,6 +102,10 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   settleRuns: applySettleRuns,
   adoptSchedules: applyAdoptSchedules,
   dropSchedules: applyDropSchedules,
+  putSubscription: applyPutSubscription,
+  removeSubscription: applyRemoveSubscription,
+  deleteTopic: applyDeleteTopic,
+  forgetSubscriptions: applyForgetSubscriptions,
   storeExcerpts: applyStoreExcerpts,
   storeTraces: applyStoreTraces,
 };

@@ -40,6 +40,7 @@ import { readCandidates, readPartitionCount } from "../partitions/partition-comm
 import { raiseLevel } from "../partitions/sealed.ts";
 import { jobsOf, QueueState } from "../queue.ts";
 import { beginHandover } from "../schedules/handover.ts";
+import { whyNoNewTopic } from "../subscriptions/topic-rules.ts";
 import { keepSurvivors, purgeLanes } from "../transfer/purge-survivors.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 
@@ -294,7 +295,10 @@ export function applyReserve(core: Core, call: Call): void {
   }
   const group = chooseGroup(core, candidates, creation) ?? named;
   const existing = core.catalogue.byName(name);
-  const reason = existing === undefined ? whyNotReservable(core, name, creation) : undefined;
+  const reason =
+    existing === undefined
+      ? (whyNoNewTopic(core.catalogue, name, group) ?? whyNotReservable(core, name, creation))
+      : undefined;
   if (reason !== undefined) {
     reject(core, call, reason);
     return;
@@ -328,7 +332,7 @@ function chooseGroup(
   let best: GroupId | undefined;
   let fewest = Number.POSITIVE_INFINITY;
   for (const group of candidates) {
-    const count = core.catalogue.remotes.counts.get(group) ?? 0;
+    const count = core.catalogue.remotes.loadOf(group);
     if (count < fewest || (count === fewest && group === attributes.deadLetter?.group)) {
       best = group;
       fewest = count;

@@ -6,6 +6,7 @@
 import type { CatalogueRecord } from "../catalogue/catalogue.ts";
 import { deleteManagedQueue } from "../catalogue/managed-queues.ts";
 import type { RemoteQueue } from "../catalogue/remote-queue.ts";
+import { isTopicName } from "../catalogue/topic-names.ts";
 import { changeAttributes, type QueueAttributes } from "../commands/attributes.ts";
 import { PAUSE_FLAG } from "../commands/command.ts";
 import type { Core } from "../core.ts";
@@ -24,6 +25,8 @@ export function applyToRemoteQueue(core: Core, call: Call): boolean {
   const { kind } = call;
   const { remote, state } = record;
   if (kind === "createQueue") create(core, call, record);
+  // Purging or deleting a topic like a queue would lose its copies without counting them.
+  else if (kind !== "setQueue" && isTopicName(record.name)) reject(core, call, "wrong-kind");
   else if (kind === "markDeleting" || kind === "deleteQueue") markDeleting(core, call, record);
   else if (kind === "confirmQueue" && state === "active") finish(call, false);
   else if (kind === "confirmQueue" || kind === "forgetQueue") reject(core, call, "wrong-state");

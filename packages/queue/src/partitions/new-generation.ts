@@ -32,7 +32,7 @@ export function needsDivisionByGroup(core: Core, { fifo, jobs }: QueueAttributeC
 export function newGeneration(core: Core, request: GenerationRequest): readonly Partition[] {
   const { before, count, candidates, version } = request;
   const { remotes, nextQueueId } = core.catalogue;
-  const queuesIn = (group: GroupId): number => remotes.counts.get(group) ?? 0;
+  const queuesIn = (group: GroupId): number => remotes.loadOf(group);
   const groups = [...new Set(candidates)].sort((one, other) => queuesIn(one) - queuesIn(other));
   const previous = before.at(-1);
   const generation = (previous?.generation ?? 0) + 1;

@@ -79,6 +79,11 @@ settleShipment                  3        3           admitted         direct
 settleShipment, queue full      5        3           admitted         direct
 recall                          3        3           admitted         direct
 reportRoom                      6        6           admitted         direct
+putSubscription                 6        6           admitted         reconciled
+removeSubscription              6        6           admitted         reconciled
+deleteTopic                     6        6           admitted         reconciled
+forgetSubscriptions             6        6           admitted         reconciled
+reserveQueue, topic             6        6           admitted         direct
 storeExcerpts                   6        6           admitted         direct
 storeTraces                     6        6           admitted         direct
 receive, worker                 6        3           admitted         direct
