@@ -122,7 +122,6 @@ export type {
   SchemaResult,
   StandardSchema,
 } from "./api/standard-schema.ts";
-export type { TopicClient } from "./api/topic-client.ts";
 export type {
   CreateTopicOptions,
   ListSubscriptionsOptions,

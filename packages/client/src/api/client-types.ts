@@ -15,6 +15,16 @@ import type { JobQueue, Queue } from "./job-queue-types.ts";
 import type { JobAttributeChanges, JobAttributes, JobCounts } from "./job-types.ts";
 import type { RawMessage } from "./new-message.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
+import type {
+  CreateTopicOptions,
+  ListSubscriptionsOptions,
+  ListTopicsOptions,
+  SubscriptionPage,
+  Topic,
+  TopicDescription,
+  TopicPage,
+  UpdateTopicOptions,
+} from "./topic-types.ts";
 import type { Transport } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
@@ -227,6 +237,11 @@ export interface QueueDescription {
   readonly jobs?: JobCounts;
   /** The messages that have left this queue and wait for an unavailable target queue. Absent if there are none. */
   readonly inTransit?: { readonly count: number; readonly oldestAgeMs: number };
+  /** The queue's subscriptions, and the published copies that wait for it. Absent if it has no subscription. */
+  readonly topics?: {
+    readonly subscriptions: number;
+    readonly waiting: { readonly count: number; readonly oldestAgeMs: number };
+  };
 }
 
 /** One partition of a queue, and its message counts. */
@@ -369,6 +384,9 @@ export interface ClusterStatus {
 
 /**
  * A client of one cluster. Create one per process. It connects on first use and reconnects automatically.
+ *
+ * The methods for topics are optional only so that test doubles need not have them. {@link createClient} returns a
+ * `Required<JobClient>`, which is the type to use in code that calls them.
  */
 export interface JobClient extends AsyncDisposable {
   /**
@@ -455,6 +473,31 @@ export interface JobClient extends AsyncDisposable {
   ): Promise<{ readonly moved: number }>;
   /** Returns the cluster's members, leader and paused queues. */
   clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
+  /** Returns a handle whose `publish({ data })` rejects data that does not match a Standard Schema. */
+  topic?<S extends StandardSchema>(
+    name: string,
+    options: { readonly schema: S },
+  ): Topic<InputOf<S>, never>;
+  /**
+   * Returns a handle for the named topic without checking that the topic exists. Topics and queues have separate names.
+   * The type argument in `topic<Order>("orders")` applies to messages and filters, and is not checked at run time.
+   */
+  topic?<Data = unknown>(name: string): Topic<Data>;
+  /**
+   * Creates a topic, which is needed only to set attributes or to publish before the first subscription. Resolves to
+   * `created: false` if the topic exists, and rejects with `TOPIC_EXISTS` if a given attribute or tag differs.
+   */
+  createTopic?(name: string, options?: CreateTopicOptions): Promise<{ readonly created: boolean }>;
+  /** Returns the topic's configuration, and its subscriptions with their backlogs and counts. */
+  describeTopic?(name: string, options?: CallOptions): Promise<TopicDescription>;
+  /** Returns one page of topics. */
+  listTopics?(options?: ListTopicsOptions): Promise<TopicPage>;
+  /** Changes the given attributes and tags of a topic and keeps the others. */
+  updateTopic?(name: string, options: UpdateTopicOptions): Promise<void>;
+  /** Deletes the topic and its subscriptions. The messages that were already published are still delivered. */
+  deleteTopic?(name: string, options?: CallOptions): Promise<void>;
+  /** Returns one page of the subscriptions of a topic, of a queue or of the whole cluster. */
+  listSubscriptions?(options?: ListSubscriptionsOptions): Promise<SubscriptionPage>;
   /**
    * Stops the client's workers, flushes pending sends and acknowledgements, and closes the connections. Other calls,
    * including later ones, reject with `CANCELLED`.

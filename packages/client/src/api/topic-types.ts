@@ -99,6 +99,8 @@ export interface SubscriptionCounts {
   readonly oldestAgeMs: number;
   /** The number of copies that the queue has stored. */
   readonly delivered: number;
+  /** The average over about the last ten seconds. */
+  readonly deliveredPerSecond: number;
   /** The number of messages that did not match the filter. */
   readonly filtered: number;
   /** The number of copies that went to the subscription's dead-letter queue. */
@@ -122,7 +124,7 @@ export interface TopicAttributes {
   readonly deduplicationScope?: "topic" | "messageGroup" | undefined;
 }
 
-/** Options of {@link TopicClient.createTopic}. */
+/** Options of {@link JobClient.createTopic}. */
 export interface CreateTopicOptions extends CallOptions {
   /** The topic's configuration. Omitted attributes take their defaults. */
   readonly attributes?: TopicAttributes | undefined;
@@ -130,7 +132,7 @@ export interface CreateTopicOptions extends CallOptions {
   readonly tags?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Options of {@link TopicClient.updateTopic}. Omitted attributes and tags keep their values. */
+/** Options of {@link JobClient.updateTopic}. Omitted attributes and tags keep their values. */
 export interface UpdateTopicOptions extends CallOptions {
   readonly attributes?: TopicAttributes | undefined;
   /** The tags to set. `null` removes a tag. */
@@ -152,18 +154,19 @@ export interface TopicSummary {
 }
 
 /** The totals of a topic's subscriptions. */
-export interface TopicCounts
-  extends Pick<SubscriptionCounts, "backlog" | "oldestAgeMs" | "dropped"> {
+export interface TopicCounts extends Omit<SubscriptionCounts, "backlogBytes" | "filtered"> {
   /** The number of messages that have been published since the topic was created. */
   readonly published: number;
+  /** The average over about the last ten seconds. */
+  readonly publishedPerSecond: number;
 }
 
-/** A topic with its subscriptions, from {@link TopicClient.describeTopic}. */
+/** A topic with its subscriptions, from {@link JobClient.describeTopic}. */
 export interface TopicDescription extends TopicSummary {
   readonly subscriptions: readonly SubscriptionDescription[];
 }
 
-/** Options of {@link TopicClient.listTopics}. */
+/** Options of {@link JobClient.listTopics}. */
 export interface ListTopicsOptions extends CallOptions {
   /** Lists only the topics whose names start with this prefix. */
   readonly prefix?: string | undefined;
@@ -180,7 +183,7 @@ export interface TopicPage {
   readonly nextAfter: string | undefined;
 }
 
-/** Options of {@link TopicClient.listSubscriptions}. */
+/** Options of {@link JobClient.listSubscriptions}. */
 export interface ListSubscriptionsOptions extends Omit<ListTopicsOptions, "prefix"> {
   /** Lists only the subscriptions of this topic. */
   readonly topic?: string | undefined;

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/queue.proto.
  */
 export const file_kqueuey_v1_queue: GenFile = /*@__PURE__*/
-  fileDesc("ChZrcXVldWV5L3YxL3F1ZXVlLnByb3RvEgprcXVldWV5LnYxIjUKCkRlYWRMZXR0ZXISDQoFcXVldWUYASABKAkSGAoQbWF4aW11bV9yZWNlaXZlcxgCIAEoDSKiBAoPUXVldWVBdHRyaWJ1dGVzEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgBIAEoDUgAiAEBEhUKCGRlbGF5X21zGAIgASgNSAGIAQESGQoMcmV0ZW50aW9uX21zGAMgASgNSAKIAQESIgoVbWF4aW11bV9tZXNzYWdlX2J5dGVzGAQgASgNSAOIAQESHAoPcmVjZWl2ZV93YWl0X21zGAUgASgNSASIAQESMAoLZGVhZF9sZXR0ZXIYBiABKAsyFi5rcXVldWV5LnYxLkRlYWRMZXR0ZXJIBYgBARItCgRmaWZvGAcgASgLMhoua3F1ZXVleS52MS5GaWZvQXR0cmlidXRlc0gGiAEBEisKCGZhaXJuZXNzGAggASgLMhQua3F1ZXVleS52MS5GYWlybmVzc0gHiAEBEhcKCnBhcnRpdGlvbnMYCSABKA1ICIgBARIsCgRqb2JzGAogASgLMhkua3F1ZXVleS52MS5Kb2JBdHRyaWJ1dGVzSAmIAQFCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0ILCglfZGVsYXlfbXNCDwoNX3JldGVudGlvbl9tc0IYChZfbWF4aW11bV9tZXNzYWdlX2J5dGVzQhIKEF9yZWNlaXZlX3dhaXRfbXNCDgoMX2RlYWRfbGV0dGVyQgcKBV9maWZvQgsKCV9mYWlybmVzc0INCgtfcGFydGl0aW9uc0IHCgVfam9icyI8CghGYWlybmVzcxIVCg1pbl9mbGlnaHRfbWluGAEgASgNEhkKEWluX2ZsaWdodF9wZXJjZW50GAIgASgNIlIKDkZpZm9BdHRyaWJ1dGVzEhsKE2RlZHVwbGljYXRpb25fc2NvcGUYASABKAkSIwobY29udGVudF9iYXNlZF9kZWR1cGxpY2F0aW9uGAIgASgIIs0BChJDcmVhdGVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSLwoKYXR0cmlidXRlcxgCIAEoCzIbLmtxdWV1ZXkudjEuUXVldWVBdHRyaWJ1dGVzEjYKBHRhZ3MYAyADKAsyKC5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdC5UYWdzRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCRorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASImChNDcmVhdGVRdWV1ZVJlc3BvbnNlEg8KB2NyZWF0ZWQYASABKAgiOgoURGVzY3JpYmVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEwoLb21pdF9jb3VudHMYAiABKAgivgQKFURlc2NyaWJlUXVldWVSZXNwb25zZRINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSOQoEdGFncxgDIAMoCzIrLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlc3BvbnNlLlRhZ3NFbnRyeRIRCglhdmFpbGFibGUYBCABKA0SEQoJaW5fZmxpZ2h0GAUgASgNEg8KB2RlbGF5ZWQYBiABKA0SFQoNY3JlYXRlZF9hdF9tcxgHIAEoBBIWCg5tb2RpZmllZF9hdF9tcxgIIAEoBBIUCgxub2lzeV9ncm91cHMYCSABKA0SFwoPYXZhaWxhYmxlX3F1aWV0GAogASgNEhkKDHBhdXNlZF9hdF9tcxgLIAEoBEgAiAEBEhIKCnJhZnRfZ3JvdXAYDCABKA0SLgoKcGFydGl0aW9ucxgNIAMoCzIaLmtxdWV1ZXkudjEuUXVldWVQYXJ0aXRpb24SKAoEam9icxgOIAEoCzIVLmtxdWV1ZXkudjEuSm9iQ291bnRzSAGIAQESNgoKaW5fdHJhbnNpdBgPIAEoCzIdLmtxdWV1ZXkudjEuTWVzc2FnZXNJblRyYW5zaXRIAogBARorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIPCg1fcGF1c2VkX2F0X21zQgcKBV9qb2JzQg0KC19pbl90cmFuc2l0IpMBCg5RdWV1ZVBhcnRpdGlvbhISCgpnZW5lcmF0aW9uGAEgASgNEg0KBWluZGV4GAIgASgNEhIKCnJhZnRfZ3JvdXAYAyABKA0SEwoLaXNfZHJhaW5pbmcYBCABKAgSEQoJYXZhaWxhYmxlGAUgASgNEhEKCWluX2ZsaWdodBgGIAEoDRIPCgdkZWxheWVkGAcgASgNIkEKEUxpc3RRdWV1ZXNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSJMChJMaXN0UXVldWVzUmVzcG9uc2USDgoGcXVldWVzGAEgAygJEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciKLAQoZU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSGgoScmVtb3ZlX2RlYWRfbGV0dGVyGAMgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiHAoaU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2UiNwoSRGVsZXRlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiFQoTRGVsZXRlUXVldWVSZXNwb25zZSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIhQKElB1cmdlUXVldWVSZXNwb25zZSIiChFQYXVzZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSIlChJQYXVzZVF1ZXVlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIjChJSZXN1bWVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkiJgoTUmVzdW1lUXVldWVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIr0BChRTdGFydE1vdmVUYXNrUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIYCgtkZXN0aW5hdGlvbhgCIAEoCUgAiAEBEiAKE21lc3NhZ2VzX3Blcl9zZWNvbmQYAyABKA1IAYgBARITCgZzb3VyY2UYBSABKAlIAogBARISCgpyZXF1ZXN0X2lkGA8gASgJQg4KDF9kZXN0aW5hdGlvbkIWChRfbWVzc2FnZXNfcGVyX3NlY29uZEIJCgdfc291cmNlIigKFVN0YXJ0TW92ZVRhc2tSZXNwb25zZRIPCgd0YXNrX2lkGAEgASgJIiUKFExpc3RNb3ZlVGFza3NSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIjwKFUxpc3RNb3ZlVGFza3NSZXNwb25zZRIjCgV0YXNrcxgBIAMoCzIULmtxdWV1ZXkudjEuTW92ZVRhc2si1wEKCE1vdmVUYXNrEg8KB3Rhc2tfaWQYASABKAkSDgoGc3RhdHVzGAIgASgJEg8KB2ZhaWx1cmUYAyABKAkSGAoLZGVzdGluYXRpb24YBCABKAlIAIgBARIgChNtZXNzYWdlc19wZXJfc2Vjb25kGAUgASgNSAGIAQESDQoFbW92ZWQYBiABKAQSDwoHdG9fbW92ZRgHIAEoBBIVCg1zdGFydGVkX2F0X21zGAggASgEQg4KDF9kZXN0aW5hdGlvbkIWChRfbWVzc2FnZXNfcGVyX3NlY29uZCJLChVDYW5jZWxNb3ZlVGFza1JlcXVlc3QSDQoFcXVldWUYASABKAkSDwoHdGFza19pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIicKFkNhbmNlbE1vdmVUYXNrUmVzcG9uc2USDQoFbW92ZWQYASABKAQiVwoQTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIAEIHCgV2YWx1ZSLuAgoKTmV3TWVzc2FnZRIOCgR0ZXh0GAEgASgJSAASDgoEZGF0YRgCIAEoDEgAEhUKCGRlbGF5X21zGAMgASgNSAGIAQESMAoKYXR0cmlidXRlcxgEIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYBSABKAlIAogBARIVCghncm91cF9pZBgGIAEoCUgDiAEBEh0KEGRlZHVwbGljYXRpb25faWQYByABKAlIBIgBARIoCgNqb2IYCCABKAsyFi5rcXVldWV5LnYxLkpvYk9wdGlvbnNIBYgBARIaCg1sb25nX2RlbGF5X21zGAkgASgESAaIAQFCBgoEYm9keUILCglfZGVsYXlfbXNCDwoNX3RyYWNlX2hlYWRlckILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCBgoEX2pvYkIQCg5fbG9uZ19kZWxheV9tcyKYAQoLU2VuZFJlcXVlc3QSDQoFcXVldWUYASABKAkSKAoIbWVzc2FnZXMYAiADKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USFgoOb21pdF9zdWNjZXNzZXMYAyABKAgSDgoGYm9kaWVzGAQgASgMEhQKDGJvZHlfbGVuZ3RocxgFIAMoDRISCgpyZXF1ZXN0X2lkGA8gASgJIv8BCgxTZW5kUmVzcG9uc2USJwoHcmVzdWx0cxgBIAMoCzIWLmtxdWV1ZXkudjEuU2VuZFJlc3VsdBIbCg5maXJzdF9zZXF1ZW5jZRgCIAEoBEgAiAEBEhgKC21lc3NhZ2VfaWRzGAMgASgMSAGIAQESFwoKZHVwbGljYXRlcxgEIAEoDUgCiAEBEhQKB3dhcm5pbmcYBSABKAlIA4gBARIVCghyZXBsYWNlZBgGIAEoDUgEiAEBQhEKD19maXJzdF9zZXF1ZW5jZUIOCgxfbWVzc2FnZV9pZHNCDQoLX2R1cGxpY2F0ZXNCCgoIX3dhcm5pbmdCCwoJX3JlcGxhY2VkIugBCgpTZW5kUmVzdWx0Eg0KBWluZGV4GAEgASgNEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBARIVCghzZXF1ZW5jZRgDIAEoBEgBiAEBEisKBWVycm9yGAQgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgCiAEBEhYKCWR1cGxpY2F0ZRgFIAEoCEgDiAEBEhUKCHJlcGxhY2VkGAYgASgISASIAQFCDQoLX21lc3NhZ2VfaWRCCwoJX3NlcXVlbmNlQggKBl9lcnJvckIMCgpfZHVwbGljYXRlQgsKCV9yZXBsYWNlZCLGAgoOUmVjZWl2ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFAoMbWF4X21lc3NhZ2VzGAIgASgNEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgDIAEoDUgAiAEBEhQKB3dhaXRfbXMYBCABKA1IAYgBARIWCgltYXhfYnl0ZXMYBSABKA1IAogBARIWCg5ib2RpZXNfYXNfZGF0YRgGIAEoCBIOCgZwYWNrZWQYByABKAgSFwoKYXR0ZW1wdF9pZBgIIAEoCUgDiAEBEhUKDWZpcnN0X2F0dGVtcHQYCSABKAgSDgoGd29ya2VyGA4gASgJEhIKCnJlcXVlc3RfaWQYDyABKAlCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0IKCghfd2FpdF9tc0IMCgpfbWF4X2J5dGVzQg0KC19hdHRlbXB0X2lkIrMBCg9SZWNlaXZlUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5rcXVldWV5LnYxLlJlY2VpdmVkTWVzc2FnZRIvCgZwYWNrZWQYAiABKAsyGi5rcXVldWV5LnYxLlBhY2tlZE1lc3NhZ2VzSACIAQESEwoGcGFjaW5nGAMgASgJSAGIAQESFQoNbGFzdF9hdHRlbXB0cxgEIAMoDUIJCgdfcGFja2VkQgkKB19wYWNpbmci0wIKDlBhY2tlZE1lc3NhZ2VzEg4KBmJvZGllcxgBIAEoDBIUCgxib2R5X2xlbmd0aHMYAiADKA0SEwoLbWVzc2FnZV9pZHMYAyABKAwSFAoMcmVjZWlwdF9oZWFkGAQgASgMEhUKDXJlY2VpcHRfcGFydHMYBSABKAwSFAoMcmVjZWlwdF90YWlsGAYgASgMEhUKDWZlbmNpbmdfdG9rZW4YByABKAQSDgoGc2VuZGVyGAggASgJEhIKCnNlbnRfYXRfbXMYCSABKAQSFQoNc2VudF9hZnRlcl9tcxgKIAMoDRIcChRmaXJzdF9yZWNlaXZlZF9hdF9tcxgLIAEoBBIfChdmaXJzdF9yZWNlaXZlZF9hZnRlcl9tcxgMIAMoDRIWCg5yZWNlaXZlX2NvdW50cxgNIAMoDRIaChJsZWFzZV9yZW1haW5pbmdfbXMYDiABKA0i6QQKD1JlY2VpdmVkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEhYKDnJlY2VpcHRfaGFuZGxlGAIgASgJEg4KBHRleHQYAyABKAlIABIOCgRkYXRhGAQgASgMSAASMAoKYXR0cmlidXRlcxgFIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYBiABKAlIAYgBARIOCgZzZW5kZXIYByABKAkSEgoKc2VudF9hdF9tcxgIIAEoBBIcChRmaXJzdF9yZWNlaXZlZF9hdF9tcxgJIAEoBBIVCg1yZWNlaXZlX2NvdW50GAogASgNEhUKDWZlbmNpbmdfdG9rZW4YCyABKAQSGgoSbGVhc2VfcmVtYWluaW5nX21zGAwgASgNEh8KEmRlYWRfbGV0dGVyX3NvdXJjZRgNIAEoCUgCiAEBEhUKCGdyb3VwX2lkGA4gASgJSAOIAQESHAoPc2VxdWVuY2VfbnVtYmVyGA8gASgJSASIAQESHQoQZGVkdXBsaWNhdGlvbl9pZBgQIAEoCUgFiAEBEhkKDGxhc3RfZmFpbHVyZRgRIAEoCUgGiAEBEhkKDGtlZXBzX3Jlc3VsdBgSIAEoCEgHiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIVChNfZGVhZF9sZXR0ZXJfc291cmNlQgsKCV9ncm91cF9pZEISChBfc2VxdWVuY2VfbnVtYmVyQhMKEV9kZWR1cGxpY2F0aW9uX2lkQg8KDV9sYXN0X2ZhaWx1cmVCDwoNX2tlZXBzX3Jlc3VsdCKMAQoQVG9tYnN0b25lUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIXCg9yZWNlaXB0X2hhbmRsZXMYAiADKAkSFgoOb21pdF9zdWNjZXNzZXMYAyABKAgSJAoEcnVucxgEIAMoCzIWLmtxdWV1ZXkudjEuUmVjZWlwdFJ1bhISCgpyZXF1ZXN0X2lkGA8gASgJIjcKClJlY2VpcHRSdW4SDAoEaGVhZBgBIAEoDBINCgVwYXJ0cxgCIAEoDBIMCgR0YWlsGAMgASgMIj8KEVRvbWJzdG9uZVJlc3BvbnNlEioKB3Jlc3VsdHMYASADKAsyGS5rcXVldWV5LnYxLlJlY2VpcHRSZXN1bHQijAEKDVJlY2VpcHRSZXN1bHQSDQoFaW5kZXgYASABKA0SDwoHb3V0Y29tZRgCIAEoCRIrCgVlcnJvchgDIAEoCzIXLmtxdWV1ZXkudjEuRXJyb3JEZXRhaWxIAIgBARIWCgljYW5jZWxsZWQYBCABKAhIAYgBAUIICgZfZXJyb3JCDAoKX2NhbmNlbGxlZCKeAQoLRXh0ZW5kRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYASABKAkSIgoVdmlzaWJpbGl0eV90aW1lb3V0X21zGAIgASgNSACIAQESFQoIcHJvZ3Jlc3MYAyABKAlIAYgBARIVCg1rZWVwX2RlYWRsaW5lGAQgASgIQhgKFl92aXNpYmlsaXR5X3RpbWVvdXRfbXNCCwoJX3Byb2dyZXNzInQKDUV4dGVuZFJlcXVlc3QSDQoFcXVldWUYASABKAkSKAoHZW50cmllcxgCIAMoCzIXLmtxdWV1ZXkudjEuRXh0ZW5kRW50cnkSFgoOb21pdF9zdWNjZXNzZXMYAyABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSI8Cg5FeHRlbmRSZXNwb25zZRIqCgdyZXN1bHRzGAEgAygLMhkua3F1ZXVleS52MS5SZWNlaXB0UmVzdWx0IqoBCgxSZWxlYXNlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYASABKAkSEAoIZGVsYXlfbXMYAiABKA0SDwoHZmFpbHVyZRgDIAEoCRINCgVmaW5hbBgEIAEoCBIYChB1c2VfcmV0cnlfcG9saWN5GAUgASgIEhUKDWhvbGRfZ3JvdXBfbXMYBiABKA0SEAoIcG9zdHBvbmUYByABKAgSDQoFc3RhY2sYDiABKAkiiQEKDlJlbGVhc2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEikKB2VudHJpZXMYAiADKAsyGC5rcXVldWV5LnYxLlJlbGVhc2VFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIRCglub3RfYmVndW4YBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSI9Cg9SZWxlYXNlUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdDLzCQoMUXVldWVTZXJ2aWNlEk4KC0NyZWF0ZVF1ZXVlEh4ua3F1ZXVleS52MS5DcmVhdGVRdWV1ZVJlcXVlc3QaHy5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVzcG9uc2USVAoNRGVzY3JpYmVRdWV1ZRIgLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlcXVlc3QaIS5rcXVldWV5LnYxLkRlc2NyaWJlUXVldWVSZXNwb25zZRJLCgpMaXN0UXVldWVzEh0ua3F1ZXVleS52MS5MaXN0UXVldWVzUmVxdWVzdBoeLmtxdWV1ZXkudjEuTGlzdFF1ZXVlc1Jlc3BvbnNlEmMKElNldFF1ZXVlQXR0cmlidXRlcxIlLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVxdWVzdBomLmtxdWV1ZXkudjEuU2V0UXVldWVBdHRyaWJ1dGVzUmVzcG9uc2USTgoLRGVsZXRlUXVldWUSHi5rcXVldWV5LnYxLkRlbGV0ZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuRGVsZXRlUXVldWVSZXNwb25zZRJLCgpQdXJnZVF1ZXVlEh0ua3F1ZXVleS52MS5QdXJnZVF1ZXVlUmVxdWVzdBoeLmtxdWV1ZXkudjEuUHVyZ2VRdWV1ZVJlc3BvbnNlEksKClBhdXNlUXVldWUSHS5rcXVldWV5LnYxLlBhdXNlUXVldWVSZXF1ZXN0Gh4ua3F1ZXVleS52MS5QYXVzZVF1ZXVlUmVzcG9uc2USTgoLUmVzdW1lUXVldWUSHi5rcXVldWV5LnYxLlJlc3VtZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuUmVzdW1lUXVldWVSZXNwb25zZRJUCg1TdGFydE1vdmVUYXNrEiAua3F1ZXVleS52MS5TdGFydE1vdmVUYXNrUmVxdWVzdBohLmtxdWV1ZXkudjEuU3RhcnRNb3ZlVGFza1Jlc3BvbnNlElQKDUxpc3RNb3ZlVGFza3MSIC5rcXVldWV5LnYxLkxpc3RNb3ZlVGFza3NSZXF1ZXN0GiEua3F1ZXVleS52MS5MaXN0TW92ZVRhc2tzUmVzcG9uc2USVwoOQ2FuY2VsTW92ZVRhc2sSIS5rcXVldWV5LnYxLkNhbmNlbE1vdmVUYXNrUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2FuY2VsTW92ZVRhc2tSZXNwb25zZRI5CgRTZW5kEhcua3F1ZXVleS52MS5TZW5kUmVxdWVzdBoYLmtxdWV1ZXkudjEuU2VuZFJlc3BvbnNlEkIKB1JlY2VpdmUSGi5rcXVldWV5LnYxLlJlY2VpdmVSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWNlaXZlUmVzcG9uc2USSAoJVG9tYnN0b25lEhwua3F1ZXVleS52MS5Ub21ic3RvbmVSZXF1ZXN0Gh0ua3F1ZXVleS52MS5Ub21ic3RvbmVSZXNwb25zZRI/CgZFeHRlbmQSGS5rcXVldWV5LnYxLkV4dGVuZFJlcXVlc3QaGi5rcXVldWV5LnYxLkV4dGVuZFJlc3BvbnNlEkIKB1JlbGVhc2USGi5rcXVldWV5LnYxLlJlbGVhc2VSZXF1ZXN0Ghsua3F1ZXVleS52MS5SZWxlYXNlUmVzcG9uc2ViBnByb3RvMw", [file_kqueuey_v1_error, file_kqueuey_v1_job_types]);
+  fileDesc("ChZrcXVldWV5L3YxL3F1ZXVlLnByb3RvEgprcXVldWV5LnYxIjUKCkRlYWRMZXR0ZXISDQoFcXVldWUYASABKAkSGAoQbWF4aW11bV9yZWNlaXZlcxgCIAEoDSKiBAoPUXVldWVBdHRyaWJ1dGVzEiIKFXZpc2liaWxpdHlfdGltZW91dF9tcxgBIAEoDUgAiAEBEhUKCGRlbGF5X21zGAIgASgNSAGIAQESGQoMcmV0ZW50aW9uX21zGAMgASgNSAKIAQESIgoVbWF4aW11bV9tZXNzYWdlX2J5dGVzGAQgASgNSAOIAQESHAoPcmVjZWl2ZV93YWl0X21zGAUgASgNSASIAQESMAoLZGVhZF9sZXR0ZXIYBiABKAsyFi5rcXVldWV5LnYxLkRlYWRMZXR0ZXJIBYgBARItCgRmaWZvGAcgASgLMhoua3F1ZXVleS52MS5GaWZvQXR0cmlidXRlc0gGiAEBEisKCGZhaXJuZXNzGAggASgLMhQua3F1ZXVleS52MS5GYWlybmVzc0gHiAEBEhcKCnBhcnRpdGlvbnMYCSABKA1ICIgBARIsCgRqb2JzGAogASgLMhkua3F1ZXVleS52MS5Kb2JBdHRyaWJ1dGVzSAmIAQFCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0ILCglfZGVsYXlfbXNCDwoNX3JldGVudGlvbl9tc0IYChZfbWF4aW11bV9tZXNzYWdlX2J5dGVzQhIKEF9yZWNlaXZlX3dhaXRfbXNCDgoMX2RlYWRfbGV0dGVyQgcKBV9maWZvQgsKCV9mYWlybmVzc0INCgtfcGFydGl0aW9uc0IHCgVfam9icyI8CghGYWlybmVzcxIVCg1pbl9mbGlnaHRfbWluGAEgASgNEhkKEWluX2ZsaWdodF9wZXJjZW50GAIgASgNIlIKDkZpZm9BdHRyaWJ1dGVzEhsKE2RlZHVwbGljYXRpb25fc2NvcGUYASABKAkSIwobY29udGVudF9iYXNlZF9kZWR1cGxpY2F0aW9uGAIgASgIIs0BChJDcmVhdGVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSLwoKYXR0cmlidXRlcxgCIAEoCzIbLmtxdWV1ZXkudjEuUXVldWVBdHRyaWJ1dGVzEjYKBHRhZ3MYAyADKAsyKC5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdC5UYWdzRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCRorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASImChNDcmVhdGVRdWV1ZVJlc3BvbnNlEg8KB2NyZWF0ZWQYASABKAgiOgoURGVzY3JpYmVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEwoLb21pdF9jb3VudHMYAiABKAgi9wQKFURlc2NyaWJlUXVldWVSZXNwb25zZRINCgVxdWV1ZRgBIAEoCRIvCgphdHRyaWJ1dGVzGAIgASgLMhsua3F1ZXVleS52MS5RdWV1ZUF0dHJpYnV0ZXMSOQoEdGFncxgDIAMoCzIrLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlc3BvbnNlLlRhZ3NFbnRyeRIRCglhdmFpbGFibGUYBCABKA0SEQoJaW5fZmxpZ2h0GAUgASgNEg8KB2RlbGF5ZWQYBiABKA0SFQoNY3JlYXRlZF9hdF9tcxgHIAEoBBIWCg5tb2RpZmllZF9hdF9tcxgIIAEoBBIUCgxub2lzeV9ncm91cHMYCSABKA0SFwoPYXZhaWxhYmxlX3F1aWV0GAogASgNEhkKDHBhdXNlZF9hdF9tcxgLIAEoBEgAiAEBEhIKCnJhZnRfZ3JvdXAYDCABKA0SLgoKcGFydGl0aW9ucxgNIAMoCzIaLmtxdWV1ZXkudjEuUXVldWVQYXJ0aXRpb24SKAoEam9icxgOIAEoCzIVLmtxdWV1ZXkudjEuSm9iQ291bnRzSAGIAQESNgoKaW5fdHJhbnNpdBgPIAEoCzIdLmtxdWV1ZXkudjEuTWVzc2FnZXNJblRyYW5zaXRIAogBARIsCgZ0b3BpY3MYECABKAsyFy5rcXVldWV5LnYxLlF1ZXVlVG9waWNzSAOIAQEaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCDwoNX3BhdXNlZF9hdF9tc0IHCgVfam9ic0INCgtfaW5fdHJhbnNpdEIJCgdfdG9waWNzIlQKC1F1ZXVlVG9waWNzEhUKDXN1YnNjcmlwdGlvbnMYASABKA0SLgoHd2FpdGluZxgCIAEoCzIdLmtxdWV1ZXkudjEuTWVzc2FnZXNJblRyYW5zaXQikwEKDlF1ZXVlUGFydGl0aW9uEhIKCmdlbmVyYXRpb24YASABKA0SDQoFaW5kZXgYAiABKA0SEgoKcmFmdF9ncm91cBgDIAEoDRITCgtpc19kcmFpbmluZxgEIAEoCBIRCglhdmFpbGFibGUYBSABKA0SEQoJaW5fZmxpZ2h0GAYgASgNEg8KB2RlbGF5ZWQYByABKA0iQQoRTGlzdFF1ZXVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIkwKEkxpc3RRdWV1ZXNSZXNwb25zZRIOCgZxdWV1ZXMYASADKAkSFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBQg0KC19uZXh0X2FmdGVyIosBChlTZXRRdWV1ZUF0dHJpYnV0ZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi8KCmF0dHJpYnV0ZXMYAiABKAsyGy5rcXVldWV5LnYxLlF1ZXVlQXR0cmlidXRlcxIaChJyZW1vdmVfZGVhZF9sZXR0ZXIYAyABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSIcChpTZXRRdWV1ZUF0dHJpYnV0ZXNSZXNwb25zZSI3ChJEZWxldGVRdWV1ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSIVChNEZWxldGVRdWV1ZVJlc3BvbnNlIjYKEVB1cmdlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiFAoSUHVyZ2VRdWV1ZVJlc3BvbnNlIiIKEVBhdXNlUXVldWVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIiUKElBhdXNlUXVldWVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIiMKElJlc3VtZVF1ZXVlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSImChNSZXN1bWVRdWV1ZVJlc3BvbnNlEg8KB2NoYW5nZWQYASABKAgivQEKFFN0YXJ0TW92ZVRhc2tSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhgKC2Rlc3RpbmF0aW9uGAIgASgJSACIAQESIAoTbWVzc2FnZXNfcGVyX3NlY29uZBgDIAEoDUgBiAEBEhMKBnNvdXJjZRgFIAEoCUgCiAEBEhIKCnJlcXVlc3RfaWQYDyABKAlCDgoMX2Rlc3RpbmF0aW9uQhYKFF9tZXNzYWdlc19wZXJfc2Vjb25kQgkKB19zb3VyY2UiKAoVU3RhcnRNb3ZlVGFza1Jlc3BvbnNlEg8KB3Rhc2tfaWQYASABKAkiJQoUTGlzdE1vdmVUYXNrc1JlcXVlc3QSDQoFcXVldWUYASABKAkiPAoVTGlzdE1vdmVUYXNrc1Jlc3BvbnNlEiMKBXRhc2tzGAEgAygLMhQua3F1ZXVleS52MS5Nb3ZlVGFzayLXAQoITW92ZVRhc2sSDwoHdGFza19pZBgBIAEoCRIOCgZzdGF0dXMYAiABKAkSDwoHZmFpbHVyZRgDIAEoCRIYCgtkZXN0aW5hdGlvbhgEIAEoCUgAiAEBEiAKE21lc3NhZ2VzX3Blcl9zZWNvbmQYBSABKA1IAYgBARINCgVtb3ZlZBgGIAEoBBIPCgd0b19tb3ZlGAcgASgEEhUKDXN0YXJ0ZWRfYXRfbXMYCCABKARCDgoMX2Rlc3RpbmF0aW9uQhYKFF9tZXNzYWdlc19wZXJfc2Vjb25kIksKFUNhbmNlbE1vdmVUYXNrUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIPCgd0YXNrX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiJwoWQ2FuY2VsTW92ZVRhc2tSZXNwb25zZRINCgVtb3ZlZBgBIAEoBCJXChBNZXNzYWdlQXR0cmlidXRlEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAQgcKBXZhbHVlIu4CCgpOZXdNZXNzYWdlEg4KBHRleHQYASABKAlIABIOCgRkYXRhGAIgASgMSAASFQoIZGVsYXlfbXMYAyABKA1IAYgBARIwCgphdHRyaWJ1dGVzGAQgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgFIAEoCUgCiAEBEhUKCGdyb3VwX2lkGAYgASgJSAOIAQESHQoQZGVkdXBsaWNhdGlvbl9pZBgHIAEoCUgEiAEBEigKA2pvYhgIIAEoCzIWLmtxdWV1ZXkudjEuSm9iT3B0aW9uc0gFiAEBEhoKDWxvbmdfZGVsYXlfbXMYCSABKARIBogBAUIGCgRib2R5QgsKCV9kZWxheV9tc0IPCg1fdHJhY2VfaGVhZGVyQgsKCV9ncm91cF9pZEITChFfZGVkdXBsaWNhdGlvbl9pZEIGCgRfam9iQhAKDl9sb25nX2RlbGF5X21zIpgBCgtTZW5kUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIoCghtZXNzYWdlcxgCIAMoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIOCgZib2RpZXMYBCABKAwSFAoMYm9keV9sZW5ndGhzGAUgAygNEhIKCnJlcXVlc3RfaWQYDyABKAki/wEKDFNlbmRSZXNwb25zZRInCgdyZXN1bHRzGAEgAygLMhYua3F1ZXVleS52MS5TZW5kUmVzdWx0EhsKDmZpcnN0X3NlcXVlbmNlGAIgASgESACIAQESGAoLbWVzc2FnZV9pZHMYAyABKAxIAYgBARIXCgpkdXBsaWNhdGVzGAQgASgNSAKIAQESFAoHd2FybmluZxgFIAEoCUgDiAEBEhUKCHJlcGxhY2VkGAYgASgNSASIAQFCEQoPX2ZpcnN0X3NlcXVlbmNlQg4KDF9tZXNzYWdlX2lkc0INCgtfZHVwbGljYXRlc0IKCghfd2FybmluZ0ILCglfcmVwbGFjZWQi6AEKClNlbmRSZXN1bHQSDQoFaW5kZXgYASABKA0SFwoKbWVzc2FnZV9pZBgCIAEoCUgAiAEBEhUKCHNlcXVlbmNlGAMgASgESAGIAQESKwoFZXJyb3IYBCABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSAKIAQESFgoJZHVwbGljYXRlGAUgASgISAOIAQESFQoIcmVwbGFjZWQYBiABKAhIBIgBAUINCgtfbWVzc2FnZV9pZEILCglfc2VxdWVuY2VCCAoGX2Vycm9yQgwKCl9kdXBsaWNhdGVCCwoJX3JlcGxhY2VkIsYCCg5SZWNlaXZlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxtYXhfbWVzc2FnZXMYAiABKA0SIgoVdmlzaWJpbGl0eV90aW1lb3V0X21zGAMgASgNSACIAQESFAoHd2FpdF9tcxgEIAEoDUgBiAEBEhYKCW1heF9ieXRlcxgFIAEoDUgCiAEBEhYKDmJvZGllc19hc19kYXRhGAYgASgIEg4KBnBhY2tlZBgHIAEoCBIXCgphdHRlbXB0X2lkGAggASgJSAOIAQESFQoNZmlyc3RfYXR0ZW1wdBgJIAEoCBIOCgZ3b3JrZXIYDiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCUIYChZfdmlzaWJpbGl0eV90aW1lb3V0X21zQgoKCF93YWl0X21zQgwKCl9tYXhfYnl0ZXNCDQoLX2F0dGVtcHRfaWQiswEKD1JlY2VpdmVSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuUmVjZWl2ZWRNZXNzYWdlEi8KBnBhY2tlZBgCIAEoCzIaLmtxdWV1ZXkudjEuUGFja2VkTWVzc2FnZXNIAIgBARITCgZwYWNpbmcYAyABKAlIAYgBARIVCg1sYXN0X2F0dGVtcHRzGAQgAygNQgkKB19wYWNrZWRCCQoHX3BhY2luZyLTAgoOUGFja2VkTWVzc2FnZXMSDgoGYm9kaWVzGAEgASgMEhQKDGJvZHlfbGVuZ3RocxgCIAMoDRITCgttZXNzYWdlX2lkcxgDIAEoDBIUCgxyZWNlaXB0X2hlYWQYBCABKAwSFQoNcmVjZWlwdF9wYXJ0cxgFIAEoDBIUCgxyZWNlaXB0X3RhaWwYBiABKAwSFQoNZmVuY2luZ190b2tlbhgHIAEoBBIOCgZzZW5kZXIYCCABKAkSEgoKc2VudF9hdF9tcxgJIAEoBBIVCg1zZW50X2FmdGVyX21zGAogAygNEhwKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgEEh8KF2ZpcnN0X3JlY2VpdmVkX2FmdGVyX21zGAwgAygNEhYKDnJlY2VpdmVfY291bnRzGA0gAygNEhoKEmxlYXNlX3JlbWFpbmluZ19tcxgOIAEoDSLpBAoPUmVjZWl2ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIwCgphdHRyaWJ1dGVzGAUgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgGIAEoCUgBiAEBEg4KBnNlbmRlchgHIAEoCRISCgpzZW50X2F0X21zGAggASgEEhwKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAkgASgEEhUKDXJlY2VpdmVfY291bnQYCiABKA0SFQoNZmVuY2luZ190b2tlbhgLIAEoBBIaChJsZWFzZV9yZW1haW5pbmdfbXMYDCABKA0SHwoSZGVhZF9sZXR0ZXJfc291cmNlGA0gASgJSAKIAQESFQoIZ3JvdXBfaWQYDiABKAlIA4gBARIcCg9zZXF1ZW5jZV9udW1iZXIYDyABKAlIBIgBARIdChBkZWR1cGxpY2F0aW9uX2lkGBAgASgJSAWIAQESGQoMbGFzdF9mYWlsdXJlGBEgASgJSAaIAQESGQoMa2VlcHNfcmVzdWx0GBIgASgISAeIAQFCBgoEYm9keUIPCg1fdHJhY2VfaGVhZGVyQhUKE19kZWFkX2xldHRlcl9zb3VyY2VCCwoJX2dyb3VwX2lkQhIKEF9zZXF1ZW5jZV9udW1iZXJCEwoRX2RlZHVwbGljYXRpb25faWRCDwoNX2xhc3RfZmFpbHVyZUIPCg1fa2VlcHNfcmVzdWx0IowBChBUb21ic3RvbmVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhcKD3JlY2VpcHRfaGFuZGxlcxgCIAMoCRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBIkCgRydW5zGAQgAygLMhYua3F1ZXVleS52MS5SZWNlaXB0UnVuEhIKCnJlcXVlc3RfaWQYDyABKAkiNwoKUmVjZWlwdFJ1bhIMCgRoZWFkGAEgASgMEg0KBXBhcnRzGAIgASgMEgwKBHRhaWwYAyABKAwiPwoRVG9tYnN0b25lUmVzcG9uc2USKgoHcmVzdWx0cxgBIAMoCzIZLmtxdWV1ZXkudjEuUmVjZWlwdFJlc3VsdCKMAQoNUmVjZWlwdFJlc3VsdBINCgVpbmRleBgBIAEoDRIPCgdvdXRjb21lGAIgASgJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBEhYKCWNhbmNlbGxlZBgEIAEoCEgBiAEBQggKBl9lcnJvckIMCgpfY2FuY2VsbGVkIp4BCgtFeHRlbmRFbnRyeRIWCg5yZWNlaXB0X2hhbmRsZRgBIAEoCRIiChV2aXNpYmlsaXR5X3RpbWVvdXRfbXMYAiABKA1IAIgBARIVCghwcm9ncmVzcxgDIAEoCUgBiAEBEhUKDWtlZXBfZGVhZGxpbmUYBCABKAhCGAoWX3Zpc2liaWxpdHlfdGltZW91dF9tc0ILCglfcHJvZ3Jlc3MidAoNRXh0ZW5kUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIoCgdlbnRyaWVzGAIgAygLMhcua3F1ZXVleS52MS5FeHRlbmRFbnRyeRIWCg5vbWl0X3N1Y2Nlc3NlcxgDIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJIjwKDkV4dGVuZFJlc3BvbnNlEioKB3Jlc3VsdHMYASADKAsyGS5rcXVldWV5LnYxLlJlY2VpcHRSZXN1bHQiqgEKDFJlbGVhc2VFbnRyeRIWCg5yZWNlaXB0X2hhbmRsZRgBIAEoCRIQCghkZWxheV9tcxgCIAEoDRIPCgdmYWlsdXJlGAMgASgJEg0KBWZpbmFsGAQgASgIEhgKEHVzZV9yZXRyeV9wb2xpY3kYBSABKAgSFQoNaG9sZF9ncm91cF9tcxgGIAEoDRIQCghwb3N0cG9uZRgHIAEoCBINCgVzdGFjaxgOIAEoCSKJAQoOUmVsZWFzZVJlcXVlc3QSDQoFcXVldWUYASABKAkSKQoHZW50cmllcxgCIAMoCzIYLmtxdWV1ZXkudjEuUmVsZWFzZUVudHJ5EhYKDm9taXRfc3VjY2Vzc2VzGAMgASgIEhEKCW5vdF9iZWd1bhgEIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJIj0KD1JlbGVhc2VSZXNwb25zZRIqCgdyZXN1bHRzGAEgAygLMhkua3F1ZXVleS52MS5SZWNlaXB0UmVzdWx0MvMJCgxRdWV1ZVNlcnZpY2USTgoLQ3JlYXRlUXVldWUSHi5rcXVldWV5LnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdBofLmtxdWV1ZXkudjEuQ3JlYXRlUXVldWVSZXNwb25zZRJUCg1EZXNjcmliZVF1ZXVlEiAua3F1ZXVleS52MS5EZXNjcmliZVF1ZXVlUmVxdWVzdBohLmtxdWV1ZXkudjEuRGVzY3JpYmVRdWV1ZVJlc3BvbnNlEksKCkxpc3RRdWV1ZXMSHS5rcXVldWV5LnYxLkxpc3RRdWV1ZXNSZXF1ZXN0Gh4ua3F1ZXVleS52MS5MaXN0UXVldWVzUmVzcG9uc2USYwoSU2V0UXVldWVBdHRyaWJ1dGVzEiUua3F1ZXVleS52MS5TZXRRdWV1ZUF0dHJpYnV0ZXNSZXF1ZXN0GiYua3F1ZXVleS52MS5TZXRRdWV1ZUF0dHJpYnV0ZXNSZXNwb25zZRJOCgtEZWxldGVRdWV1ZRIeLmtxdWV1ZXkudjEuRGVsZXRlUXVldWVSZXF1ZXN0Gh8ua3F1ZXVleS52MS5EZWxldGVRdWV1ZVJlc3BvbnNlEksKClB1cmdlUXVldWUSHS5rcXVldWV5LnYxLlB1cmdlUXVldWVSZXF1ZXN0Gh4ua3F1ZXVleS52MS5QdXJnZVF1ZXVlUmVzcG9uc2USSwoKUGF1c2VRdWV1ZRIdLmtxdWV1ZXkudjEuUGF1c2VRdWV1ZVJlcXVlc3QaHi5rcXVldWV5LnYxLlBhdXNlUXVldWVSZXNwb25zZRJOCgtSZXN1bWVRdWV1ZRIeLmtxdWV1ZXkudjEuUmVzdW1lUXVldWVSZXF1ZXN0Gh8ua3F1ZXVleS52MS5SZXN1bWVRdWV1ZVJlc3BvbnNlElQKDVN0YXJ0TW92ZVRhc2sSIC5rcXVldWV5LnYxLlN0YXJ0TW92ZVRhc2tSZXF1ZXN0GiEua3F1ZXVleS52MS5TdGFydE1vdmVUYXNrUmVzcG9uc2USVAoNTGlzdE1vdmVUYXNrcxIgLmtxdWV1ZXkudjEuTGlzdE1vdmVUYXNrc1JlcXVlc3QaIS5rcXVldWV5LnYxLkxpc3RNb3ZlVGFza3NSZXNwb25zZRJXCg5DYW5jZWxNb3ZlVGFzaxIhLmtxdWV1ZXkudjEuQ2FuY2VsTW92ZVRhc2tSZXF1ZXN0GiIua3F1ZXVleS52MS5DYW5jZWxNb3ZlVGFza1Jlc3BvbnNlEjkKBFNlbmQSFy5rcXVldWV5LnYxLlNlbmRSZXF1ZXN0Ghgua3F1ZXVleS52MS5TZW5kUmVzcG9uc2USQgoHUmVjZWl2ZRIaLmtxdWV1ZXkudjEuUmVjZWl2ZVJlcXVlc3QaGy5rcXVldWV5LnYxLlJlY2VpdmVSZXNwb25zZRJICglUb21ic3RvbmUSHC5rcXVldWV5LnYxLlRvbWJzdG9uZVJlcXVlc3QaHS5rcXVldWV5LnYxLlRvbWJzdG9uZVJlc3BvbnNlEj8KBkV4dGVuZBIZLmtxdWV1ZXkudjEuRXh0ZW5kUmVxdWVzdBoaLmtxdWV1ZXkudjEuRXh0ZW5kUmVzcG9uc2USQgoHUmVsZWFzZRIaLmtxdWV1ZXkudjEuUmVsZWFzZVJlcXVlc3QaGy5rcXVldWV5LnYxLlJlbGVhc2VSZXNwb25zZWIGcHJvdG8z", [file_kqueuey_v1_error, file_kqueuey_v1_job_types]);
 
 /**
  * The queue to which a message is moved after `maximum_receives` receives without an acknowledgement.
@@ -279,6 +279,11 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   jobs?: JobCounts | undefined;
 
   inTransit?: MessagesInTransit | undefined;
+
+  /**
+   * Absent unless the queue is subscribed to a topic.
+   */
+  topics?: QueueTopics | undefined;
 };
 
 /**
@@ -287,6 +292,25 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
  */
 export const DescribeQueueResponseSchema: GenMessage<DescribeQueueResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 7);
+
+/**
+ * @generated from message kqueuey.v1.QueueTopics
+ */
+export type QueueTopics = Message<"kqueuey.v1.QueueTopics"> & {
+  subscriptions: number;
+
+  /**
+   * The published copies that wait for this queue in their topics.
+   */
+  waiting?: MessagesInTransit | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueTopics.
+ * Use `create(QueueTopicsSchema)` to create a new message.
+ */
+export const QueueTopicsSchema: GenMessage<QueueTopics> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_queue, 8);
 
 /**
  * One partition of a queue, and its message counts.
@@ -327,7 +351,7 @@ export type QueuePartition = Message<"kqueuey.v1.QueuePartition"> & {
  * Use `create(QueuePartitionSchema)` to create a new message.
  */
 export const QueuePartitionSchema: GenMessage<QueuePartition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 8);
+  messageDesc(file_kqueuey_v1_queue, 9);
 
 /**
  * @generated from message kqueuey.v1.ListQueuesRequest
@@ -354,7 +378,7 @@ export type ListQueuesRequest = Message<"kqueuey.v1.ListQueuesRequest"> & {
  * Use `create(ListQueuesRequestSchema)` to create a new message.
  */
 export const ListQueuesRequestSchema: GenMessage<ListQueuesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 9);
+  messageDesc(file_kqueuey_v1_queue, 10);
 
 /**
  * @generated from message kqueuey.v1.ListQueuesResponse
@@ -373,7 +397,7 @@ export type ListQueuesResponse = Message<"kqueuey.v1.ListQueuesResponse"> & {
  * Use `create(ListQueuesResponseSchema)` to create a new message.
  */
 export const ListQueuesResponseSchema: GenMessage<ListQueuesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 10);
+  messageDesc(file_kqueuey_v1_queue, 11);
 
 /**
  * @generated from message kqueuey.v1.SetQueueAttributesRequest
@@ -396,7 +420,7 @@ export type SetQueueAttributesRequest = Message<"kqueuey.v1.SetQueueAttributesRe
  * Use `create(SetQueueAttributesRequestSchema)` to create a new message.
  */
 export const SetQueueAttributesRequestSchema: GenMessage<SetQueueAttributesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 11);
+  messageDesc(file_kqueuey_v1_queue, 12);
 
 /**
  * @generated from message kqueuey.v1.SetQueueAttributesResponse
@@ -409,7 +433,7 @@ export type SetQueueAttributesResponse = Message<"kqueuey.v1.SetQueueAttributesR
  * Use `create(SetQueueAttributesResponseSchema)` to create a new message.
  */
 export const SetQueueAttributesResponseSchema: GenMessage<SetQueueAttributesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 12);
+  messageDesc(file_kqueuey_v1_queue, 13);
 
 /**
  * @generated from message kqueuey.v1.DeleteQueueRequest
@@ -425,7 +449,7 @@ export type DeleteQueueRequest = Message<"kqueuey.v1.DeleteQueueRequest"> & {
  * Use `create(DeleteQueueRequestSchema)` to create a new message.
  */
 export const DeleteQueueRequestSchema: GenMessage<DeleteQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 13);
+  messageDesc(file_kqueuey_v1_queue, 14);
 
 /**
  * @generated from message kqueuey.v1.DeleteQueueResponse
@@ -438,7 +462,7 @@ export type DeleteQueueResponse = Message<"kqueuey.v1.DeleteQueueResponse"> & {
  * Use `create(DeleteQueueResponseSchema)` to create a new message.
  */
 export const DeleteQueueResponseSchema: GenMessage<DeleteQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 14);
+  messageDesc(file_kqueuey_v1_queue, 15);
 
 /**
  * @generated from message kqueuey.v1.PurgeQueueRequest
@@ -454,7 +478,7 @@ export type PurgeQueueRequest = Message<"kqueuey.v1.PurgeQueueRequest"> & {
  * Use `create(PurgeQueueRequestSchema)` to create a new message.
  */
 export const PurgeQueueRequestSchema: GenMessage<PurgeQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 15);
+  messageDesc(file_kqueuey_v1_queue, 16);
 
 /**
  * @generated from message kqueuey.v1.PurgeQueueResponse
@@ -467,7 +491,7 @@ export type PurgeQueueResponse = Message<"kqueuey.v1.PurgeQueueResponse"> & {
  * Use `create(PurgeQueueResponseSchema)` to create a new message.
  */
 export const PurgeQueueResponseSchema: GenMessage<PurgeQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 16);
+  messageDesc(file_kqueuey_v1_queue, 17);
 
 /**
  * @generated from message kqueuey.v1.PauseQueueRequest
@@ -481,7 +505,7 @@ export type PauseQueueRequest = Message<"kqueuey.v1.PauseQueueRequest"> & {
  * Use `create(PauseQueueRequestSchema)` to create a new message.
  */
 export const PauseQueueRequestSchema: GenMessage<PauseQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 17);
+  messageDesc(file_kqueuey_v1_queue, 18);
 
 /**
  * @generated from message kqueuey.v1.PauseQueueResponse
@@ -498,7 +522,7 @@ export type PauseQueueResponse = Message<"kqueuey.v1.PauseQueueResponse"> & {
  * Use `create(PauseQueueResponseSchema)` to create a new message.
  */
 export const PauseQueueResponseSchema: GenMessage<PauseQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 18);
+  messageDesc(file_kqueuey_v1_queue, 19);
 
 /**
  * @generated from message kqueuey.v1.ResumeQueueRequest
@@ -512,7 +536,7 @@ export type ResumeQueueRequest = Message<"kqueuey.v1.ResumeQueueRequest"> & {
  * Use `create(ResumeQueueRequestSchema)` to create a new message.
  */
 export const ResumeQueueRequestSchema: GenMessage<ResumeQueueRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 19);
+  messageDesc(file_kqueuey_v1_queue, 20);
 
 /**
  * @generated from message kqueuey.v1.ResumeQueueResponse
@@ -529,7 +553,7 @@ export type ResumeQueueResponse = Message<"kqueuey.v1.ResumeQueueResponse"> & {
  * Use `create(ResumeQueueResponseSchema)` to create a new message.
  */
 export const ResumeQueueResponseSchema: GenMessage<ResumeQueueResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 20);
+  messageDesc(file_kqueuey_v1_queue, 21);
 
 /**
  * @generated from message kqueuey.v1.StartMoveTaskRequest
@@ -563,7 +587,7 @@ export type StartMoveTaskRequest = Message<"kqueuey.v1.StartMoveTaskRequest"> & 
  * Use `create(StartMoveTaskRequestSchema)` to create a new message.
  */
 export const StartMoveTaskRequestSchema: GenMessage<StartMoveTaskRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 21);
+  messageDesc(file_kqueuey_v1_queue, 22);
 
 /**
  * @generated from message kqueuey.v1.StartMoveTaskResponse
@@ -580,7 +604,7 @@ export type StartMoveTaskResponse = Message<"kqueuey.v1.StartMoveTaskResponse"> 
  * Use `create(StartMoveTaskResponseSchema)` to create a new message.
  */
 export const StartMoveTaskResponseSchema: GenMessage<StartMoveTaskResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 22);
+  messageDesc(file_kqueuey_v1_queue, 23);
 
 /**
  * @generated from message kqueuey.v1.ListMoveTasksRequest
@@ -594,7 +618,7 @@ export type ListMoveTasksRequest = Message<"kqueuey.v1.ListMoveTasksRequest"> & 
  * Use `create(ListMoveTasksRequestSchema)` to create a new message.
  */
 export const ListMoveTasksRequestSchema: GenMessage<ListMoveTasksRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 23);
+  messageDesc(file_kqueuey_v1_queue, 24);
 
 /**
  * @generated from message kqueuey.v1.ListMoveTasksResponse
@@ -608,7 +632,7 @@ export type ListMoveTasksResponse = Message<"kqueuey.v1.ListMoveTasksResponse"> 
  * Use `create(ListMoveTasksResponseSchema)` to create a new message.
  */
 export const ListMoveTasksResponseSchema: GenMessage<ListMoveTasksResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 24);
+  messageDesc(file_kqueuey_v1_queue, 25);
 
 /**
  * @generated from message kqueuey.v1.MoveTask
@@ -652,7 +676,7 @@ export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
  * Use `create(MoveTaskSchema)` to create a new message.
  */
 export const MoveTaskSchema: GenMessage<MoveTask> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 25);
+  messageDesc(file_kqueuey_v1_queue, 26);
 
 /**
  * @generated from message kqueuey.v1.CancelMoveTaskRequest
@@ -670,7 +694,7 @@ export type CancelMoveTaskRequest = Message<"kqueuey.v1.CancelMoveTaskRequest"> 
  * Use `create(CancelMoveTaskRequestSchema)` to create a new message.
  */
 export const CancelMoveTaskRequestSchema: GenMessage<CancelMoveTaskRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 26);
+  messageDesc(file_kqueuey_v1_queue, 27);
 
 /**
  * @generated from message kqueuey.v1.CancelMoveTaskResponse
@@ -684,7 +708,7 @@ export type CancelMoveTaskResponse = Message<"kqueuey.v1.CancelMoveTaskResponse"
  * Use `create(CancelMoveTaskResponseSchema)` to create a new message.
  */
 export const CancelMoveTaskResponseSchema: GenMessage<CancelMoveTaskResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 27);
+  messageDesc(file_kqueuey_v1_queue, 28);
 
 /**
  * A message attribute, as in Amazon SQS.
@@ -722,7 +746,7 @@ export type MessageAttribute = Message<"kqueuey.v1.MessageAttribute"> & {
  * Use `create(MessageAttributeSchema)` to create a new message.
  */
 export const MessageAttributeSchema: GenMessage<MessageAttribute> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 28);
+  messageDesc(file_kqueuey_v1_queue, 29);
 
 /**
  * @generated from message kqueuey.v1.NewMessage
@@ -782,7 +806,7 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
  * Use `create(NewMessageSchema)` to create a new message.
  */
 export const NewMessageSchema: GenMessage<NewMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 29);
+  messageDesc(file_kqueuey_v1_queue, 30);
 
 /**
  * @generated from message kqueuey.v1.SendRequest
@@ -813,7 +837,7 @@ export type SendRequest = Message<"kqueuey.v1.SendRequest"> & {
  * Use `create(SendRequestSchema)` to create a new message.
  */
 export const SendRequestSchema: GenMessage<SendRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 30);
+  messageDesc(file_kqueuey_v1_queue, 31);
 
 /**
  * @generated from message kqueuey.v1.SendResponse
@@ -854,7 +878,7 @@ export type SendResponse = Message<"kqueuey.v1.SendResponse"> & {
  * Use `create(SendResponseSchema)` to create a new message.
  */
 export const SendResponseSchema: GenMessage<SendResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 31);
+  messageDesc(file_kqueuey_v1_queue, 32);
 
 /**
  * @generated from message kqueuey.v1.SendResult
@@ -898,7 +922,7 @@ export type SendResult = Message<"kqueuey.v1.SendResult"> & {
  * Use `create(SendResultSchema)` to create a new message.
  */
 export const SendResultSchema: GenMessage<SendResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 32);
+  messageDesc(file_kqueuey_v1_queue, 33);
 
 /**
  * @generated from message kqueuey.v1.ReceiveRequest
@@ -961,7 +985,7 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
  * Use `create(ReceiveRequestSchema)` to create a new message.
  */
 export const ReceiveRequestSchema: GenMessage<ReceiveRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 33);
+  messageDesc(file_kqueuey_v1_queue, 34);
 
 /**
  * @generated from message kqueuey.v1.ReceiveResponse
@@ -990,7 +1014,7 @@ export type ReceiveResponse = Message<"kqueuey.v1.ReceiveResponse"> & {
  * Use `create(ReceiveResponseSchema)` to create a new message.
  */
 export const ReceiveResponseSchema: GenMessage<ReceiveResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 34);
+  messageDesc(file_kqueuey_v1_queue, 35);
 
 /**
  * The deliveries of one grant in columnar form, which is much cheaper than individual messages. Element i of each
@@ -1055,7 +1079,7 @@ export type PackedMessages = Message<"kqueuey.v1.PackedMessages"> & {
  * Use `create(PackedMessagesSchema)` to create a new message.
  */
 export const PackedMessagesSchema: GenMessage<PackedMessages> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 35);
+  messageDesc(file_kqueuey_v1_queue, 36);
 
 /**
  * @generated from message kqueuey.v1.ReceivedMessage
@@ -1151,7 +1175,7 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
  * Use `create(ReceivedMessageSchema)` to create a new message.
  */
 export const ReceivedMessageSchema: GenMessage<ReceivedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 36);
+  messageDesc(file_kqueuey_v1_queue, 37);
 
 /**
  * @generated from message kqueuey.v1.TombstoneRequest
@@ -1179,7 +1203,7 @@ export type TombstoneRequest = Message<"kqueuey.v1.TombstoneRequest"> & {
  * Use `create(TombstoneRequestSchema)` to create a new message.
  */
 export const TombstoneRequestSchema: GenMessage<TombstoneRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 37);
+  messageDesc(file_kqueuey_v1_queue, 38);
 
 /**
  * Receipts from one packed response.
@@ -1208,7 +1232,7 @@ export type ReceiptRun = Message<"kqueuey.v1.ReceiptRun"> & {
  * Use `create(ReceiptRunSchema)` to create a new message.
  */
 export const ReceiptRunSchema: GenMessage<ReceiptRun> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 38);
+  messageDesc(file_kqueuey_v1_queue, 39);
 
 /**
  * @generated from message kqueuey.v1.TombstoneResponse
@@ -1225,7 +1249,7 @@ export type TombstoneResponse = Message<"kqueuey.v1.TombstoneResponse"> & {
  * Use `create(TombstoneResponseSchema)` to create a new message.
  */
 export const TombstoneResponseSchema: GenMessage<TombstoneResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 39);
+  messageDesc(file_kqueuey_v1_queue, 40);
 
 /**
  * The result for one receipt handle.
@@ -1258,7 +1282,7 @@ export type ReceiptResult = Message<"kqueuey.v1.ReceiptResult"> & {
  * Use `create(ReceiptResultSchema)` to create a new message.
  */
 export const ReceiptResultSchema: GenMessage<ReceiptResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 40);
+  messageDesc(file_kqueuey_v1_queue, 41);
 
 /**
  * @generated from message kqueuey.v1.ExtendEntry
@@ -1287,7 +1311,7 @@ export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
  * Use `create(ExtendEntrySchema)` to create a new message.
  */
 export const ExtendEntrySchema: GenMessage<ExtendEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 41);
+  messageDesc(file_kqueuey_v1_queue, 42);
 
 /**
  * @generated from message kqueuey.v1.ExtendRequest
@@ -1310,7 +1334,7 @@ export type ExtendRequest = Message<"kqueuey.v1.ExtendRequest"> & {
  * Use `create(ExtendRequestSchema)` to create a new message.
  */
 export const ExtendRequestSchema: GenMessage<ExtendRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 42);
+  messageDesc(file_kqueuey_v1_queue, 43);
 
 /**
  * @generated from message kqueuey.v1.ExtendResponse
@@ -1324,7 +1348,7 @@ export type ExtendResponse = Message<"kqueuey.v1.ExtendResponse"> & {
  * Use `create(ExtendResponseSchema)` to create a new message.
  */
 export const ExtendResponseSchema: GenMessage<ExtendResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 43);
+  messageDesc(file_kqueuey_v1_queue, 44);
 
 /**
  * @generated from message kqueuey.v1.ReleaseEntry
@@ -1376,7 +1400,7 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
  * Use `create(ReleaseEntrySchema)` to create a new message.
  */
 export const ReleaseEntrySchema: GenMessage<ReleaseEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 44);
+  messageDesc(file_kqueuey_v1_queue, 45);
 
 /**
  * @generated from message kqueuey.v1.ReleaseRequest
@@ -1405,7 +1429,7 @@ export type ReleaseRequest = Message<"kqueuey.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 45);
+  messageDesc(file_kqueuey_v1_queue, 46);
 
 /**
  * @generated from message kqueuey.v1.ReleaseResponse
@@ -1419,7 +1443,7 @@ export type ReleaseResponse = Message<"kqueuey.v1.ReleaseResponse"> & {
  * Use `create(ReleaseResponseSchema)` to create a new message.
  */
 export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_queue, 46);
+  messageDesc(file_kqueuey_v1_queue, 47);
 
 /**
  * Manages queues, and sends, receives and acknowledges messages.
