@@ -14,6 +14,7 @@ import { ADMIN_RELAY, METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
+import { createCopyPermission } from "./auth/copy-permission.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { UNREADY } from "./broker/group-health.ts";
@@ -287,6 +288,7 @@ class ServerNode implements RunningServer {
         digest: (bytes) => createHash("sha256").update(bytes).digest(),
         random: nodeRandom,
         calendar: nodeCalendar,
+        acceptsCopies: createCopyPermission(this.#config),
         randomBytes,
         net: {
           send: (to, channel, frame, urgency) => this.#peers.send(to, channel, frame, urgency),

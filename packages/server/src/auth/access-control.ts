@@ -5,7 +5,12 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import { OPERATIONS, type Permission } from "../broker/operations.ts";
+import {
+  OPERATIONS,
+  type Operation,
+  type Permission,
+  TOPIC_METADATA_ACTIONS,
+} from "../broker/operations.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
@@ -28,7 +33,7 @@ import { checkMoveShare } from "./limits/move-share.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 import { RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
-import { GRANTABLE } from "./required-permissions.ts";
+import { GRANTABLE, TOPIC_GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
 import { SignatureError } from "./sigv4/signature-error.ts";
 
@@ -43,8 +48,8 @@ export interface AccessControlDeps {
   readonly isSecured: () => boolean;
   readonly keys: KeySource;
   readonly settings: ClusterSettings;
-  /** Returns a queue's access policy, or undefined if it has none. */
-  readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
+  /** Returns the access policy of a queue or topic, or undefined if it has none. */
+  readonly policyOf: (name: string, on: Operation["on"]) => PolicyEvaluator | undefined;
   /** Returns the names of the queues that have a running move task, for each Raft group of `queue`. */
   readonly runningMoveSources: (
     context: CallContext,
@@ -204,29 +209,35 @@ export class AccessControl implements Authorizer {
     };
   }
 
-  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
+  authorize(context: CallContext, call: keyof Broker, name?: string): KQueueyError | undefined {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
-    const { needs: required, actions } = OPERATIONS[call];
-    // A key with the right `all` owns every queue, so no queue policy applies to it.
-    if (queue === undefined || rights === undefined || rights.isAll) {
-      return checkPermission(principal, rights, { required, queue });
+    const { on, needs: required, actions } = OPERATIONS[call];
+    // A key with the right `all` owns every queue and topic, so no policy applies to it.
+    if (name === undefined || rights === undefined || rights.isAll) {
+      return checkPermission(principal, rights, { required, on, name });
     }
-    const policy = this.#deps.policyOf(queue);
-    if (policy?.denies(context, actions) === true) return policyDenial(principal, call, queue);
-    const rejection = checkPermission(principal, rights, { required, queue });
+    const policy = this.#deps.policyOf(name, on);
+    if (policy?.denies(context, actions) === true) return policyDenial(principal, call, name);
+    const rejection = checkPermission(principal, rights, { required, on, name });
     if (rejection === undefined || policy === undefined) return rejection;
-    // A policy that allows any action on a queue also makes the queue visible.
+    const grantable = on === "topic" ? TOPIC_GRANTABLE : GRANTABLE;
+    // A policy that allows any action on a queue or topic also makes it visible.
     const granted =
-      required === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
+      required === "see" ? grantable : actions.filter((each) => grantable.includes(each));
     return policy.allows(context, granted) ? undefined : rejection;
   }
 
-  findDenial(context: CallContext, call: keyof Broker, queue: string): KQueueyError | undefined {
-    const policy = this.#deps.policyOf(queue);
+  findDenial(context: CallContext, call: keyof Broker, name: string): KQueueyError | undefined {
+    const { on, actions } = OPERATIONS[call];
+    const policy = this.#deps.policyOf(name, on);
     if (policy === undefined || this.#rightsOf(context.principal)?.isAll === true) return undefined;
-    const isDenied = policy.denies(context, OPERATIONS[call].actions);
-    return isDenied ? policyDenial(context.principal, call, queue) : undefined;
+    const isDenied = policy.denies(context, actions);
+    return isDenied ? policyDenial(context.principal, call, name) : undefined;
+  }
+
+  policyAllowsCopies(queue: string, topic: string): boolean {
+    return this.#deps.policyOf(queue, "queue")?.acceptsCopies(topic, false) === true;
   }
 
   consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
@@ -256,9 +267,21 @@ export class AccessControl implements Authorizer {
     const { policyOf } = this.#deps;
     // This is the decision of `authorize` for `describeQueue`, without building an error for each hidden queue.
     return (queue) => {
-      const policy = policyOf(queue);
+      const policy = policyOf(queue, "queue");
       const isGranted = rights.sees(queue) || policy?.allows(context, GRANTABLE) === true;
       return isGranted && policy?.denies(context, OPERATIONS.describeQueue.actions) !== true;
+    };
+  }
+
+  topicFilter(context: CallContext): (topic: string) => boolean {
+    const rights = this.#rightsOf(context.principal);
+    if (rights === undefined) return () => false;
+    if (rights.isAll) return () => true;
+    return (topic) => {
+      const policy = this.#deps.policyOf(topic, "topic");
+      const isGranted =
+        rights.seesTopic(topic) || policy?.allows(context, TOPIC_GRANTABLE) === true;
+      return isGranted && policy?.denies(context, TOPIC_METADATA_ACTIONS) !== true;
     };
   }
 
@@ -353,17 +376,24 @@ export function parseAuthorization(authorization: string): {
   return { id: decoded.slice(0, Math.max(0, colon)), secret: decoded.slice(colon + 1) };
 }
 
-function policyDenial(principal: string, call: keyof Broker, queue: string): KQueueyError {
-  const { needs, actions } = OPERATIONS[call];
-  const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
-  const details = { right: needs, queue };
+function policyDenial(principal: string, call: keyof Broker, name: string): KQueueyError {
+  const { on, needs, actions } = OPERATIONS[call];
+  const text = `The access key ${principal} is denied ${actions[0]} by the policy of ${on} ${name}.`;
+  const details = { right: needs, [on]: name };
   return new KQueueyError("ACCESS_DENIED", text, { details });
+}
+
+/** A permission on a queue or topic, or on the cluster if there is no name. */
+interface Requirement {
+  readonly required: Permission;
+  readonly on?: Operation["on"];
+  readonly name?: string | undefined;
 }
 
 function checkPermission(
   principal: string,
   rights: Rights | undefined,
-  { required, queue }: { readonly required: Permission; readonly queue?: string | undefined },
+  requirement: Requirement,
 ): KQueueyError | undefined {
   if (rights === undefined) {
     return new KQueueyError(
@@ -373,16 +403,18 @@ function checkPermission(
         : `the access key ${principal} is no longer valid`,
     );
   }
-  if (hasPermission(rights, required, queue)) return undefined;
-  const where = queue === undefined ? "" : ` on queue ${queue}`;
+  if (hasPermission(rights, requirement)) return undefined;
+  const { required, on = "cluster", name } = requirement;
+  const where = name === undefined ? "" : ` on ${on} ${name}`;
   const lacks = required === "see" ? `has no right${where}` : `lacks the right ${required}${where}`;
   return new KQueueyError("ACCESS_DENIED", `The access key ${principal} ${lacks}.`, {
-    details: { right: required, ...(queue === undefined ? {} : { queue }) },
+    details: { right: required, ...(name === undefined ? {} : { [on]: name }) },
   });
 }
 
-function hasPermission(rights: Rights, required: Permission, queue: string | undefined): boolean {
+function hasPermission(rights: Rights, { required, on, name }: Requirement): boolean {
   if (required === "key") return true;
-  if (required === "see") return queue !== undefined && rights.sees(queue);
-  return rights.allows(required, queue);
+  if (required !== "see") return rights.allows(required, name);
+  if (name === undefined) return false;
+  return on === "topic" ? rights.seesTopic(name) : rights.sees(name);
 }

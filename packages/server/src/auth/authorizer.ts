@@ -7,10 +7,12 @@ import type { QueueQuota } from "./limits/queue-quota.ts";
 export interface Authorizer {
   /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
-  /** Returns the error if the caller may not make the call, and undefined if it may. */
-  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
-  /** Returns the error if the queue's policy denies the call to the caller, whatever the caller's rights are. */
-  findDenial(context: CallContext, call: keyof Broker, queue: string): KQueueyError | undefined;
+  /** Returns the error if the caller may not make the call, and undefined if it may. `name` is its queue or topic. */
+  authorize(context: CallContext, call: keyof Broker, name?: string): KQueueyError | undefined;
+  /** Returns the error if the policy of the queue or topic denies the call, whatever the caller's rights are. */
+  findDenial(context: CallContext, call: keyof Broker, name: string): KQueueyError | undefined;
+  /** Whether the queue's policy allows the topic to send to it. */
+  policyAllowsCopies(queue: string, topic: string): boolean;
   /** Whether the caller has the right `manage` on the queue, regardless of the queue's policy. */
   manages(context: CallContext, queue: string): boolean;
   /** Whether the caller has a right that is not limited to some queues. */
@@ -28,6 +30,8 @@ export interface Authorizer {
   ): void;
   /** Returns a predicate for the queues that the caller may describe, or undefined if nothing can be hidden from it. */
   visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined;
+  /** Returns a predicate for the topics that the caller may describe. */
+  topicFilter(context: CallContext): (topic: string) => boolean;
   /** The caller's queue quota, or undefined if it has none. */
   queueQuotaOf(context: CallContext): QueueQuota | undefined;
 }

@@ -1,12 +1,12 @@
-/** The checks that surround every broker call on one queue: authorization, the rate limit and the audit log. */
+/** The checks that surround every broker call on one queue or topic: authorization, the rate limit and the audit log. */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import { OPERATIONS } from "../broker/operations.ts";
+import { OPERATIONS, type Permission } from "../broker/operations.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeTarget } from "./move-authorization.ts";
 import { mayActAsSender } from "./own-messages.ts";
 
-/** The broker calls whose argument after the context is a string, which the guard takes for the name of a queue. */
+/** The broker calls whose argument after the context is a string, which the guard takes for a queue or topic name. */
 type CallWithName = {
   [Name in keyof Broker]: Parameters<Broker[Name]>[1] extends string ? Name : never;
 }[keyof Broker];
@@ -28,12 +28,14 @@ interface CallEffects<Rest extends unknown[]> {
   readonly sendsTo?: (queue: string, ...rest: Rest) => Iterable<string>;
   /** Whether the right `send` is enough, because the wrapped call then checks who has sent the message. */
   readonly checksSender?: (...rest: Rest) => boolean;
+  /** Set if the wrapped call decides about a caller who lacks the operation's right. A policy's Deny still applies. */
+  readonly checksLesserRights?: true;
   /** The bytes that the call counts against the rate limit. */
   readonly sizeOf?: (...rest: Rest) => number;
   /** Set if the wrapped call charges the rate limit itself, because it has to look up its size. */
   readonly chargesItself?: true;
-  /** The name of the schedule that the call changes, for the audit log. */
-  readonly scheduleOf?: (...rest: Rest) => string;
+  /** The name of the schedule or subscription that the call changes, for the audit log. */
+  readonly partOf?: (...rest: Rest) => string;
 }
 
 /** Wraps one broker method with the checks. */
@@ -49,15 +51,19 @@ export type GuardCall = <Rest extends unknown[], T>(
  */
 export type ChargedRequests = WeakSet<CallContext>;
 
-/** The audit log gets a schedule's name before the broker has validated it, so the name is cut to this length. */
+/** The audit log gets the result of `partOf` before the broker has validated it, so the name is cut to this length. */
 const AUDITED_NAME_LENGTH_MAX = 80;
+
+/** The permissions whose every use is audited. */
+const AUDITED: readonly Permission[] = ["manage", "manage-topics", "subscribe"];
 
 /** Creates the function that wraps broker methods with the checks of `authorizer`. */
 export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
   return (name, call, effects = {}) => {
-    const { movesTo, sendsTo, sizeOf, chargesItself, scheduleOf } = effects;
+    const { movesTo, sendsTo, sizeOf, chargesItself, partOf } = effects;
     const required = OPERATIONS[name].needs;
     const isCharged = required !== "see" && chargesItself !== true;
+    const isAudited = AUDITED.includes(required);
     const checked: typeof call = (context, queue, ...rest) => {
       let rejection = authorizer.authorize(context, name, queue);
       if (
@@ -66,6 +72,8 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         mayActAsSender(authorizer, context, name, queue)
       )
         rejection = undefined;
+      if (rejection?.code === "ACCESS_DENIED" && effects.checksLesserRights === true)
+        rejection = authorizer.findDenial(context, name, queue);
       if (movesTo !== undefined) {
         for (const other of movesTo(...rest)) {
           if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);
@@ -77,9 +85,9 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         }
       }
       const on =
-        scheduleOf === undefined
+        partOf === undefined
           ? queue
-          : `${queue}/${scheduleOf(...rest).slice(0, AUDITED_NAME_LENGTH_MAX)}`;
+          : `${queue}/${partOf(...rest).slice(0, AUDITED_NAME_LENGTH_MAX)}`;
       if (rejection !== undefined) {
         authorizer.recordAudit(context, name, on, rejection);
         return Promise.reject(rejection);
@@ -89,7 +97,7 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         if (throttled !== undefined) return Promise.reject(throttled);
       }
       const done = call(context, queue, ...rest);
-      if (required === "manage") {
+      if (isAudited) {
         done.then(
           () => authorizer.recordAudit(context, name, on),
           (error: unknown) => authorizer.recordAudit(context, name, on, error),

@@ -109,7 +109,7 @@ function guardScheduleCalls(
     putSchedule: guarded("putSchedule", put, {
       sendsTo: (queue) => [queue],
       sizeOf: ({ definition }) => messageBytes([definition.message]),
-      scheduleOf: ({ name }) => name,
+      partOf: ({ name }) => name,
     }),
     listSchedules: guarded("listSchedules", async (context, queue, query) => {
       charge(context, 0);
@@ -117,15 +117,15 @@ function guardScheduleCalls(
       if (mayRead(context, queue)) return page;
       return { ...page, schedules: page.schedules.map(withoutMessage) };
     }),
-    deleteSchedule: guarded("deleteSchedule", remove, { scheduleOf: (name) => name }),
+    deleteSchedule: guarded("deleteSchedule", remove, { partOf: (name) => name }),
     pauseSchedule: guarded("pauseSchedule", pause, {
       sendsTo: (queue, { isPaused }) => (isPaused ? [] : [queue]),
-      scheduleOf: ({ name }) => name,
+      partOf: ({ name }) => name,
     }),
     runSchedule: guarded("runSchedule", run, {
       sendsTo: (queue) => [queue],
       chargesItself: true,
-      scheduleOf: (name) => name,
+      partOf: (name) => name,
     }),
   };
 }

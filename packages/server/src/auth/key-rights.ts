@@ -1,63 +1,66 @@
 /**
- * Decides what an access key may do. Its rights are actions on the queues whose names match a pattern, such as
- * `send:orders-*`. The patterns are parsed once, so that a check on the hot path takes only a comparison or two.
+ * Decides what an access key may do. Its rights are actions on the queues or topics whose names match a pattern, such
+ * as `send:orders-*`. The patterns are parsed once, so that a check on the hot path takes only a comparison or two.
  */
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
-import { type Action, ALL, isAction, splitRight } from "../config/rights-syntax.ts";
+import { type Action, ALL, splitRight } from "../config/rights-syntax.ts";
 
 /** The parsed rights of one access key. */
 export class Rights {
-  readonly #queues: Readonly<Record<Action, NameMatcher>>;
+  readonly #names: Readonly<Record<Action, NameMatcher>>;
   /** Whether the key has the right `all`. It then owns every queue, and no queue policy applies to it. */
   readonly isAll: boolean;
 
   /** `texts` must have been validated. An unknown right, written by a newer version, allows nothing. */
   constructor(texts: readonly string[]) {
     this.isAll = texts.includes(ALL);
-    const patterns: Record<Action, string[]> = {
-      send: [],
-      receive: [],
-      manage: [],
-      watch: [],
-      admin: [],
-    };
-    for (const text of texts) {
-      const [action, pattern = "*"] = splitRight(text);
-      if (isAction(action)) patterns[action].push(pattern);
-    }
-    this.#queues = {
-      send: new NameMatcher(patterns.send),
-      receive: new NameMatcher(patterns.receive),
-      manage: new NameMatcher(patterns.manage),
-      watch: new NameMatcher(patterns.watch),
-      admin: new NameMatcher(patterns.admin),
+    const rights = texts.map(splitRight);
+    const namesFor = (wanted: Action): NameMatcher =>
+      new NameMatcher(
+        rights.flatMap(([action, pattern = "*"]) => (action === wanted ? [pattern] : [])),
+      );
+    this.#names = {
+      send: namesFor("send"),
+      receive: namesFor("receive"),
+      manage: namesFor("manage"),
+      watch: namesFor("watch"),
+      publish: namesFor("publish"),
+      subscribe: namesFor("subscribe"),
+      "manage-topics": namesFor("manage-topics"),
+      admin: namesFor("admin"),
     };
   }
 
-  /** Whether `action` is allowed on `queue`, or on the whole cluster if `queue` is omitted. */
-  allows(action: Action, queue?: string): boolean {
+  /** Whether `action` is allowed on the queue or topic `name`, or on the whole cluster if `name` is omitted. */
+  allows(action: Action, name?: string): boolean {
     if (this.isAll) return true;
-    const names = this.#queues[action];
-    return names.hasAll || (queue !== undefined && names.has(queue));
+    const names = this.#names[action];
+    return names.hasAll || (name !== undefined && names.has(name));
+  }
+
+  /** Whether the key has any right on the topic, which makes the topic visible to it. */
+  seesTopic(topic: string): boolean {
+    const { publish, subscribe, "manage-topics": manage } = this.#names;
+    return this.isAll || publish.has(topic) || subscribe.has(topic) || manage.has(topic);
   }
 
   /** Whether the key may see every queue. */
   get seesAll(): boolean {
-    const { send, receive, manage, watch } = this.#queues;
+    const { send, receive, manage, watch } = this.#names;
     return this.isAll || send.hasAll || receive.hasAll || manage.hasAll || watch.hasAll;
   }
 
   /** Whether the key has any right on the queue, which makes the queue visible to it. */
   sees(queue: string): boolean {
-    const { send, receive, manage, watch } = this.#queues;
+    const { send, receive, manage, watch } = this.#names;
     return (
       this.isAll || send.has(queue) || receive.has(queue) || manage.has(queue) || watch.has(queue)
     );
   }
 }
 
-/** Matches queue names against exact names, prefixes and general wildcard patterns. */
+/** Matches queue or topic names against exact names, prefixes and general wildcard patterns. */
 class NameMatcher {
   readonly hasAll: boolean;
   readonly #exact = new Set<string>();

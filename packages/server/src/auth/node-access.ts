@@ -70,6 +70,7 @@ export class NodeAccess {
     this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs, requireLevel });
     const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
+    const policies = new QueuePolicies(config);
     this.access = new AccessControl({
       audit,
       settings,
@@ -78,10 +79,7 @@ export class NodeAccess {
       // Keys from the key file take precedence, so that an operator who is locked out can regain access by adding a key
       // to the file.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
-      policyOf: new QueuePolicies(deps.engine, {
-        account: config.sqsAccount,
-        region: config.sqsRegion,
-      }).of,
+      policyOf: (name, on) => policies.of(deps.engine.replica(METADATA_GROUP)?.machine, name, on),
       runningMoveSources: ({ signal }, queue) => runningMoveSources(deps.engine, queue, signal),
       partitionsOf: (queue) =>
         deps.engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions,

@@ -1,8 +1,8 @@
 /**
- * The permission that each HTTP path requires, and the actions that a queue policy can grant. The table of paths is
+ * The permission that each HTTP path requires, and the actions that a policy can grant. The table of paths is
  * exhaustive, so a new path does not compile until it has a row here. Broker calls are in `broker/operations.ts`.
  */
-import { METADATA_ACTIONS } from "../broker/operations.ts";
+import { METADATA_ACTIONS, TOPIC_METADATA_ACTIONS } from "../broker/operations.ts";
 import type { Action } from "../config/rights-syntax.ts";
 
 /** The actions that a queue policy can allow, as in AWS. All others require the right `manage`. */
@@ -15,6 +15,13 @@ export const GRANTABLE: readonly string[] = [
   "StartMessageMoveTask",
   "CancelMessageMoveTask",
   ...METADATA_ACTIONS,
+];
+
+/** The actions that a topic policy can allow. All others require the right `manage-topics`. */
+export const TOPIC_GRANTABLE: readonly string[] = [
+  "Publish",
+  "Subscribe",
+  ...TOPIC_METADATA_ACTIONS,
 ];
 
 /** The HTTP paths that a node serves besides its APIs. */

@@ -4,6 +4,9 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 
+/** The actions whose patterns match the names of topics. The patterns of all other actions match queues. */
+const TOPIC_ACTIONS: readonly Action[] = ["publish", "subscribe", "manage-topics"];
+
 /**
  * The actions that a right can allow.
  *
@@ -11,13 +14,25 @@ import { KQueueyError } from "@kqueuey/contract";
  * - receive: receive messages, delete them and extend their leases.
  * - manage: create, change, purge, redrive and delete queues.
  * - watch: see queues and metrics, but no messages.
+ * - publish: publish messages to a topic.
+ * - subscribe: subscribe queues to a topic, and change or remove the key's own subscriptions.
+ * - manage-topics: create, change and delete topics, and change or remove any of their subscriptions.
  * - admin: manage access keys, backups and lost messages. It applies to the whole cluster and takes no pattern.
  */
-export const ACTIONS = ["send", "receive", "manage", "watch", "admin"] as const;
+export const ACTIONS = [
+  "send",
+  "receive",
+  "manage",
+  "watch",
+  "publish",
+  "subscribe",
+  "manage-topics",
+  "admin",
+] as const;
 /** An action that a right can allow. */
 export type Action = (typeof ACTIONS)[number];
 
-/** The right to every action on every queue, including actions that later versions add. */
+/** The right to every action on every queue and topic, including actions that later versions add. */
 export const ALL = "all";
 
 /** The maximum number of rights of one key. */
@@ -25,9 +40,10 @@ export const RIGHTS_MAX = 100;
 
 /** A description of the syntax of a right, for help and error messages. */
 export const RIGHT_FORM =
-  "an action (send, receive, manage, watch), optionally with a queue name or pattern such as send:orders-*; or admin; or all";
+  "an action (send, receive, manage, watch), optionally with a queue name or pattern such as send:orders-*; or a topic action (publish, subscribe, manage-topics), optionally with a topic name or pattern; or admin; or all";
 
 const PATTERN = /^[\w.*-]{1,80}$/;
+const TOPIC_PATTERN = /^[\w.*-]{1,256}$/;
 
 /** Returns why `text` is not a valid right, or undefined if it is valid. */
 export function describeInvalidRight(text: string): string | undefined {
@@ -36,8 +52,9 @@ export function describeInvalidRight(text: string): string | undefined {
   if (!isAction(action)) return `"${text}" is not a valid right; a right is ${RIGHT_FORM}`;
   if (pattern === undefined) return undefined;
   if (action === "admin") return `"${text}" is not a valid right: admin takes no queue pattern`;
-  if (PATTERN.test(pattern)) return undefined;
-  return `"${text}" is not a valid right: "${pattern}" is neither a queue name nor a pattern such as orders-*`;
+  const isOnTopics = TOPIC_ACTIONS.includes(action);
+  if ((isOnTopics ? TOPIC_PATTERN : PATTERN).test(pattern)) return undefined;
+  return `"${text}" is not a valid right: "${pattern}" is neither a ${isOnTopics ? "topic" : "queue"} name nor a pattern such as orders-*`;
 }
 
 /** Throws INVALID_ARGUMENT unless there are 1 to `RIGHTS_MAX` rights and all are valid. */
@@ -51,13 +68,13 @@ export function checkRights(rights: readonly string[]): void {
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-/** Splits a right into its action and its optional queue pattern. */
+/** Splits a right into its action and its optional pattern. */
 export function splitRight(text: string): readonly [action: string, pattern: string | undefined] {
   const colon = text.indexOf(":");
   return colon < 0 ? [text, undefined] : [text.slice(0, colon), text.slice(colon + 1)];
 }
 
 /** Whether `text` is the name of an action. */
-export function isAction(text: string): text is Action {
+function isAction(text: string): text is Action {
   return ACTIONS.some((action) => action === text);
 }

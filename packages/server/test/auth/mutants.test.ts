@@ -16,7 +16,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "rights are not checked",
     file: "auth/access-control.ts",
-    guard: "hasPermission(rights, required, queue)",
+    guard: "hasPermission(rights, requirement)",
     replacement: "true",
     detectedBy: CREDENTIALS_CHECK,
   },

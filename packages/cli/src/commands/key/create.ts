@@ -25,7 +25,9 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
         "receive  receive, acknowledge and extend messages\n  manage   create, change, purge, redrive " +
         "and delete queues\n  watch    read queue attributes and statistics, but no messages; without " +
         "a queue, also /metrics\n  admin    manage nodes, access keys, backups and lost messages\n  " +
-        "all      everything",
+        "all      everything\n\nThese actions take a topic name or pattern instead:\n\n  " +
+        "publish        publish messages\n  subscribe      subscribe queues, and change the key's own " +
+        "subscriptions\n  manage-topics  create, change and delete topics, and change their subscriptions",
     )
     .argument("<name>", "3 to 128 letters, digits and _")
     .requiredOption("--allow <rights>", "comma-separated rights", collectRights)

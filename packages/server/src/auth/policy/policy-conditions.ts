@@ -13,9 +13,37 @@ export type PolicyCondition =
       readonly ranges: readonly AddressRange[];
       readonly isNegated: boolean;
     }
-  /** Valid in AWS, such as `aws:SourceArn`, but without a meaning here. */
+  | SourceCondition
+  /** Valid in AWS, such as `aws:SourceVpc`, but without a meaning here. */
   | { readonly kind: "unsupported" }
   | { readonly kind: "malformed" };
+
+/** A condition on the topic that sends a copy. */
+export interface SourceCondition {
+  readonly kind: "source";
+  readonly of: "arn" | "account";
+  readonly values: readonly string[];
+  readonly comparison: "equals" | "equalsIgnoreCase" | "like";
+  readonly isNegated: boolean;
+}
+
+const SOURCE_KEYS: ReadonlyMap<string, SourceCondition["of"]> = new Map([
+  ["aws:sourcearn", "arn"],
+  ["aws:sourceaccount", "account"],
+  ["aws:sourceowner", "account"],
+]);
+
+/** In AWS, `ArnEquals` accepts wildcards just as `ArnLike` does. */
+const COMPARISONS: ReadonlyMap<string, SourceCondition["comparison"]> = new Map([
+  ["ArnEquals", "like"],
+  ["ArnLike", "like"],
+  ["StringEquals", "equals"],
+  ["StringEqualsIgnoreCase", "equalsIgnoreCase"],
+  ["StringLike", "like"],
+]);
+
+/** A copy has exactly one value for each source key, so the set prefixes and `IfExists` make no difference. */
+const SOURCE_OPERATOR = /^(?:ForAnyValue:|ForAllValues:)?(Arn|String)(Not)?(\w+?)(?:IfExists)?$/;
 
 const MALFORMED: PolicyCondition = { kind: "malformed" };
 
@@ -48,6 +76,18 @@ function parseCondition(operator: string, key: string, value: unknown): PolicyCo
       return { kind: "address", ranges: ranges.value, isNegated: operator === "NotIpAddress" };
     }
     default:
-      return { kind: "unsupported" };
+      return parseSourceCondition(operator, key, values.map(String)) ?? { kind: "unsupported" };
   }
+}
+
+function parseSourceCondition(
+  operator: string,
+  key: string,
+  values: readonly string[],
+): SourceCondition | undefined {
+  const [, type = "", negation, test = ""] = SOURCE_OPERATOR.exec(operator) ?? [];
+  const of = SOURCE_KEYS.get(key.toLowerCase());
+  const comparison = COMPARISONS.get(type + test);
+  if (of === undefined || comparison === undefined || values.length === 0) return undefined;
+  return { kind: "source", of, values, comparison, isNegated: negation !== undefined };
 }

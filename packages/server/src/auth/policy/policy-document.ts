@@ -1,6 +1,6 @@
 /**
- * Parses a queue's access policy, an IAM JSON document. The queue stores the policy as the exact string that the client
- * set.
+ * Parses the access policy of a queue or topic, an IAM JSON document. The policy is stored as the exact string that the
+ * client set.
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
@@ -9,6 +9,9 @@ import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
 export const POLICY_BYTES_MAX = 8_192;
 /** The maximum number of statements in a policy, as in Amazon SQS. */
 export const STATEMENTS_MAX = 20;
+
+/** The prefix of a service's actions, which is also its name in ARNs and signatures. */
+export type AwsServiceName = "sqs" | "sns";
 
 /** A parsed policy whose statements have not been validated. */
 export interface Policy {

@@ -2,7 +2,12 @@
 import { expect, test } from "vitest";
 import { type PolicyCaller, PolicyEvaluator } from "./policy-evaluator.ts";
 
-const RESOURCE = { account: "000000000000", region: "us-east-1", queue: "orders" };
+const RESOURCE = {
+  account: "000000000000",
+  region: "us-east-1",
+  service: "sqs",
+  name: "orders",
+} as const;
 const ARN = "arn:aws:sqs:us-east-1:000000000000:orders";
 const USER = "arn:aws:iam::000000000000:user/shop";
 const ROOT = "arn:aws:iam::000000000000:root";
@@ -142,7 +147,49 @@ test("a pattern with many asterisks is matched without exponential backtracking"
     Resource: `${"*a".repeat(40)}*b`,
   };
   const text = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
-  expect(new PolicyEvaluator(text, { ...RESOURCE, queue }).allows(SHOP, ["SendMessage"])).toBe(
-    false,
-  );
+  expect(
+    new PolicyEvaluator(text, { ...RESOURCE, name: queue }).allows(SHOP, ["SendMessage"]),
+  ).toBe(false);
 });
+
+const TOPIC = "arn:aws:sns:us-east-1:000000000000:events";
+const SNS = { Service: "sns.amazonaws.com" };
+const when = (operator: string, key: string, value: unknown): object => ({
+  Condition: { [operator]: { [key]: value } },
+});
+
+test.each<[object, boolean | undefined]>([
+  [{}, true],
+  [{ Principal: SNS }, true],
+  [{ Principal: { AWS: "*" } }, true],
+  [{ Principal: { Service: "s3.amazonaws.com" } }, false],
+  [{ Principal: { AWS: [ROOT, USER] } }, false],
+  [{ Action: "sqs:ReceiveMessage" }, false],
+  [when("ArnEquals", "aws:SourceArn", TOPIC), true],
+  [when("ArnEquals", "aws:SourceArn", "arn:aws:sns:eu-west-1:123456789012:events"), true],
+  [when("ArnEquals", "aws:SourceArn", TOPIC.replace("events", "Events")), false],
+  [when("ArnLike", "AWS:SourceArn", [`${TOPIC}2`, "arn:aws:sns:*:*:ev?n*"]), true],
+  [when("ArnLike", "aws:SourceArn", "arn:aws:s3:*:*:*"), false],
+  [when("ForAllValues:ArnEqualsIfExists", "aws:SourceArn", TOPIC), true],
+  [when("ArnNotEquals", "aws:SourceArn", [TOPIC, `${TOPIC}2`]), false],
+  [when("ArnNotLike", "aws:SourceArn", `${TOPIC}-*`), true],
+  [when("StringEquals", "aws:SourceArn", `${TOPIC}*`), false],
+  [when("StringEqualsIgnoreCase", "aws:SourceArn", TOPIC.toUpperCase()), true],
+  [when("StringEquals", "aws:SourceAccount", "000000000000"), true],
+  [when("StringNotEquals", "aws:SourceOwner", "123456789012"), true],
+  [when("Bool", "aws:SecureTransport", false), false],
+  [when("IpAddress", "aws:SourceIp", "10.0.0.0/8"), false],
+  [when("StringEquals", "aws:SourceVpc", "vpc-1"), undefined],
+  [when("ArnNotEquals", "aws:SourceArn", []), undefined],
+])("for a copy from the topic events, the match of %j is %s", (statement, isMatch) => {
+  const allow = evaluatorFor({ ...statement, Effect: "Allow" });
+  const deny = evaluatorFor({ ...statement, Effect: "Deny" });
+  expect(allow.acceptsCopies("events", false)).toBe(isMatch === true);
+  expect(allow.acceptsCopies("events", true)).toBe(true);
+  expect(deny.acceptsCopies("events", true)).toBe(isMatch === false);
+});
+
+test.each(["ArnLike", "ArnNotLike", "ArnLikeIfExists", "ForAllValues:StringLike"])(
+  "a source condition with %s fails closed for an access key",
+  (operator) => expect(evaluate(when(operator, "aws:SourceArn", "*"))).toEqual([false, true]),
+);

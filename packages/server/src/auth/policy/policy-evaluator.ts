@@ -1,13 +1,20 @@
 /**
- * Evaluates a queue's IAM policy for an access key, by the AWS rules: a matching Deny overrides the key's rights, and
+ * Evaluates the IAM policy of a queue or topic, by the AWS rules: a matching Deny overrides the caller's rights, and
  * an Allow adds to them. Evaluation fails closed: if a statement has an element that this code does not understand, an
  * Allow grants nothing and a Deny still applies.
+ *
+ * The caller is an access key, or a topic that sends a copy. Source conditions are evaluated only for a topic. Frameworks
+ * combine them with the principal `*`, and such a statement must not open the queue to any access key.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
 import type { AddressRange } from "../../config/parse.ts";
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
-import { type PolicyCondition, parseConditions } from "./policy-conditions.ts";
-import { parsePolicy } from "./policy-document.ts";
+import {
+  type PolicyCondition,
+  parseConditions,
+  type SourceCondition,
+} from "./policy-conditions.ts";
+import { type AwsServiceName, parsePolicy } from "./policy-document.ts";
 import { isStatement } from "./policy-validation.ts";
 
 /** The caller that a policy is evaluated for. */
@@ -18,29 +25,45 @@ export interface PolicyCaller {
   readonly isEncrypted?: boolean | undefined;
 }
 
+/** An access key, or a topic if `sourceTopic` is set. */
+interface Caller extends PolicyCaller {
+  readonly sourceTopic?: string;
+}
+
+/** The service principal under which topics send their copies. */
+const SNS_PRINCIPAL = "sns.amazonaws.com";
+const COPY_ACTIONS: readonly string[] = ["SendMessage"];
+
 /** A three-valued result. Undefined means that the match cannot be determined. */
 type Match = boolean | undefined;
-type Matcher = (caller: PolicyCaller, action: string) => Match;
+type Matcher = (caller: Caller, action: string) => Match;
 
 interface Statement {
   readonly isAllow: boolean;
   readonly tests: readonly Matcher[];
 }
 
-/** The queue that a policy belongs to, as the parts of its ARN. */
+/** The queue or topic that a policy belongs to, as the parts of its ARN. */
 export interface PolicyResource {
   readonly account: string;
   readonly region: string;
-  readonly queue: string;
+  readonly service: AwsServiceName;
+  readonly name: string;
 }
 
-/** A compiled queue policy. */
+/** A compiled policy. */
 export class PolicyEvaluator {
   readonly #statements: readonly Statement[];
 
   constructor(text: string, resource: PolicyResource) {
     const statements = parsePolicy(text)?.statements ?? [undefined];
     this.#statements = statements.map((statement) => readStatement(statement, resource));
+  }
+
+  /** Whether the queue accepts copies from `topic`. A trusted subscription needs no Allow, but a Deny still applies. */
+  acceptsCopies(topic: string, isTrusted: boolean): boolean {
+    const caller: Caller = { principal: "", isEncrypted: true, sourceTopic: topic };
+    return !this.denies(caller, COPY_ACTIONS) && (isTrusted || this.allows(caller, COPY_ACTIONS));
   }
 
   /** Whether the policy denies any of `actions`, which are names such as `SendMessage`. */
@@ -83,14 +106,15 @@ function not(match: Match): Match {
 
 function readStatement(statement: unknown, resource: PolicyResource): Statement {
   const isAllow = isJsonRecord(statement) && statement["Effect"] === "Allow";
-  if (!isJsonRecord(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
+  if (!isJsonRecord(statement) || !isStatement(statement, resource.service))
+    return { isAllow, tests: [UNKNOWN] };
   return {
     isAllow,
     tests: [
       readPrincipals(statement, { isAllow, account: resource.account }),
       readActions(statement),
       readResources(statement, resource),
-      ...parseConditions(statement).map(readCondition),
+      ...parseConditions(statement).map((condition) => readCondition(condition, resource)),
     ],
   };
 }
@@ -104,12 +128,13 @@ const BATCHED_ACTIONS: readonly string[] = [
   "SendMessage",
   "DeleteMessage",
   "ChangeMessageVisibility",
+  "Publish",
 ];
 
 function readActions(statement: JsonRecord): Matcher {
   const isNegated = "NotAction" in statement;
   const patterns = stringsOf(statement[isNegated ? "NotAction" : "Action"]).map((text) =>
-    globOf(text.replace(/^sqs:/i, "")),
+    globOf(text.replace(/^\w+:/, "")),
   );
   // The results are kept because list calls evaluate other tenants' policies, whose patterns may be slow to match.
   const known = new Map<string, boolean>();
@@ -127,24 +152,25 @@ function readActions(statement: JsonRecord): Matcher {
 function readResources(statement: JsonRecord, resource: PolicyResource): Matcher {
   const isNegated = "NotResource" in statement;
   const texts = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
-  const isThisQueue = any(texts.map((text) => matchesResource(text, resource)));
-  return () => (isNegated ? not(isThisQueue) : isThisQueue);
+  const isCovered = any(texts.map((text) => matchesResource(text, resource)));
+  return () => (isNegated ? not(isCovered) : isCovered);
 }
 
-/** Whether the pattern `text` covers the queue. As elsewhere, an ARN's partition, region and account are ignored. */
-function matchesResource(text: string, { account, region, queue }: PolicyResource): Match {
-  if (globOf(text)(`arn:aws:sqs:${region}:${account}:${queue}`)) return true;
+/** Whether the pattern `text` covers the resource. As elsewhere, an ARN's partition, region and account are ignored. */
+function matchesResource(text: string, resource: PolicyResource): Match {
+  const { account, region, name } = resource;
+  if (globOf(text)(`arn:aws:${resource.service}:${region}:${account}:${name}`)) return true;
   // Policy variables are not supported.
   if (/\$\{/.test(text)) return undefined;
   const [scheme = "", , service = "", ...rest] = text.split(":");
   const last = rest.at(-1);
   // A plain queue name or a queue URL is not a resource, but its author evidently meant some queue.
   if (last === undefined || !globOf(scheme)("arn")) return text.includes("*") ? false : undefined;
-  if (!globOf(service)("sqs")) return false;
-  if (rest.length === 3) return globOf(last)(queue);
+  if (!globOf(service)(resource.service)) return false;
+  if (rest.length === 3) return globOf(last)(name);
   // In a shorter ARN, an asterisk has to stand for the missing parts.
   const asterisk = last.indexOf("*");
-  return rest.length < 3 && asterisk >= 0 ? globOf(last.slice(asterisk))(queue) : undefined;
+  return rest.length < 3 && asterisk >= 0 ? globOf(last.slice(asterisk))(name) : undefined;
 }
 
 /**
@@ -197,10 +223,16 @@ function readPrincipals(statement: JsonRecord, scope: PrincipalScope): Matcher {
   // As in AWS, a Deny for the whole account applies to all its access keys. An Allow, or a NotPrincipal exemption, must
   // name the individual key.
   const matchesAccount = !scope.isAllow && !isNegated;
-  return ({ principal: id }) => {
-    const isMatch = any(
-      texts.map((text) => matchesPrincipal(text, id, { ...scope, matchesAccount })),
-    );
+  const services = isJsonRecord(principal) ? stringsOf(principal["Service"] ?? []) : [];
+  const isTopicMatch = any([
+    ...services.map((text) => (/[*?$]/.test(text) ? undefined : text === SNS_PRINCIPAL)),
+    ...texts.map((text) => matchesPrincipal(text, "", { ...scope, matchesAccount: false })),
+  ]);
+  return ({ principal: id, sourceTopic }) => {
+    const isMatch =
+      sourceTopic === undefined
+        ? any(texts.map((text) => matchesPrincipal(text, id, { ...scope, matchesAccount })))
+        : isTopicMatch;
     return isNegated ? not(isMatch) : isMatch;
   };
 }
@@ -224,7 +256,7 @@ function matchesPrincipal(
   return isAccount ? scope.matchesAccount : user === id;
 }
 
-function readCondition(condition: PolicyCondition): Matcher {
+function readCondition(condition: PolicyCondition, resource: PolicyResource): Matcher {
   switch (condition.kind) {
     case "transport":
       return ({ isEncrypted }) =>
@@ -233,9 +265,38 @@ function readCondition(condition: PolicyCondition): Matcher {
       const isWithin = readRanges(condition.ranges);
       return condition.isNegated ? (caller, action) => not(isWithin(caller, action)) : isWithin;
     }
+    case "source":
+      return readSource(condition, resource);
     case "unsupported":
     case "malformed":
       return UNKNOWN;
+  }
+}
+
+function readSource(condition: SourceCondition, { account, region }: PolicyResource): Matcher {
+  const arnPrefix = `arn:aws:sns:${region}:${account}:`;
+  // As elsewhere, an ARN's partition, region and account are ignored.
+  const values = condition.values.map((text) =>
+    text.replace(/^arn:[^:$]*:sns:[^:$]*:[^:$]*:/, () => arnPrefix),
+  );
+  return ({ sourceTopic }) => {
+    if (sourceTopic === undefined) return undefined;
+    const actual = condition.of === "arn" ? arnPrefix + sourceTopic : account;
+    const isMatch = any(values.map((value) => compare(actual, condition.comparison, value)));
+    return condition.isNegated ? not(isMatch) : isMatch;
+  };
+}
+
+function compare(actual: string, comparison: SourceCondition["comparison"], value: string): Match {
+  // Policy variables are not supported.
+  if (/\$\{/.test(value)) return undefined;
+  switch (comparison) {
+    case "equals":
+      return actual === value;
+    case "equalsIgnoreCase":
+      return actual.toLowerCase() === value.toLowerCase();
+    case "like":
+      return isLike(actual, value);
   }
 }
 
@@ -245,6 +306,9 @@ function readRanges(ranges: readonly AddressRange[]): Matcher {
   for (const { address, prefix } of ranges) {
     list.addSubnet(address, prefix, familyOf(address));
   }
-  return ({ from }) =>
-    from === undefined || isIP(from) === 0 ? undefined : list.check(from, familyOf(from));
+  return ({ from, sourceTopic }) => {
+    // As in AWS, a service has no address, so it is in no range.
+    if (sourceTopic !== undefined) return false;
+    return from === undefined || isIP(from) === 0 ? undefined : list.check(from, familyOf(from));
+  };
 }

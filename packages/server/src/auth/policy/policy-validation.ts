@@ -1,7 +1,7 @@
-/** Validates the structure of a queue's access policy as Amazon SQS does, and normalizes policies for comparison. */
+/** Validates the structure of an access policy as AWS does, and normalizes policies for comparison. */
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
 import { parseConditions } from "./policy-conditions.ts";
-import type { Policy } from "./policy-document.ts";
+import type { AwsServiceName, Policy } from "./policy-document.ts";
 
 const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];
 const PRINCIPALS: readonly string[] = ["AWS", "CanonicalUser", "Federated", "Service"];
@@ -19,7 +19,7 @@ const STATEMENT: readonly string[] = [
 ];
 
 /** Whether the policy has at least one statement and all its statements are valid. */
-export function isAccessPolicy({ document, statements }: Policy): boolean {
+export function isAccessPolicy({ document, statements }: Policy, service: AwsServiceName): boolean {
   return (
     hasOnly(document, DOCUMENT) &&
     VERSIONS.includes(document["Version"]) &&
@@ -27,14 +27,14 @@ export function isAccessPolicy({ document, statements }: Policy): boolean {
     statements.every(
       (statement) =>
         isJsonRecord(statement) &&
-        isStatement(statement) &&
+        isStatement(statement, service) &&
         parseConditions(statement).every(({ kind }) => kind !== "malformed"),
     )
   );
 }
 
-/** Whether a statement has a valid effect, principal and SQS action, and no unknown or malformed element. */
-export function isStatement(statement: JsonRecord): boolean {
+/** Whether a statement has a valid effect, principal and action of `service`, and no unknown or malformed element. */
+export function isStatement(statement: JsonRecord, service: AwsServiceName): boolean {
   const { Effect: effect, Sid: sid, Condition: condition } = statement;
   const principal = oneOf(statement, "Principal", "NotPrincipal");
   const action = oneOf(statement, "Action", "NotAction");
@@ -43,7 +43,10 @@ export function isStatement(statement: JsonRecord): boolean {
     (effect === "Allow" || effect === "Deny") &&
     (sid === undefined || typeof sid === "string") &&
     isPrincipal(principal) &&
-    isStrings(action, (text) => text === "*" || /^sqs:[a-z0-9*?]+$/i.test(text)) &&
+    isStrings(
+      action,
+      (text) => text === "*" || /^(\w+):[a-z0-9*?]+$/i.exec(text)?.[1]?.toLowerCase() === service,
+    ) &&
     !("Resource" in statement && "NotResource" in statement) &&
     isStrings(statement["Resource"] ?? statement["NotResource"] ?? "*", (text) => text !== "") &&
     (condition === undefined ||

@@ -1,12 +1,14 @@
 /**
- * Looks up the access policy of a queue in this node's replica of group 0 and caches it in compiled form, so that a
+ * Looks up the access policy of a queue or topic in a replica of group 0 and caches it in compiled form, so that a
  * policy is parsed again only when it changes.
  */
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
-import type { NodeEngine } from "@kqueuey/replica";
-import { localPolicy } from "../../broker/queues/local-policy.ts";
-import { PolicyEvaluator, type PolicyResource } from "./policy-evaluator.ts";
+import { type QueueMachine, storedTopicName } from "@kqueuey/queue";
+import type { Operation } from "../../broker/operations.ts";
+import { POLICY_ATTRIBUTE } from "../../broker/queues/local-policy.ts";
+import type { ServerConfig } from "../../config/spec.ts";
+import { PolicyEvaluator } from "./policy-evaluator.ts";
 
 /** The maximum number of cached policies. */
 const CACHE_MAX = 20_000;
@@ -16,27 +18,36 @@ interface CacheEntry {
   readonly evaluator: PolicyEvaluator;
 }
 
-/** Looks up the compiled policy of a queue. */
-export class QueuePolicies {
-  readonly #engine: Pick<NodeEngine, "replica">;
-  readonly #identity: Omit<PolicyResource, "queue">;
-  readonly #cache = new Map<string, CacheEntry>();
+type Identity = Pick<ServerConfig, "sqsAccount" | "sqsRegion">;
 
-  constructor(engine: Pick<NodeEngine, "replica">, identity: Omit<PolicyResource, "queue">) {
-    this.#engine = engine;
+/** Looks up the compiled policy of a queue or topic. */
+export class QueuePolicies {
+  readonly #identity: Identity;
+  readonly #caches = { sqs: new Map<string, CacheEntry>(), sns: new Map<string, CacheEntry>() };
+
+  constructor(identity: Identity) {
     this.#identity = identity;
   }
 
-  /** The policy of a queue, if it exists and has one. A managed dead-letter queue has the policy of its owner. */
-  readonly of = (name: string): PolicyEvaluator | undefined => {
-    const queue = ownerOfManagedQueue(name) ?? name;
-    const text = localPolicy(this.#engine, queue);
+  /** The policy of a queue or topic, if it has one. A managed dead-letter queue has the policy of its owner. */
+  of(
+    metadata: QueueMachine | undefined,
+    given: string,
+    on: Operation["on"],
+  ): PolicyEvaluator | undefined {
+    const isTopic = on === "topic";
+    const name = isTopic ? given : (ownerOfManagedQueue(given) ?? given);
+    const entry = metadata?.findQueue(isTopic ? storedTopicName(name) : name);
+    const text = entry && metadata?.extraAttribute(entry.queueId, POLICY_ATTRIBUTE);
     if (text === undefined) return undefined;
-    const cached = this.#cache.get(queue);
+    const service = isTopic ? "sns" : "sqs";
+    const cache = this.#caches[service];
+    const cached = cache.get(name);
     if (cached?.text === text) return cached.evaluator;
-    const evaluator = new PolicyEvaluator(text, { queue, ...this.#identity });
-    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
-    this.#cache.set(queue, { text, evaluator });
+    const { sqsAccount: account, sqsRegion: region } = this.#identity;
+    const evaluator = new PolicyEvaluator(text, { account, region, service, name });
+    if (cache.size >= CACHE_MAX) cache.clear();
+    cache.set(name, { text, evaluator });
     return evaluator;
-  };
+  }
 }

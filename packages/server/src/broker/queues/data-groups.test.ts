@@ -84,7 +84,8 @@ test("a node without a replica sets, purges, deletes and recreates a queue, and 
   expect(await broker.send(call, "q", messages(1))).toMatchObject([{ ok: false }]);
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 1, ...changes });
   bench.cluster.advance(200);
-  expect(new QueuePolicies(engine, { account: "1", region: "r" }).of("q")).toBeDefined();
+  const policies = new QueuePolicies({ sqsAccount: "1", sqsRegion: "r" });
+  expect(policies.of(engine.replica(METADATA_GROUP)?.machine, "q", "queue")).toBeDefined();
   await broker.deleteQueue(call, "q");
   expect(await broker.createQueue(call, "q", PLAIN)).toEqual({ created: true });
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 0, extra: {} });

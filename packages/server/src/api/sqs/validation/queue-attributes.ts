@@ -196,7 +196,7 @@ function checkPolicy(text: string): void {
   const policy = parsePolicy(text);
   if (policy === undefined) throw invalidAttributeValue("Policy");
   checkPolicyCounts(policy);
-  if (!isAccessPolicy(policy)) throw invalidAttributeValue("Policy");
+  if (!isAccessPolicy(policy, "sqs")) throw invalidAttributeValue("Policy");
 }
 
 /**
