@@ -48,6 +48,7 @@ export {
   PLAIN_SENDER_START,
   readBodyRecord,
   readPlainRecord,
+  storedEnvelopeBytes,
 } from "./commands/body-record.ts";
 export type {
   CancelMoveCommand,
@@ -220,6 +221,7 @@ export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { decodeReplacements, isReplacement } from "./dedup/replacements.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
+export { measureEnvelope, sequenceNumberOf, subscriptionUuid } from "./envelopes/envelope.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";
 export { readExcerpt, writeExcerpt } from "./history/excerpt.ts";
 export {

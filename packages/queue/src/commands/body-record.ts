@@ -1,15 +1,17 @@
 /**
  * The body record: the stored form of a message in the Raft log, written once per replica. The API layer encodes and
- * decodes it; the state machine reads only its length.
+ * decodes it; the state machine reads only its length, and the sizes of a published message.
  *
  *     u32 length of everything after the first 8 bytes
  *     u32 CRC-32 of everything after the first 8 bytes, computed by the API layer, verified when read from disk
  *     u48 send time, wall-clock ms
  *     16 bytes MD5 of the body, or zeroes if the API that received the message does not expose one
- *     u8  flags: bit 0, trace header present; bit 1, message group present; bit 2, deduplication id present
- *     text sender · [text trace header] · [text group] · [text deduplication id]
+ *     u8  flags: bit 0, trace header; bit 1, message group; bit 2, deduplication id; bit 3, topic (feature level 6)
+ *     text sender · [topic] · [text trace header] · [text group] · [text deduplication id]
  *     varint attribute count · for each attribute (text name, text type, blob value)
  *     the body, up to the end of the record
+ *
+ *     topic: u16 length of the rest · varint size of the envelope · text topic ARN · text subject · text base URL
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteReader, ByteWriter, wallTime } from "@kqueuey/base";
@@ -23,6 +25,8 @@ const ATTRIBUTES_MAX = 64;
 const TRACE = 1;
 const GROUP = 2;
 const DEDUPLICATION = 4;
+const TOPIC = 8;
+const FLAGS_OFFSET = BODY_RECORD_PREFIX_BYTES + 6 + 16;
 const NO_MD5 = new Uint8Array(16);
 
 /** A message attribute supplied by the sender. */
@@ -30,6 +34,16 @@ export interface BodyAttribute {
   readonly name: string;
   readonly type: string;
   readonly value: Uint8Array;
+}
+
+/** What the SNS envelope of a published message needs besides the message itself. */
+export interface TopicFields {
+  readonly arn: string;
+  /** Empty if the message has no subject. */
+  readonly subject: string;
+  readonly baseUrl: string;
+  /** The size of the rendered envelope, or 0 if no copy has one. */
+  readonly envelopeBytes: number;
 }
 
 /** A decoded body record. */
@@ -43,6 +57,8 @@ export interface BodyRecord {
   readonly groupId?: string | undefined;
   /** Supplied by the sender, or derived from the body by the API layer. */
   readonly deduplicationId?: string | undefined;
+  /** Set for a published message, unless its topic is a standard topic and all its copies are known to be raw. */
+  readonly topic?: TopicFields | undefined;
   /** At most 64. */
   readonly attributes: readonly BodyAttribute[];
   readonly body: Uint8Array;
@@ -57,11 +73,13 @@ export function encodeBodyRecord(writer: ByteWriter, record: BodyRecord, crc32: 
   writer.u32(0);
   writer.u48(record.sentAtMs);
   writer.raw(record.bodyMd5);
-  const { traceHeader, groupId, deduplicationId } = record;
+  const { traceHeader, groupId, deduplicationId, topic } = record;
   const trace = traceHeader === undefined ? 0 : TRACE;
   const group = groupId === undefined ? 0 : GROUP;
-  writer.u8(trace | group | (deduplicationId === undefined ? 0 : DEDUPLICATION));
+  const deduplication = deduplicationId === undefined ? 0 : DEDUPLICATION;
+  writer.u8(trace | group | deduplication | (topic === undefined ? 0 : TOPIC));
   writer.text(record.sender);
+  if (topic !== undefined) writeTopic(writer, topic);
   if (traceHeader !== undefined) writer.text(traceHeader);
   if (groupId !== undefined) writer.text(groupId);
   if (deduplicationId !== undefined) writer.text(deduplicationId);
@@ -118,7 +136,7 @@ export function encodePlainRecord(
 /** The send time and the field offsets of a plain record. */
 export interface PlainRecord {
   sentAtMs: number;
-  /** The offset at which the sender ends. Only the attribute count (0) and the body follow. */
+  /** The offset at which the sender ends. Only topic fields, the attribute count (0) and the body follow. */
   senderEnd: number;
   bodyStart: number;
 }
@@ -127,8 +145,8 @@ export interface PlainRecord {
 export const PLAIN_SENDER_START: number = BODY_RECORD_PREFIX_BYTES + 6 + 16 + 1 + 1;
 
 /**
- * Locates the fields of a plain record without decoding it. Returns false if the record has a digest, any flag,
- * attributes, or a sender of 128 bytes or more. The caller must verify the record's integrity first.
+ * Locates the fields of a plain record without decoding it. Returns false if the record has a digest, any flag
+ * but that of a topic, attributes, or a sender of 128 bytes or more. The caller must verify the record's integrity.
  */
 export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
   let at = BODY_RECORD_PREFIX_BYTES;
@@ -136,13 +154,15 @@ export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
   for (let i = 5; i >= 0; i--) sentAt = sentAt * 0x100 + (bytes[at + i] ?? 0);
   at += 6;
   for (const end = at + 16; at < end; at++) if (bytes[at] !== 0) return false;
-  if (bytes[at++] !== 0) return false;
+  const flags = bytes[at++];
+  if (flags !== 0 && flags !== TOPIC) return false;
   const senderLength = bytes[at++] ?? 0x80;
   if (senderLength >= 0x80) return false;
   at += senderLength;
+  into.senderEnd = at;
+  if (flags === TOPIC) at += 2 + (bytes[at] ?? 0) + (bytes[at + 1] ?? 0) * 0x100;
   if (bytes[at] !== 0) return false;
   into.sentAtMs = sentAt;
-  into.senderEnd = at;
   into.bodyStart = at + 1;
   return at + 1 <= bytes.length;
 }
@@ -190,11 +210,12 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const bodyMd5 = reader.raw(16);
   const flags = reader.u8();
   const sender = reader.text();
+  const topic = (flags & TOPIC) === 0 ? undefined : readTopic(reader);
   const traceHeader = (flags & TRACE) === 0 ? undefined : reader.text();
   const groupId = (flags & GROUP) === 0 ? undefined : reader.text();
   const deduplicationId = (flags & DEDUPLICATION) === 0 ? undefined : reader.text();
   const count = reader.varint();
-  if (flags > (TRACE | GROUP | DEDUPLICATION) || count > ATTRIBUTES_MAX) return undefined;
+  if (flags > (TRACE | GROUP | DEDUPLICATION | TOPIC) || count > ATTRIBUTES_MAX) return undefined;
   const attributes: BodyAttribute[] = [];
   for (let i = 0; i < count && reader.ok; i++) {
     attributes.push({ name: reader.text(), type: reader.text(), value: reader.blob() });
@@ -202,6 +223,39 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const body = reader.raw(reader.remaining);
   if (!reader.ok) return undefined;
   const record = { sentAtMs, bodyMd5, sender, traceHeader, attributes, body };
+  if (topic !== undefined) return { topic, groupId, deduplicationId, ...record };
   if (groupId === undefined && deduplicationId === undefined) return record;
   return { ...record, groupId, deduplicationId };
+}
+
+/** Returns the size of the envelope that a record's copies may have, or 0, without decoding the record. */
+export function storedEnvelopeBytes(bytes: Uint8Array): number {
+  if (((bytes[FLAGS_OFFSET] ?? 0) & TOPIC) === 0) return 0;
+  const reader = new ByteReader(bytes, FLAGS_OFFSET + 1);
+  reader.skip(reader.varint() + 2);
+  return reader.varint();
+}
+
+function writeTopic(writer: ByteWriter, topic: TopicFields): void {
+  const start = writer.length;
+  writer.u16(0);
+  writer.varint(topic.envelopeBytes);
+  writer.text(topic.arn);
+  writer.text(topic.subject);
+  writer.text(topic.baseUrl);
+  assert(writer.length - start <= 0xffff, "topic fields too large");
+  writer.setU16(start, writer.length - start - 2);
+}
+
+function readTopic(reader: ByteReader): TopicFields {
+  const end = reader.u16() + reader.position;
+  const envelopeBytes = reader.varint();
+  const topic = {
+    envelopeBytes,
+    arn: reader.text(),
+    subject: reader.text(),
+    baseUrl: reader.text(),
+  };
+  if (reader.position !== end) reader.fail();
+  return topic;
 }
