@@ -5,7 +5,7 @@
  * Run: npx tsx --conditions=dev bench/micro/sqs.bench.ts [SAMPLES]
  */
 import { randomUUID } from "node:crypto";
-import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
+import { createAwsApi } from "../../packages/server/src/api/aws-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { tuneV8 } from "../../packages/server/src/host/v8-tuning.ts";
@@ -18,7 +18,7 @@ const samples = Number(process.argv[2] ?? 40);
 
 tuneV8();
 const node = await SingleNode.start();
-const api = createSqsApi({ broker: node.broker, digests: nodeDigests, newRequestId: randomUUID });
+const api = createAwsApi({ broker: node.broker, digests: nodeDigests, newRequestId: randomUUID });
 const headers: Readonly<Record<string, string>> = {
   host: "127.0.0.1:7070",
   "content-type": "application/x-amz-json-1.0",

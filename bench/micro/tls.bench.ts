@@ -10,7 +10,7 @@ import { Agent as HttpAgent, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { fileURLToPath } from "node:url";
 import { issueCertificate, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
-import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
+import { createAwsApi } from "../../packages/server/src/api/aws-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
@@ -70,7 +70,7 @@ async function measure(samples: number): Promise<void> {
   const node = await SingleNode.start();
   const context = { principal: "bench", signal: new CallAborter() };
   await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
-  const handler = createSqsApi({
+  const handler = createAwsApi({
     broker: node.broker,
     digests: nodeDigests,
     newRequestId: randomUUID,

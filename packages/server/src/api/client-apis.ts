@@ -22,6 +22,8 @@ import type { LogFields } from "../observe/log.ts";
 import { type AdminRouteHandler, registerAdminService } from "./admin/admin-service.ts";
 import { isConsoleRequest } from "./admin/console-handler.ts";
 import { wrongClusterRoute } from "./admin/wrong-cluster-route.ts";
+import { createAwsApi } from "./aws-api.ts";
+import { withAwsRoutes } from "./aws-routes.ts";
 import {
   type ConnectOptions,
   createConnectHandler,
@@ -31,8 +33,6 @@ import type { OnFault } from "./rpc/connect-services.ts";
 import { STREAM_LIMITS, type StreamNode } from "./rpc/stream-connection.ts";
 import { StreamEndpoint } from "./rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "./sqs/limits.ts";
-import { createSqsApi } from "./sqs/sqs-api.ts";
-import { withSqsRoutes } from "./sqs/sqs-routes.ts";
 
 /** Dependencies of `ClientApis`. */
 export interface ClientApisDeps {
@@ -86,7 +86,7 @@ export class ClientApis {
     });
   }
 
-  /** Returns the routes of the native API, the SQS API and `others`, in the order in which they must be tried. */
+  /** Returns the routes of the native API, the AWS APIs and `others`, in the order in which they must be tried. */
   routes(deps: RouteDeps, others: Routes["requests"]): Routes["requests"] {
     const { adminRoute, identify, identity, stopping } = deps;
     const rpc = createConnectHandler(this.#deps.broker, {
@@ -100,7 +100,7 @@ export class ClientApis {
     return [
       wrongClusterRoute(identity),
       pathPrefix(RPC_PATH_PREFIX, rpc),
-      ...withSqsRoutes(this.#sqs(), others),
+      ...withAwsRoutes(this.#aws(), others),
     ];
   }
 
@@ -144,10 +144,10 @@ export class ClientApis {
     });
   }
 
-  #sqs(): PlainHandler {
+  #aws(): PlainHandler {
     const { sqsAccount, sqsRegion, sqsUrl, limits, createQueuesOnUse } = this.#config;
     const { access, broker, digests } = this.#deps;
-    return createSqsApi(
+    return createAwsApi(
       {
         broker,
         digests,

@@ -1,5 +1,5 @@
 /**
- * Authentication and authorization for a node. Every endpoint identifies its caller here: the SQS API by the request's
+ * Authentication and authorization for a node. Every endpoint identifies its caller here: SQS and SNS by the request's
  * signature, all other endpoints by the access key in the `Authorization` header. Every broker call is then checked
  * here against the caller's rights, the queue's policy and the access key's limits.
  */
@@ -102,21 +102,21 @@ export class AccessControl implements Authorizer {
   }
 
   /**
-   * The verifier for SQS signatures. Undefined while authentication is off, so that the signing library is never
+   * The verifier for AWS signatures. Undefined while authentication is off, so that the signing library is never
    * loaded.
    */
   get authenticate(): Authenticate | undefined {
     return this.auth === "off" && this.#deps.catchUp.isCaughtUp ? undefined : this.#verify;
   }
 
-  readonly #verify: Authenticate = async (request) => {
+  readonly #verify: Authenticate = async (request, service) => {
     await this.pending;
     if (this.auth === "off") return undefined;
     this.#authenticate ??= this.#makeAuthenticator();
     const authenticate = await this.#authenticate;
-    const signer = await authenticate(request).catch((error: unknown) => {
+    const signer = await authenticate(request, service).catch((error: unknown) => {
       const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
-      const what = request.header("x-amz-target") ?? "SQS";
+      const what = request.header("x-amz-target") ?? service.toUpperCase();
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
     });
@@ -337,7 +337,7 @@ export class AccessControl implements Authorizer {
   #rightsOf(principal: string): Rights | undefined {
     const { auth } = this;
     if (auth === "off") return ALL_RIGHTS;
-    // The `keys` mode covers only the SQS API, so anonymous native API calls are allowed.
+    // The `keys` mode covers only SQS and SNS, so anonymous native API calls are allowed.
     if (principal === ANONYMOUS) return auth === "keys" ? ALL_RIGHTS : undefined;
     return this.#keyOf(principal).key?.rights;
   }

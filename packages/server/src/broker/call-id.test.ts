@@ -1,7 +1,7 @@
 /** Tests that correlation ids appear in responses, errors and the log output of every node involved in a call. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { createSqsApi } from "../api/sqs/sqs-api.ts";
+import { createAwsApi } from "../api/aws-api.ts";
 import { nodeDigests } from "../host/digests.ts";
 import { CallLog } from "../observe/call-log.ts";
 import { createLogger } from "../observe/log.ts";
@@ -25,7 +25,7 @@ function setUp(level: "info" | "debug") {
   });
   const { follower } = cluster;
   const calls = new CallMetrics(() => clock.ms, logs[follower.id - 1]);
-  const api = createSqsApi({
+  const api = createAwsApi({
     broker: calls.measure(follower.broker),
     digests: nodeDigests,
     newRequestId: () => "made-here",

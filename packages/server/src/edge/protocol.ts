@@ -1,6 +1,7 @@
 /** The control calls between a node and its edges. docs/internals/edges.md explains how they work together. */
 import type { AdminRoute } from "@kqueuey/contract";
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
+import type { AwsServiceName } from "../auth/policy/policy-document.ts";
 import type { SignatureErrorKind } from "../auth/sigv4/signature-error.ts";
 import type { Broker, CallContext, SendResult } from "../broker/broker.ts";
 import type { ControlOperation } from "../broker/operations.ts";
@@ -107,7 +108,7 @@ export interface NodeCalls {
   readonly lookUp: [name: string, record: QueueRecord];
   /** Authenticates an SQS request. The key is undefined if no signature is required. */
   readonly authenticate: [
-    request: RemoteRequest,
+    call: { readonly service: AwsServiceName; readonly request: RemoteRequest },
     result:
       | { readonly key: VerifiedKey | undefined }
       | { readonly rejection: SignatureErrorKind; readonly message: string },

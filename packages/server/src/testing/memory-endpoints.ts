@@ -4,9 +4,9 @@
  */
 import { randomUUID } from "node:crypto";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { createAwsApi } from "../api/aws-api.ts";
 import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import type { SqsSettings } from "../api/sqs/call.ts";
-import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
@@ -148,7 +148,7 @@ export class MemoryEndpoints {
     });
     this.#endpoints.set(node.id, {
       streams,
-      sqs: new MemorySqs(createSqsApi(deps, this.#options.sqs), this.#wire),
+      sqs: new MemorySqs(createAwsApi(deps, this.#options.sqs), this.#wire),
       calls,
     });
   }

@@ -23,7 +23,7 @@ import {
 import { KQueueyError } from "@kqueuey/contract";
 import { Consumer } from "sqs-consumer";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createSqsApi, isSqsRequest } from "../../src/api/sqs/sqs-api.ts";
+import { createAwsApi, isAwsRequest } from "../../src/api/aws-api.ts";
 import { nodeDigests } from "../../src/host/digests.ts";
 import { createListener, type Listener } from "../../src/http/listener.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
@@ -36,14 +36,14 @@ let endpoint: string;
 
 beforeEach(async () => {
   ({ node } = new MemoryCluster());
-  const handler = createSqsApi({
+  const handler = createAwsApi({
     broker: node.broker,
     digests: nodeDigests,
     newRequestId: () => crypto.randomUUID(),
   });
   listener = createListener(
     { host: "127.0.0.1", port: 0 },
-    { requests: [{ kind: "plain", matches: isSqsRequest, handler }], upgrades: [] },
+    { requests: [{ kind: "plain", matches: isAwsRequest, handler }], upgrades: [] },
   );
   const { port } = await listener.listen();
   endpoint = `http://127.0.0.1:${port}`;

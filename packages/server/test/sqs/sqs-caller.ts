@@ -1,8 +1,8 @@
 /** A test client that calls the SQS handler directly, on an in-memory cluster. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
+import { type AwsDeps, createAwsApi } from "../../src/api/aws-api.ts";
 import type { SqsSettings } from "../../src/api/sqs/call.ts";
-import { createSqsApi, type SqsDeps } from "../../src/api/sqs/sqs-api.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { nodeDigests } from "../../src/host/digests.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../src/http/exchange.ts";
@@ -21,7 +21,7 @@ export interface SqsReply {
 
 export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 
-interface CallerOptions extends Pick<SqsDeps, "authenticate"> {
+interface CallerOptions extends Pick<AwsDeps, "authenticate"> {
   /** Defaults to a new single-node cluster. */
   readonly cluster?: MemoryCluster;
   /** The nodes to which calls go, in round-robin order. Defaults to all. */
@@ -41,7 +41,7 @@ export class SqsCaller {
     const { cluster = new MemoryCluster(), through = cluster.nodes, wrap, ...deps } = options;
     this.clock = cluster;
     this.#apis = through.map(({ broker }) =>
-      createSqsApi(
+      createAwsApi(
         {
           broker: wrap?.(broker) ?? broker,
           digests: nodeDigests,

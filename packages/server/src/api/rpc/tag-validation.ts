@@ -3,7 +3,7 @@
  * the other has set.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { hasAllowedCharacters } from "../sqs/validation/characters.ts";
+import { hasAllowedCharacters } from "../aws/characters.ts";
 import { bytesOfTags, isSystemTag, TAG_LIMITS } from "../sqs/validation/tags.ts";
 
 /** Throws INVALID_ARGUMENT if a tag is invalid or the tags together exceed a limit. */

@@ -1,10 +1,10 @@
 /** Maps broker errors and signature errors to SQS errors. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
-import { SqsError, type SqsErrorName } from "./errors.ts";
+import { AwsError, type AwsErrorName } from "../aws/aws-error.ts";
 
 /** The SQS error for each KQueuey error code. */
-const KINDS: Readonly<Record<ErrorCode, SqsErrorName>> = {
+const KINDS: Readonly<Record<ErrorCode, AwsErrorName>> = {
   QUEUE_NOT_FOUND: "QueueDoesNotExist",
   QUEUE_EXISTS: "QueueNameExists",
   QUEUE_DELETED_RECENTLY: "QueueDeletedRecently",
@@ -56,17 +56,17 @@ const TEXTS: Readonly<Partial<Record<ErrorCode, string>>> = {
 };
 
 /** Converts any thrown value into the error that an SQS client receives. Unexpected errors become InternalFailure. */
-export function sqsErrorOf(error: unknown): SqsError {
-  if (error instanceof SqsError) return error;
-  if (error instanceof SignatureError) return new SqsError(error.kind, error.message);
+export function sqsErrorOf(error: unknown): AwsError {
+  if (error instanceof AwsError) return error;
+  if (error instanceof SignatureError) return new AwsError(error.kind, error.message);
   const { code, message } = KQueueyError.from(error);
   const kind = KINDS[code];
   // The details of an internal error go to the log output, not to clients.
   if (kind === "InternalFailure") {
-    return new SqsError(
+    return new AwsError(
       kind,
       "An internal error occurred. Report it with the correlation id (RequestId).",
     );
   }
-  return new SqsError(kind, TEXTS[code] ?? message);
+  return new AwsError(kind, TEXTS[code] ?? message);
 }

@@ -1,8 +1,8 @@
 /** The types that all SQS actions share: their context, settings and result. */
 import type { Broker, CallContext, Delivery } from "../../broker/broker.ts";
 import type { Digests } from "../../host/digest-port.ts";
+import type { Members } from "../aws/input.ts";
 import type { SqsLimits } from "./limits.ts";
-import type { Members } from "./validation/input.ts";
 
 /** How this cluster appears in ARNs and queue URLs. */
 export interface SqsIdentity {
@@ -48,7 +48,7 @@ export interface SqsResult {
   readonly delivery?: Delivery;
 }
 
-/** An SQS action: it reads and validates its input, then calls the broker. Throws `SqsError` or `KQueueyError`. */
+/** An SQS action: it reads and validates its input, then calls the broker. Throws `AwsError` or `KQueueyError`. */
 export type SqsAction = (call: SqsCall, input: Members) => Promise<SqsResult>;
 
 /** The result of an action that has no output. */

@@ -5,9 +5,9 @@
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { resourceOfSqsArn } from "../../auth/policy/policy-document.ts";
+import { type Members, requiredString } from "../aws/input.ts";
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
-import { type Members, requiredString } from "./validation/input.ts";
 
 /** Whether `name` names a standard queue: 1 to 80 letters, digits, hyphens and underscores, and `.dead` if it is managed. */
 export function isQueueName(name: string): boolean {

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
-import { hasAllowedCharacters } from "./validation/characters.ts";
+import { hasAllowedCharacters } from "../aws/characters.ts";
 
 const ACTIONS = [
   "AddPermission",

@@ -15,6 +15,7 @@ import { echo } from "../../http/echo.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
 import { decodeQuery } from "../../http/query-string.ts";
 import { expiredPrincipal } from "../keys/loaded-key.ts";
+import type { AwsServiceName } from "../policy/policy-document.ts";
 import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
 import { malformedQuery, SignatureError } from "./signature-error.ts";
 
@@ -26,9 +27,12 @@ export interface Signer extends Pick<CallContext, "principal" | "currentPrincipa
 
 /**
  * Returns the access key that signed the request, or undefined if no signature is required. Throws
- * `SignatureError` if the request is not validly signed.
+ * `SignatureError` if the request is not validly signed for `service`.
  */
-export type Authenticate = (request: PlainRequest) => Promise<Signer | undefined>;
+export type Authenticate = (
+  request: PlainRequest,
+  service: AwsServiceName,
+) => Promise<Signer | undefined>;
 
 /** The dependencies of `createAuthenticator`. */
 export interface AuthenticatorDeps {
@@ -38,7 +42,6 @@ export interface AuthenticatorDeps {
   readonly wallMs: () => number;
 }
 
-const SERVICE = "sqs";
 /** The tolerated clock skew between client and server, in either direction. */
 const SKEW_MINUTES = 15;
 const SKEW_MS = SKEW_MINUTES * 60_000;
@@ -53,7 +56,7 @@ const GUARDED_HEADERS = [
 /** Creates a signature verifier that caches derived signing keys. */
 export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
   const signingKeys = new Map<string, Buffer>();
-  return async (request) => {
+  return async (request, service) => {
     const signature = readSignature(request);
     if (signature === undefined) {
       const message = `Access to the resource ${echo(request.origin + request.path)} is denied.`;
@@ -66,16 +69,16 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
         "The security token included in the request is invalid.",
       );
     }
-    checkScope(signature);
+    checkScope(signature, service);
     checkTime(signature, options.wallMs());
     checkSignedHeaders(request, signature);
     const form = canonical.of(request, signature, hashOfBody(request));
     const { accessKeyId, date, scopeDate, region } = signature;
-    const scope = `${scopeDate}/${region}/${SERVICE}/${KEY_TYPE_IDENTIFIER}`;
+    const scope = `${scopeDate}/${region}/${service}/${KEY_TYPE_IDENTIFIER}`;
     const toSign = `${ALGORITHM_IDENTIFIER}\n${date}\n${scope}\n${hash("sha256", form, "hex")}`;
     for (const secret of secrets) {
-      const keyName = `${secret} ${scopeDate}/${region}`;
-      const key = signingKeys.get(keyName) ?? signingKeyOf(secret, scopeDate, region);
+      const keyName = `${secret} ${scope}`;
+      const key = signingKeys.get(keyName) ?? signingKeyOf(secret, signature);
       const expected = createHmac("sha256", key).update(toSign).digest("hex");
       if (!isEqual(expected, signature.signature)) continue;
       // Cache the key only after a match. Otherwise an attacker could fill or flush the cache with invented scopes.
@@ -91,13 +94,13 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
   };
 }
 
-/** The size of the signing key cache. One key serves all of a client's requests for one region and day. */
+/** The size of the signing key cache. One key serves all of a client's requests for one service, region and day. */
 const SIGNING_KEYS_MAX = 1_000;
 
 /** Derives the SigV4 signing key from the secret, the date, the region and the service. */
-function signingKeyOf(secret: string, scopeDate: string, region: string): Buffer {
+function signingKeyOf(secret: string, { scopeDate, region, service }: Signature): Buffer {
   let key: Buffer = Buffer.from(`AWS4${secret}`);
-  for (const part of [scopeDate, region, SERVICE, KEY_TYPE_IDENTIFIER]) {
+  for (const part of [scopeDate, region, service, KEY_TYPE_IDENTIFIER]) {
     key = createHmac("sha256", key).update(part).digest();
   }
   return key;
@@ -114,10 +117,10 @@ function mismatch(): SignatureError {
 }
 
 /** Validates the credential scope. Any region is accepted, because a cluster does not belong to one. */
-function checkScope(signature: Signature): void {
+function checkScope(signature: Signature, expected: AwsServiceName): void {
   const { service, terminator, scopeDate, date } = signature;
-  if (service !== SERVICE) {
-    throw signatureRejected(`Credential should be scoped to correct service: '${SERVICE}'.`);
+  if (service !== expected) {
+    throw signatureRejected(`Credential should be scoped to correct service: '${expected}'.`);
   }
   if (terminator !== KEY_TYPE_IDENTIFIER) {
     throw signatureRejected(
@@ -193,9 +196,9 @@ function addressOf({ origin, path }: PlainRequest): {
 /** Exposes the signing library's canonical request builder for verifying a client's signature. */
 class CanonicalRequestBuilder extends SignatureV4Base {
   constructor() {
-    // The canonical request needs no credentials, region or hash function, so these are placeholders.
+    // The canonical request needs no service, credentials, region or hash function, so these are placeholders.
     super({
-      service: SERVICE,
+      service: "",
       region: "",
       credentials: { accessKeyId: "", secretAccessKey: "" },
       sha256: NoHash,

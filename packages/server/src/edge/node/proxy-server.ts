@@ -7,6 +7,7 @@ import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeReply, METADATA_GROUP } from "@kqueuey/replica";
 import { ANONYMOUS, parseAuthorization } from "../../auth/access-control.ts";
+import type { AwsServiceName } from "../../auth/policy/policy-document.ts";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext, SendResult } from "../../broker/broker.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../../broker/call-signal.ts";
@@ -70,7 +71,8 @@ export class ProxyServer {
     return {
       probe: () => undefined,
       lookUp: (name) => this.#lookUp(name),
-      authenticate: (request, signal) => this.#authenticate(this.#requestOf(request, signal)),
+      authenticate: ({ request, service }, signal) =>
+        this.#authenticate(this.#requestOf(request, signal), service),
       identify: (credentials) => this.#identify(this.#credentialsOf(credentials)),
       broker: ({ name, context, args }, signal) =>
         callOperation(broker, name, this.#contextOf(context, signal), args),
@@ -119,9 +121,12 @@ export class ProxyServer {
     };
   }
 
-  async #authenticate(request: PlainRequest): Promise<NodeCalls["authenticate"][1]> {
+  async #authenticate(
+    request: PlainRequest,
+    service: AwsServiceName,
+  ): Promise<NodeCalls["authenticate"][1]> {
     try {
-      const signer = await this.#deps.services.access.authenticate?.(request);
+      const signer = await this.#deps.services.access.authenticate?.(request, service);
       if (signer?.secret === undefined) return { key: undefined };
       return { key: this.#verified(signer.principal, signer.secret) };
     } catch (error) {

@@ -55,7 +55,7 @@ export class EdgeAuthenticator {
     return this.#deps.state().auth;
   }
 
-  /** The verifier for SQS signatures, or undefined while authentication is off. */
+  /** The verifier for AWS signatures, or undefined while authentication is off. */
   get authenticate(): Authenticate | undefined {
     return this.#deps.state().verifiesSignatures ? this.#verify : undefined;
   }
@@ -87,16 +87,16 @@ export class EdgeAuthenticator {
     if (this.#keys.has(id)) this.#keys.set(id, []);
   }
 
-  readonly #verify: Authenticate = async (request) => {
+  readonly #verify: Authenticate = async (request, service) => {
     const { connection } = request;
-    const local = await this.#verifyLocally?.(request).catch(ignoreSignatureError);
+    const local = await this.#verifyLocally?.(request, service).catch(ignoreSignatureError);
     const found = local && signerOn(connection, this.#cached(local.principal), local.secret);
     const { proxy, rpc } = this.#deps;
     if (found !== undefined) {
       proxy.keep(connection);
       return found;
     }
-    const result = await rpc.call("authenticate", proxy.requestOf(request));
+    const result = await rpc.call("authenticate", { service, request: proxy.requestOf(request) });
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
     const signer = this.#add(result.key, connection);

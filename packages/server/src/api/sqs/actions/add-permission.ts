@@ -1,10 +1,11 @@
 /** The SQS AddPermission action. */
 
 import { parsePolicy, STATEMENTS_MAX } from "../../../auth/policy/policy-document.ts";
+import { missingParameter } from "../../aws/aws-error.ts";
+import { hasMember, type Members, requiredString, stringList } from "../../aws/input.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
-import { invalidParameter, missingParameter } from "../errors.ts";
+import { invalidParameter } from "../errors.ts";
 import { queueArn, queueNameOf } from "../queue-url.ts";
-import { hasMember, type Members, requiredString, stringList } from "../validation/input.ts";
 import { ACTIONS_MAX, checkCount, checkPolicyCounts } from "../validation/queue-policy.ts";
 import { editPolicy, emptyPolicy, hasLabel, mayBeRetry, policyText } from "./policy-edits.ts";
 

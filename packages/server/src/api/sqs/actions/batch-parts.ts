@@ -1,7 +1,7 @@
 /** Performs an SQS batch whose entries need several broker calls, each of which succeeds or fails on its own. */
 import { must } from "@kqueuey/base";
+import type { AwsError, AwsErrorName } from "../../aws/aws-error.ts";
 import { sqsErrorOf } from "../broker-errors.ts";
-import type { SqsError, SqsErrorName } from "../errors.ts";
 
 /** How a batch is divided and performed. */
 export interface BatchParts<T, Outcome> {
@@ -14,7 +14,7 @@ export interface BatchParts<T, Outcome> {
 }
 
 /** The errors that are about an entry. Any other error rejects the whole request if no part has succeeded. */
-const ENTRY_ERRORS: readonly SqsErrorName[] = [
+const ENTRY_ERRORS: readonly AwsErrorName[] = [
   "InvalidParameterValue",
   "InvalidMessageContents",
   "ReceiptHandleIsInvalid",
@@ -24,7 +24,7 @@ const ENTRY_ERRORS: readonly SqsErrorName[] = [
 export async function performInParts<T, Outcome>(
   items: readonly T[],
   { keyOf, perform, isOrdered }: BatchParts<T, Outcome>,
-): Promise<readonly (Outcome | SqsError)[]> {
+): Promise<readonly (Outcome | AwsError)[]> {
   const parts = new Map<string | undefined, number[]>();
   items.forEach((item, at) => {
     const key = keyOf(item);
@@ -32,7 +32,7 @@ export async function performInParts<T, Outcome>(
     positions.push(at);
     parts.set(key, positions);
   });
-  const outcomes: (Outcome | SqsError)[] = [];
+  const outcomes: (Outcome | AwsError)[] = [];
   const errors: unknown[] = [];
   const performPart = async (positions: readonly number[]): Promise<void> => {
     const part = positions.map((at) => must(items[at], "the position is within the items"));

@@ -5,10 +5,10 @@
 import { must } from "@kqueuey/base";
 import { OMIT_COUNTS, type ReceiptResult } from "../../../broker/broker.ts";
 import { echo } from "../../../http/echo.ts";
+import { AwsError, missingParameter } from "../../aws/aws-error.ts";
+import { type Members, optionalString, optionalStructures } from "../../aws/input.ts";
 import type { SqsCall, SqsResult } from "../call.ts";
-import { missingParameter, SqsError } from "../errors.ts";
 import type { SqsLimits } from "../limits.ts";
-import { type Members, optionalString, optionalStructures } from "../validation/input.ts";
 
 /** One entry of a batch request. */
 export interface BatchEntry {
@@ -17,7 +17,7 @@ export interface BatchEntry {
 }
 
 /** The result of one entry: its response members other than the id, or its error. */
-export type EntryOutcome = Members | SqsError;
+export type EntryOutcome = Members | AwsError;
 
 /** Reads and validates `Entries`. `shape` is the name of the entry type in the SQS model, for error messages. */
 export function readEntries(
@@ -27,13 +27,13 @@ export function readEntries(
 ): readonly BatchEntry[] {
   const structures = optionalStructures(input, "Entries") ?? [];
   if (structures.length === 0) {
-    throw new SqsError(
+    throw new AwsError(
       "EmptyBatchRequest",
       `There should be at least one ${shape} in the request.`,
     );
   }
   if (structures.length > batchEntriesMax) {
-    throw new SqsError(
+    throw new AwsError(
       "TooManyEntriesInBatchRequest",
       `Maximum number of entries per request are ${batchEntriesMax}. You have sent ${structures.length}.`,
     );
@@ -43,27 +43,27 @@ export function readEntries(
     const id = optionalString(entry, "Id");
     if (id === undefined) throw missingParameter(`${shape}.${at + 1}.Id`);
     if (!/^[A-Za-z0-9_-]{1,80}$/.test(id)) {
-      throw new SqsError(
+      throw new AwsError(
         "InvalidBatchEntryId",
         "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long.",
       );
     }
-    if (seen.has(id)) throw new SqsError("BatchEntryIdsNotDistinct", `Id ${echo(id)} repeated.`);
+    if (seen.has(id)) throw new AwsError("BatchEntryIdsNotDistinct", `Id ${echo(id)} repeated.`);
     seen.add(id);
     return { id, input: entry };
   });
 }
 
-/** Parses every entry. If `read` throws an `SqsError`, that error takes the entry's position in the result. */
+/** Parses every entry. If `read` throws an `AwsError`, that error takes the entry's position in the result. */
 export function readEach<T>(
   entries: readonly BatchEntry[],
   read: (input: Members, at: number) => T,
-): readonly (T | SqsError)[] {
+): readonly (T | AwsError)[] {
   return entries.map((entry, at) => {
     try {
       return read(entry.input, at);
     } catch (error) {
-      if (error instanceof SqsError) return error;
+      if (error instanceof AwsError) return error;
       throw error;
     }
   });
@@ -75,17 +75,17 @@ export function readEach<T>(
  */
 export async function performEach<T, Outcome>(
   target: { readonly call: SqsCall; readonly queue: string },
-  items: readonly (T | SqsError)[],
+  items: readonly (T | AwsError)[],
   perform: (valid: readonly T[]) => Promise<readonly Outcome[]>,
-): Promise<readonly (Outcome | SqsError)[]> {
-  const valid = items.filter((item): item is T => !(item instanceof SqsError));
+): Promise<readonly (Outcome | AwsError)[]> {
+  const valid = items.filter((item): item is T => !(item instanceof AwsError));
   if (valid.length === 0)
     await target.call.broker.describeQueue(target.call.context, target.queue, OMIT_COUNTS);
   const outcomes = valid.length === 0 ? [] : await perform(valid);
   if (outcomes.length === items.length) return outcomes;
   let at = 0;
   return items.map((item) => {
-    if (item instanceof SqsError) return item;
+    if (item instanceof AwsError) return item;
     const outcome = must(outcomes[at], "every entry has an outcome");
     at += 1;
     return outcome;
@@ -99,7 +99,7 @@ export async function performEach<T, Outcome>(
 export function receiptOutcomes<T>(
   items: readonly T[],
   results: readonly ReceiptResult[],
-  toError: (item: T, result: ReceiptResult) => SqsError | undefined,
+  toError: (item: T, result: ReceiptResult) => AwsError | undefined,
 ): readonly EntryOutcome[] {
   return items.map(
     (item, at) => toError(item, must(results[at], "every receipt has a result")) ?? {},
@@ -115,7 +115,7 @@ export function batchResult(
   const failed: Members[] = [];
   entries.forEach(({ id }, at) => {
     const outcome = must(outcomes[at], "every entry has an outcome");
-    if (outcome instanceof SqsError) {
+    if (outcome instanceof AwsError) {
       const { senderFault, code, message } = outcome;
       failed.push({ Id: id, SenderFault: senderFault, Code: code, Message: message });
     } else {

@@ -1,8 +1,8 @@
 /** Sends the messages that have `kqueuey.completes`, which acknowledge a delivery in the same step. */
 import { must } from "@kqueuey/base";
 import type { NewMessage, SendResult } from "../../../broker/broker.ts";
+import { AwsError } from "../../aws/aws-error.ts";
 import type { SqsCall } from "../call.ts";
-import { SqsError } from "../errors.ts";
 import {
   type CompletedDelivery,
   completedHandleOf,
@@ -37,15 +37,15 @@ export async function sendCompleting(
  */
 export function failPartialCompletions(
   entries: readonly BatchEntry[],
-  items: readonly (OutgoingMessage | SqsError)[],
-): readonly (OutgoingMessage | SqsError)[] {
+  items: readonly (OutgoingMessage | AwsError)[],
+): readonly (OutgoingMessage | AwsError)[] {
   const failed = new Set<string | undefined>();
   items.forEach((item, at) => {
-    if (!(item instanceof SqsError)) return;
+    if (!(item instanceof AwsError)) return;
     failed.add(completedHandleOf(must(entries[at], "every item has an entry").input));
   });
   return items.map((item) => {
-    const delivery = item instanceof SqsError ? undefined : item.completes;
+    const delivery = item instanceof AwsError ? undefined : item.completes;
     if (delivery === undefined || !failed.has(delivery.receiptHandle)) return item;
     return notCompletedError(delivery, "Another entry with this receipt handle is invalid.");
   });

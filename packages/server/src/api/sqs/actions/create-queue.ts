@@ -1,10 +1,10 @@
 /** The SQS CreateQueue action. */
 import { KQueueyError } from "@kqueuey/contract";
+import { AwsError } from "../../aws/aws-error.ts";
+import { type Members, requiredString, stringMap } from "../../aws/input.ts";
 import type { SqsAction, SqsCall, SqsResult } from "../call.ts";
-import { SqsError } from "../errors.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
 import { isFifo } from "../validation/fifo-attributes.ts";
-import { type Members, requiredString, stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
   adviseOnScope,
@@ -53,13 +53,13 @@ function urlOf(call: SqsCall, name: string): SqsResult {
 
 function checkName(name: string, attributes: ReadonlyMap<string, string>): void {
   if (!isFifo(attributes) && !isQueueName(name)) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidParameterValue",
       "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length",
     );
   }
   if (isFifo(attributes) && !isFifoQueueName(name)) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidParameterValue",
       "The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length",
     );
@@ -77,14 +77,14 @@ async function checkExisting(
 ): Promise<void> {
   const queue = await findQueue(call, name);
   if (queue === undefined) {
-    throw new SqsError(
+    throw new AwsError(
       "ServiceUnavailable",
       "The queue was deleted concurrently. Retry the request.",
     );
   }
   const attribute = differingAttribute(queue, wanted, call.identity);
   if (attribute === undefined) return;
-  throw new SqsError(
+  throw new AwsError(
     "QueueNameExists",
     `A queue already exists with the same name and a different value for attribute ${attribute}`,
   );

@@ -1,8 +1,8 @@
 /** The SQS DeleteMessageBatch action. */
 
+import { requiredString } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { requiredString } from "../validation/input.ts";
 import {
   batchResult,
   type EntryOutcome,

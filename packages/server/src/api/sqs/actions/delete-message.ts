@@ -1,11 +1,12 @@
 /** The SQS DeleteMessage action. */
 import { must } from "@kqueuey/base";
 import type { ReceiptResult } from "../../../broker/broker.ts";
+import type { AwsError } from "../../aws/aws-error.ts";
+import { requiredString } from "../../aws/input.ts";
 import { sqsErrorOf } from "../broker-errors.ts";
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "../call.ts";
-import { invalidParameter, receiptHandleIsInvalid, type SqsError } from "../errors.ts";
+import { invalidParameter, receiptHandleIsInvalid } from "../errors.ts";
 import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
-import { requiredString } from "../validation/input.ts";
 
 /** No receipt handle contains a colon, so this prefix is unambiguous. */
 const SLOT_PREFIX = "slot:";
@@ -43,7 +44,7 @@ export async function cancelSlot(call: SqsCall, queue: string, handle: string): 
  */
 export function deletionErrorMapper(
   queue: string,
-): (handle: string, result: ReceiptResult) => SqsError | undefined {
+): (handle: string, result: ReceiptResult) => AwsError | undefined {
   const isFifo = isFifoQueueName(queue);
   return (handle, result) => {
     const isStale = result.ok

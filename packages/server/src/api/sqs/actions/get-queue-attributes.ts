@@ -1,7 +1,8 @@
 /** The SQS GetQueueAttributes action. */
+
+import { stringList } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { stringList } from "../validation/input.ts";
 import { includesCounts, writeAttributes } from "../validation/queue-attributes.ts";
 
 /** Returns the requested attributes, omitting any that have no value. */

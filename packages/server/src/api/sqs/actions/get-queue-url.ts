@@ -1,10 +1,10 @@
 /** The SQS GetQueueUrl action. */
 
 import { OMIT_COUNTS } from "../../../broker/broker.ts";
+import { requiredString } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueDoesNotExist } from "../errors.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
-import { requiredString } from "../validation/input.ts";
 
 /**
  * Returns the URL of an existing queue. `QueueOwnerAWSAccountId` is ignored, because a cluster has a single account.

@@ -1,6 +1,7 @@
 /** The SQS ListMessageMoveTasks action. */
+
+import { optionalInteger } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
-import { optionalInteger } from "../validation/input.ts";
 import { formatTask, numberOutOfRange, readQueueArn } from "./message-move-tasks.ts";
 
 const RESULTS_MAX = 10;

@@ -1,7 +1,8 @@
 /** The SQS ListQueues action. */
+
+import { optionalString } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueUrl } from "../queue-url.ts";
-import { optionalString } from "../validation/input.ts";
 import { readPage, toPage } from "../validation/paging.ts";
 
 /** Lists queue URLs ordered by name. The result is paginated if `MaxResults` is given. */

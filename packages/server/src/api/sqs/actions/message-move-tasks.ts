@@ -5,11 +5,11 @@
 import { decodeUtf8 } from "@kqueuey/base";
 import type { MoveTask, QueueDescription } from "../../../broker/broker.ts";
 import { isJsonRecord } from "../../../http/json.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { decodeBase64 } from "../../aws/base64.ts";
+import { type Members, optionalInteger, requiredString } from "../../aws/input.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
-import { SqsError } from "../errors.ts";
-import { decodeBase64 } from "../protocol/base64.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
-import { type Members, optionalInteger, requiredString } from "../validation/input.ts";
 import { findQueue } from "../validation/queue-attributes.ts";
 import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 
@@ -23,7 +23,7 @@ export async function readQueueArn(
 ): Promise<QueueDescription> {
   const name = queueNameOfArn(requiredString(input, member));
   if (name === undefined) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidParameterValue",
       `You must use this format to specify the ${member}: arn:<partition>:<service>:<region>:<account-id>:<resource-id>`,
     );
@@ -34,8 +34,8 @@ export async function readQueueArn(
 }
 
 /** Creates the error for an ARN whose queue does not exist. */
-export function resourceNotFound(member: "SourceArn" | "DestinationArn"): SqsError {
-  return new SqsError(
+export function resourceNotFound(member: "SourceArn" | "DestinationArn"): AwsError {
+  return new AwsError(
     "ResourceNotFound",
     `The resource that you specified for the ${member} parameter doesn't exist.`,
   );
@@ -49,8 +49,8 @@ export function readMessagesPerSecond(input: Members): number | undefined {
 }
 
 /** Creates the error that the move task actions of Amazon SQS return for a number outside 1 to `max`. */
-export function numberOutOfRange(name: string, max: number): SqsError {
-  return new SqsError(
+export function numberOutOfRange(name: string, max: number): AwsError {
+  return new AwsError(
     "InvalidParameterValue",
     `Value for parameter ${name} is invalid. Reason: You must enter a number that's between 1 and ${max}.`,
   );
@@ -60,7 +60,7 @@ export function numberOutOfRange(name: string, max: number): SqsError {
 export async function checkIsDeadLetterQueue(call: SqsCall, queue: string): Promise<void> {
   const [source] = await sourcesOf(call, queue, { after: "", limit: 1 });
   if (source !== undefined) return;
-  throw new SqsError(
+  throw new AwsError(
     "InvalidParameterValue",
     "Source queue must be configured as a Dead Letter Queue.",
   );
@@ -70,11 +70,11 @@ export async function checkIsDeadLetterQueue(call: SqsCall, queue: string): Prom
 export function checkDestination(source: QueueDescription, destination: QueueDescription): void {
   if (source.name === destination.name) {
     const text = "Source queue arn and destination queue arn cannot be the same.";
-    throw new SqsError("InvalidParameterValue", text);
+    throw new AwsError("InvalidParameterValue", text);
   }
   if (isFifoQueueName(source.name) === isFifoQueueName(destination.name)) return;
   const text = "The source queue and destination queue must be of the same queue type.";
-  throw new SqsError("InvalidParameterValue", text);
+  throw new AwsError("InvalidParameterValue", text);
 }
 
 /** The decoded content of a task handle. */
@@ -129,7 +129,7 @@ export function readTaskHandle(input: Members): TaskHandle {
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   const handle = text === undefined ? undefined : parseHandle(text);
   if (handle !== undefined) return handle;
-  throw new SqsError("InvalidParameterValue", "Value for parameter TaskHandle is invalid.");
+  throw new AwsError("InvalidParameterValue", "Value for parameter TaskHandle is invalid.");
 }
 
 function parseHandle(text: string): TaskHandle | undefined {

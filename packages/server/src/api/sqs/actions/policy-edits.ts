@@ -3,14 +3,14 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { POLICY_BYTES_MAX, type Policy } from "../../../auth/policy/policy-document.ts";
 import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { isJsonRecord } from "../../../http/json.ts";
+import { AwsError } from "../../aws/aws-error.ts";
 import type { SqsCall } from "../call.ts";
-import { SqsError } from "../errors.ts";
 
 /** Serializes a policy. Throws OverLimit if it is too long to store. */
 export function policyText(policy: Policy): string {
   const text = JSON.stringify({ ...policy.document, Statement: policy.statements });
   if (encodeUtf8(text).length <= POLICY_BYTES_MAX) return text;
-  throw new SqsError("OverLimit", "The queue's policy is too long.");
+  throw new AwsError("OverLimit", "The queue's policy is too long.");
 }
 
 /** The maximum number of compare-and-set attempts. Each failed attempt means that a concurrent edit succeeded. */
@@ -31,7 +31,7 @@ export async function editPolicy(
     const change = { name: "Policy", from, to: edit(from) };
     if (await call.broker.replaceText(call.context, queue, change)) return;
   }
-  throw new SqsError(
+  throw new AwsError(
     "ServiceUnavailable",
     "Too many concurrent changes to the queue's policy. Retry the request.",
   );

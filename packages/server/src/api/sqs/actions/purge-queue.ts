@@ -1,6 +1,7 @@
 /** The SQS PurgeQueue action. */
+
+import { AwsError } from "../../aws/aws-error.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
-import { SqsError } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
 
 /**
@@ -14,7 +15,7 @@ export const purgeQueue: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const options = { intervalMs: INTERVAL_MS };
   if (await call.broker.purgeQueue(call.context, name, options)) return NO_OUTPUT;
-  throw new SqsError(
+  throw new AwsError(
     "PurgeQueueInProgress",
     `Only one PurgeQueue operation on ${name} is allowed every 60 seconds.`,
   );

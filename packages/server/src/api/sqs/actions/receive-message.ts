@@ -7,11 +7,13 @@ import type {
   ReceivedMessage,
   ReceiveOptions,
 } from "../../../broker/broker.ts";
+import { hasAllowedCharacters } from "../../aws/characters.ts";
+import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
+import { replaceForbidden } from "../../aws/xml.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { isWithinRange, type SqsLimits } from "../limits.ts";
 import { attributesDigest, hexOf, isBinary } from "../protocol/message-digest.ts";
-import { replaceForbidden } from "../protocol/xml.ts";
 import { isFifoQueueName, queueArn, queueNameOf } from "../queue-url.ts";
 import {
   type AttributeSelection,
@@ -19,9 +21,7 @@ import {
   readSystemSelection,
   type SystemSelection,
 } from "../validation/attribute-selection.ts";
-import { hasAllowedCharacters } from "../validation/characters.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "../validation/fifo-attributes.ts";
-import { type Members, optionalInteger, optionalString } from "../validation/input.ts";
 import { writeMessageAttributes } from "../validation/message-attributes.ts";
 import { checkVisibilityTimeout } from "../validation/visibility-timeout.ts";
 

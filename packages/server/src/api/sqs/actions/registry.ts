@@ -1,8 +1,8 @@
 /** The registry of SQS actions, by name. */
 
 import { echo } from "../../../http/echo.ts";
+import { AwsError } from "../../aws/aws-error.ts";
 import type { SqsAction } from "../call.ts";
-import { SqsError } from "../errors.ts";
 import { addPermission } from "./add-permission.ts";
 import { cancelMessageMoveTask } from "./cancel-message-move-task.ts";
 import { changeMessageVisibility } from "./change-message-visibility.ts";
@@ -57,7 +57,7 @@ const ACTIONS: ReadonlyMap<string, SqsAction> = new Map([
 export function findAction(name: string): SqsAction {
   const action = ACTIONS.get(name);
   if (action !== undefined) return action;
-  throw new SqsError(
+  throw new AwsError(
     "UnknownOperation",
     `The action ${echo(name)} is not valid for this endpoint.`,
   );

@@ -1,11 +1,11 @@
 /** The SQS SendMessageBatch action. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { NO_DEDUPLICATION_ID, OMIT_COUNTS, type SendResult } from "../../../broker/broker.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { optionalString } from "../../aws/input.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
-import { SqsError } from "../errors.ts";
 import type { SqsLimits } from "../limits.ts";
 import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
-import { optionalString } from "../validation/input.ts";
 import {
   type OutgoingMessage,
   readOutgoingMessage,
@@ -39,12 +39,12 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
   const tooLong = findTooLong(call.limits, entries, items);
   // A missing deduplication id takes precedence over other errors. If there is no other error, the broker does this
   // check itself.
-  if (isFifo && (tooLong !== undefined || items.some((item) => item instanceof SqsError))) {
+  if (isFifo && (tooLong !== undefined || items.some((item) => item instanceof AwsError))) {
     await checkDeduplicationIds(call, queue, entries);
   }
   if (tooLong !== undefined) throw tooLong;
   const target = { call, queue };
-  const results = items.some((item) => !(item instanceof SqsError) && item.completes !== undefined)
+  const results = items.some((item) => !(item instanceof AwsError) && item.completes !== undefined)
     ? await performEach(target, failPartialCompletions(entries, items), (outgoing) =>
         performInParts(outgoing, {
           keyOf: ({ completes }) => completes && `${completes.queue} ${completes.receiptHandle}`,
@@ -71,15 +71,15 @@ function sendPart(
 }
 
 /** The error for an entry without a body, which differs from that of SendMessage. */
-function emptyBodyError(at: number): SqsError {
+function emptyBodyError(at: number): AwsError {
   const member = `SendMessageBatchRequestEntry.${at + 1}.MessageBody`;
-  return new SqsError("EmptyValue", `No Value Found for ${member}.`);
+  return new AwsError("EmptyValue", `No Value Found for ${member}.`);
 }
 
 /** On a FIFO queue, one entry without a group id fails the whole batch. */
 function checkGroups(entries: readonly BatchEntry[]): void {
   if (entries.every(({ input }) => optionalString(input, "MessageGroupId") !== undefined)) return;
-  throw new SqsError(
+  throw new AwsError(
     "InvalidParameterValue",
     "The request must contain the parameter MessageGroupId.",
   );
@@ -97,32 +97,32 @@ async function checkDeduplicationIds(
   if (hasAll) return;
   const { attributes } = await call.broker.describeQueue(call.context, queue, OMIT_COUNTS);
   if (attributes.fifo?.contentBasedDeduplication !== false) return;
-  throw new SqsError("InvalidParameterValue", NO_DEDUPLICATION_ID);
+  throw new AwsError("InvalidParameterValue", NO_DEDUPLICATION_ID);
 }
 
 /** Returns an error if the total size of all entries, including invalid ones, exceeds the batch limit. */
 function findTooLong(
   { batchBytesMax }: SqsLimits,
   entries: readonly BatchEntry[],
-  items: readonly (OutgoingMessage | SqsError)[],
-): SqsError | undefined {
+  items: readonly (OutgoingMessage | AwsError)[],
+): AwsError | undefined {
   let bytes = 0;
   entries.forEach((entry, at) => {
     const item = must(items[at], "every entry was read");
-    if (!(item instanceof SqsError)) bytes += item.bytes;
+    if (!(item instanceof AwsError)) bytes += item.bytes;
     else if (typeof entry.input["MessageBody"] === "string") {
       bytes += encodeUtf8(entry.input["MessageBody"]).length;
     }
   });
   if (bytes <= batchBytesMax) return undefined;
-  return new SqsError(
+  return new AwsError(
     "BatchRequestTooLong",
     `Batch requests cannot be longer than ${batchBytesMax} bytes. You have sent ${bytes} bytes.`,
   );
 }
 
-type Item = OutgoingMessage | SqsError;
-type Result = SendResult | SqsError;
+type Item = OutgoingMessage | AwsError;
+type Result = SendResult | AwsError;
 
 /**
  * Fast path that builds the JSON response by concatenation when every message was stored and has only an id and a body
@@ -139,7 +139,7 @@ function fastJsonResponse(
     const { id } = must(entries[at], "the index is within the entries");
     const item = must(items[at], "every entry was read");
     const result = must(results[at], "every entry has a result");
-    if (item instanceof SqsError || result instanceof SqsError || !result.ok) return undefined;
+    if (item instanceof AwsError || result instanceof AwsError || !result.ok) return undefined;
     const { MD5OfMessageBody, MD5OfMessageAttributes, MD5OfMessageSystemAttributes } = item.digests;
     const hasMore = MD5OfMessageAttributes ?? MD5OfMessageSystemAttributes ?? result.sequenceNumber;
     if (hasMore !== undefined) return undefined;
@@ -157,8 +157,8 @@ async function outcomesOf(
   for (let at = 0; at < items.length; at++) {
     const item = must(items[at], "every entry was read");
     const result = must(results[at], "every entry has a result");
-    if (item instanceof SqsError) outcomes.push(item);
-    else if (result instanceof SqsError) outcomes.push(result);
+    if (item instanceof AwsError) outcomes.push(item);
+    else if (result instanceof AwsError) outcomes.push(result);
     else if (result.ok) outcomes.push(sentMessage(result, item.digests));
     else {
       const rejection = { error: result.error, inBatch: true };

@@ -1,10 +1,10 @@
 /** The SQS SetQueueAttributes action. */
 
 import { OMIT_COUNTS } from "../../../broker/broker.ts";
+import { missingParameter } from "../../aws/aws-error.ts";
+import { stringMap } from "../../aws/input.ts";
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "../call.ts";
-import { missingParameter } from "../errors.ts";
 import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
-import { stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
   adviseOnScope,

@@ -1,8 +1,8 @@
 /** The SQS StartMessageMoveTask action. */
 
+import { optionalString, requiredString } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueArn } from "../queue-url.ts";
-import { optionalString, requiredString } from "../validation/input.ts";
 import {
   checkDestination,
   checkIsDeadLetterQueue,

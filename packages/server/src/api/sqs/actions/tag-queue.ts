@@ -1,10 +1,10 @@
 /** The SQS TagQueue action. */
 
 import { OMIT_COUNTS } from "../../../broker/broker.ts";
+import { missingParameter } from "../../aws/aws-error.ts";
+import { stringMap } from "../../aws/input.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
-import { missingParameter } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { stringMap } from "../validation/input.ts";
 import { checkAllTags, checkTags } from "../validation/tags.ts";
 
 /** Adds tags to a queue, overwriting existing tags with the same keys. */

@@ -1,10 +1,10 @@
 /** The SQS UntagQueue action. */
 
 import { OMIT_COUNTS } from "../../../broker/broker.ts";
+import { AwsError, missingParameter } from "../../aws/aws-error.ts";
+import { hasMember, stringList } from "../../aws/input.ts";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
-import { missingParameter, SqsError } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { hasMember, stringList } from "../validation/input.ts";
 import { checkTagKey, INVALID_TAG_KEY_MESSAGE } from "../validation/tags.ts";
 
 /** Removes tags from a queue. Unknown keys are ignored. */
@@ -14,7 +14,7 @@ export const untagQueue: SqsAction = async (call, input) => {
   if (keys.length === 0) {
     // An empty list counts as an invalid key, because a form encodes it as a single empty key.
     throw hasMember(input, "TagKeys")
-      ? new SqsError("InvalidParameterValue", INVALID_TAG_KEY_MESSAGE)
+      ? new AwsError("InvalidParameterValue", INVALID_TAG_KEY_MESSAGE)
       : missingParameter("TagKeys");
   }
   for (const key of keys) checkTagKey(key);

@@ -7,9 +7,9 @@ import { decodeBody } from "../../../http/body-text.ts";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import { hasTooManyValues } from "../../../http/json-size.ts";
-import { SqsError } from "../errors.ts";
-import type { Members } from "../validation/input.ts";
-import type { Protocol, ResponseTarget } from "./protocol.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import type { Members } from "../../aws/input.ts";
+import type { Protocol, ResponseTarget } from "../../aws/protocol.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";
 const TARGET_PREFIX = "AmazonSQS.";
@@ -40,7 +40,7 @@ export const jsonProtocol: Protocol = {
 function readAction(request: PlainRequest): string {
   const target = request.header("x-amz-target");
   if (target?.startsWith(TARGET_PREFIX)) return target.slice(TARGET_PREFIX.length);
-  throw new SqsError(
+  throw new AwsError(
     "UnknownOperation",
     `The header X-Amz-Target must be ${TARGET_PREFIX}<Action>.`,
   );
@@ -50,18 +50,18 @@ function readAction(request: PlainRequest): string {
 function readMembers(body: Uint8Array): Members {
   if (body.length === 0) return {};
   if (hasTooManyValues(body)) {
-    throw new SqsError("MalformedInput", "The body has too many values.");
+    throw new AwsError("MalformedInput", "The body has too many values.");
   }
   const text = decodeBody(body, decodeUtf8);
-  if (text === undefined) throw new SqsError("MalformedInput", "The body is not valid UTF-8.");
+  if (text === undefined) throw new AwsError("MalformedInput", "The body is not valid UTF-8.");
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
-    throw new SqsError("MalformedInput", "The body is not valid JSON.");
+    throw new AwsError("MalformedInput", "The body is not valid JSON.");
   }
   if (isJsonRecord(value)) return value;
-  throw new SqsError("MalformedInput", "The body must be a JSON object.");
+  throw new AwsError("MalformedInput", "The body must be a JSON object.");
 }
 
 function writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
@@ -78,7 +78,7 @@ export function serializedJsonResponse(target: ResponseTarget, json: string): Pl
  * Writes an error response. Clients that set `x-amzn-query-mode` get the Query protocol's HTTP status; all others get
  * 400 for every client error.
  */
-function writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse {
+function writeError(error: AwsError, requestId: string, head: RequestHead): PlainResponse {
   const keepsStatus = error.status >= 500 || head.header("x-amzn-query-mode") === "true";
   const side = error.status >= 500 ? "Receiver" : "Sender";
   return {

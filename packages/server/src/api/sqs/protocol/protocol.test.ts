@@ -3,7 +3,7 @@ import { ERRORS, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 import type { RequestHead } from "../../../http/exchange.ts";
-import { isSqsRequest } from "../sqs-api.ts";
+import { isAwsRequest } from "../../aws-api.ts";
 
 let sqs: SqsCaller;
 
@@ -15,7 +15,7 @@ function head(query: string, headers: Record<string, string>, path = "/any"): Re
   return { method: "POST", path, query, header: (name) => headers[name] };
 }
 
-describe("isSqsRequest", () => {
+describe("isAwsRequest", () => {
   test.each([
     [true, "", { "content-type": "application/x-amz-json-1.0" }],
     [true, "", { "content-type": "application/x-amz-json-1.0; charset=utf-8" }],
@@ -26,8 +26,8 @@ describe("isSqsRequest", () => {
     [false, "Reaction=x", {}],
     [false, "", { "content-type": "application/json" }],
     [false, "", { "x-amz-target": "DynamoDB_20120810.ListTables" }],
-  ])("isSqsRequest is %s for query %j and headers %j", (expected, query, headers) => {
-    expect(isSqsRequest(head(query, headers))).toBe(expected);
+  ])("isAwsRequest is %s for query %j and headers %j", (expected, query, headers) => {
+    expect(isAwsRequest(head(query, headers))).toBe(expected);
   });
 
   test.each([
@@ -37,8 +37,8 @@ describe("isSqsRequest", () => {
     [false, "/000000000000"],
     [false, "/1/q"],
     [false, "/healthz"],
-  ])("isSqsRequest is %s for the path %s without headers", (expected, path) => {
-    expect(isSqsRequest(head("", {}, path))).toBe(expected);
+  ])("isAwsRequest is %s for the path %s without headers", (expected, path) => {
+    expect(isAwsRequest(head("", {}, path))).toBe(expected);
   });
 });
 

@@ -5,8 +5,8 @@
  */
 
 import { isJsonRecord } from "../../../http/json.ts";
-import type { Members } from "../validation/input.ts";
-import { flattenedMap } from "./query-members.ts";
+import type { Members } from "../../aws/input.ts";
+import { flattenedMap } from "./member-tables.ts";
 
 /** The members of each action's result that are always present. */
 const ALWAYS_PRESENT: Readonly<Record<string, readonly string[]>> = {

@@ -1,20 +1,25 @@
 /**
- * The older Query protocol of SQS (2012-11-05): requests are form or query-string parameters, and responses are XML.
+ * The older Query protocol of SQS (2012-11-05). It adds two things to the common protocol: the path of a request can
+ * name the queue, and a client can ask for JSON instead of XML.
  */
 
 import { echo } from "../../../http/echo.ts";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
-import { SqsError } from "../errors.ts";
-import type { Members } from "../validation/input.ts";
-import type { Protocol, ProtocolRequest, ResponseTarget } from "./protocol.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import type { Members } from "../../aws/input.ts";
+import type { Protocol, ProtocolRequest, ResponseTarget } from "../../aws/protocol.ts";
+import { createQueryProtocol } from "../../aws/query-protocol.ts";
+import { requestTable, responseTable } from "./member-tables.ts";
 import { asJsonResult } from "./query-json.ts";
-import { readMembers, writeMembers } from "./query-members.ts";
-import { parameter, readParameters } from "./query-parameters.ts";
-import { element, escapeText } from "./xml.ts";
 
-const DECLARATION = '<?xml version="1.0"?>';
 const JSON_TYPE = "application/json";
-const NAMESPACE = 'xmlns="http://queue.amazonaws.com/doc/2012-11-05/"';
+
+const xmlProtocol = createQueryProtocol({
+  namespace: "http://queue.amazonaws.com/doc/2012-11-05/",
+  requestTable,
+  responseTable,
+  errorDetail: "<Detail/>",
+});
 
 /**
  * Whether the request uses this protocol: it is form-encoded, has an `Action` in its query string, or is sent to a
@@ -40,12 +45,10 @@ function isQueuePath(path: string): boolean {
 }
 
 function read(request: PlainRequest): ProtocolRequest {
-  const root = readParameters(request);
-  const action = parameter(root, "Action") ?? "";
-  if (action === "")
-    throw new SqsError("NoAction", "The request must contain the parameter Action.");
+  const parsed = xmlProtocol.read(request);
+  const { action } = parsed;
   if (isQueuePath(request.path) && (action === "CreateQueue" || action === "ListQueues")) {
-    throw new SqsError(
+    throw new AwsError(
       "UnknownOperation",
       `The action ${echo(action)} is not valid for this endpoint.`,
     );
@@ -53,7 +56,7 @@ function read(request: PlainRequest): ProtocolRequest {
   return {
     action,
     members: () => {
-      const members = readMembers(action, root);
+      const members = parsed.members();
       return WITHOUT_QUEUE_URL.has(action) ? members : withQueueOfPath(members, request.path);
     },
   };
@@ -80,7 +83,8 @@ function wantsJson(head: RequestHead): boolean {
   return head.method === "GET" && head.header("accept")?.includes(JSON_TYPE) === true;
 }
 
-function writeJsonResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
+function writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
+  if (!wantsJson(target.head)) return xmlProtocol.writeResponse(target, output);
   const { action, requestId } = target;
   const response = {
     ...(output === undefined ? {} : { [`${action}Result`]: asJsonResult(action, output) }),
@@ -88,48 +92,21 @@ function writeJsonResponse(target: ResponseTarget, output: Members | undefined):
   };
   return {
     status: 200,
-    headers: headersOf(requestId, JSON_TYPE),
+    headers: headersOf(requestId),
     body: JSON.stringify({ [`${action}Response`]: response }),
   };
 }
 
-function writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
-  if (wantsJson(target.head)) return writeJsonResponse(target, output);
-  const { action, requestId } = target;
-  const result =
-    output === undefined ? "" : element(`${action}Result`, writeMembers(action, output));
-  const metadata = element("ResponseMetadata", element("RequestId", requestId));
-  return {
-    status: 200,
-    headers: headersOf(requestId),
-    body: `${DECLARATION}<${action}Response ${NAMESPACE}>${result}${metadata}</${action}Response>`,
-  };
-}
-
-function writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse {
+function writeError(error: AwsError, requestId: string, head: RequestHead): PlainResponse {
+  if (error.kind === "NoAction" || !wantsJson(head))
+    return xmlProtocol.writeError(error, requestId, head);
   const { status } = error;
-  if (error.kind === "NoAction") {
-    return { status, headers: headersOf(requestId), body: "<UnknownOperationException/>\n" };
-  }
-  if (wantsJson(head)) {
-    const side = status >= 500 ? "Receiver" : "Sender";
-    const details = { Code: error.code, Message: error.queryMessage, Type: side };
-    const body = JSON.stringify({ Error: details, RequestId: requestId });
-    return { status, headers: headersOf(requestId, JSON_TYPE), body };
-  }
-  const content =
-    element("Type", status >= 500 ? "Receiver" : "Sender") +
-    element("Code", error.code) +
-    element("Message", escapeText(error.queryMessage)) +
-    element("Detail", "");
-  const request = element("RequestId", requestId);
-  return {
-    status,
-    headers: headersOf(requestId),
-    body: `${DECLARATION}<ErrorResponse ${NAMESPACE}>${element("Error", content)}${request}</ErrorResponse>`,
-  };
+  const side = status >= 500 ? "Receiver" : "Sender";
+  const details = { Code: error.code, Message: error.queryMessage, Type: side };
+  const body = JSON.stringify({ Error: details, RequestId: requestId });
+  return { status, headers: headersOf(requestId), body };
 }
 
-function headersOf(requestId: string, type = "text/xml"): Readonly<Record<string, string>> {
-  return { "Content-Type": type, "x-amzn-RequestId": requestId };
+function headersOf(requestId: string): Readonly<Record<string, string>> {
+  return { "Content-Type": JSON_TYPE, "x-amzn-RequestId": requestId };
 }

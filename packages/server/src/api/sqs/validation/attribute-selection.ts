@@ -1,6 +1,6 @@
 /** Parses which attributes a ReceiveMessage request selects: by name, by prefix, or all. */
 import type { MessageAttribute } from "../../../broker/broker.ts";
-import { type Members, stringList } from "./input.ts";
+import { type Members, stringList } from "../../aws/input.ts";
 
 /** Returns whether the system attribute `name` is selected. */
 export type SystemSelection = (name: string) => boolean;

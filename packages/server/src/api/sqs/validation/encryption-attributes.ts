@@ -2,7 +2,7 @@
  * The server-side encryption attributes of a queue: SSE-SQS or SSE-KMS, but never both. They are stored and returned by
  * the Amazon SQS rules but have no effect; encryption at rest is left to the disk.
  */
-import { SqsError } from "../errors.ts";
+import { AwsError } from "../../aws/aws-error.ts";
 
 /** The default of KmsDataKeyReusePeriodSeconds. */
 const REUSE_SECONDS_DEFAULT = "300";
@@ -17,7 +17,7 @@ export function withOneEncryption(changes: Texts): Texts {
   const { KmsMasterKeyId: key, SqsManagedSseEnabled: managed } = changes;
   if (key !== undefined && key !== "") {
     if (managed !== "true") return { ...changes, SqsManagedSseEnabled: "false" };
-    throw new SqsError(
+    throw new AwsError(
       "InvalidAttributeName",
       "You can use one type of server-side encryption (SSE) at one time. You can either enable KMS SSE or SQS SSE.",
     );

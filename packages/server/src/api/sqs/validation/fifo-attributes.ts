@@ -1,6 +1,7 @@
 /** Validates and formats the attributes and parameters that only FIFO queues have. */
 import type { QueueDescription } from "../../../broker/broker.ts";
-import { invalidAttributeValue, invalidParameter, SqsError, unknownAttribute } from "../errors.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { invalidAttributeValue, invalidParameter, unknownAttribute } from "../errors.ts";
 
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
   FifoQueue: ["true"],
@@ -16,10 +17,10 @@ export const FIFO_ATTRIBUTES: readonly string[] = Object.keys(CHOICES);
  * Returns the error for using a FIFO-only attribute on a standard queue, or undefined if `name` is not such an
  * attribute.
  */
-export function fifoOnly(name: string): SqsError | undefined {
+export function fifoOnly(name: string): AwsError | undefined {
   if (!Object.hasOwn(CHOICES, name)) return undefined;
   if (name === "FifoQueue" || name === "ContentBasedDeduplication") return unknownAttribute(name);
-  return new SqsError(
+  return new AwsError(
     "InvalidAttributeName",
     `You can specify the ${name} only when FifoQueue is set to true.`,
   );
@@ -53,7 +54,7 @@ export function readFifoAttribute(name: string, text: string): string {
   const value = choices.includes("true") ? text.toLowerCase() : text;
   if (choices.includes(value)) return value;
   if (name === "FifoQueue") {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidAttributeValue",
       "Invalid value for the parameter FifoQueue. Reason: Modifying queue type is not supported.",
     );
@@ -65,7 +66,7 @@ export function readFifoAttribute(name: string, text: string): string {
 export function checkThroughputLimit(texts: Readonly<Record<string, string | undefined>>): void {
   const scope = texts["DeduplicationScope"] ?? "queue";
   if (texts["FifoThroughputLimit"] === "perMessageGroupId" && scope !== "messageGroup") {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidAttributeValue",
       "Invalid value for the parameter FifoThroughputLimit. Reason: perMessageGroupId needs the DeduplicationScope messageGroup.",
     );

@@ -9,10 +9,11 @@ import type { MessageAttribute } from "../../../broker/broker.ts";
 import type { JobOptions } from "../../../broker/job-types.ts";
 import { describeInvalidSlot } from "../../../broker/jobs/job-options.ts";
 import { isJsonRecord } from "../../../http/json.ts";
-import { invalidParameter, type SqsError } from "../errors.ts";
+import type { AwsError } from "../../aws/aws-error.ts";
+import type { Members } from "../../aws/input.ts";
+import { invalidParameter } from "../errors.ts";
 import { isBinary } from "../protocol/message-digest.ts";
 import { queueNameIn } from "../queue-url.ts";
-import type { Members } from "./input.ts";
 
 /** A delivery that a send acknowledges in the same step. */
 export interface CompletedDelivery {
@@ -141,7 +142,7 @@ export function completedHandleOf(entry: Members): string | undefined {
 }
 
 /** Creates the error for a message that was not sent, because its delivery could not be acknowledged. */
-export function notCompletedError(delivery: CompletedDelivery, reason: string): SqsError {
+export function notCompletedError(delivery: CompletedDelivery, reason: string): AwsError {
   const value = `${delivery.queue} ${delivery.receiptHandle}`;
   return invalidParameter(COMPLETES, value, `${reason} The message was not sent.`);
 }

@@ -2,11 +2,11 @@
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import { echo } from "../../../http/echo.ts";
-import { SqsError } from "../errors.ts";
-import { decodeBase64, encodeBase64 } from "../protocol/base64.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { decodeBase64, encodeBase64 } from "../../aws/base64.ts";
+import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "../../aws/characters.ts";
+import { hasItems, type Members, optionalString, structureMap } from "../../aws/input.ts";
 import { isBinary } from "../protocol/message-digest.ts";
-import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
-import { hasItems, type Members, optionalString, structureMap } from "./input.ts";
 
 const ATTRIBUTES_MAX = 10;
 const NAME_CHARACTERS_MAX = 256;
@@ -17,8 +17,8 @@ const TYPE_CHARACTERS_MAX = 256;
  */
 const TRACE_HEADER_BYTES_MAX = 1_024;
 
-function invalid(message: string): SqsError {
-  return new SqsError("InvalidParameterValue", message);
+function invalid(message: string): AwsError {
+  return new AwsError("InvalidParameterValue", message);
 }
 
 /** Reads and validates `MessageAttributes`, keeping the order of the request. */
@@ -86,7 +86,7 @@ function checkName(name: string): void {
 
 function readAttribute(name: string, input: Members): MessageAttribute {
   if (hasItems(input, "StringListValues") || hasItems(input, "BinaryListValues")) {
-    throw new SqsError("UnsupportedOperation", "Message attribute list values are not supported.");
+    throw new AwsError("UnsupportedOperation", "Message attribute list values are not supported.");
   }
   const type = optionalString(input, "DataType") ?? "";
   if (type === "") {
@@ -107,7 +107,7 @@ function baseType(type: string): string {
   return dot < 0 ? type : type.slice(0, dot);
 }
 
-function emptyValue(name: string, type: string): SqsError {
+function emptyValue(name: string, type: string): AwsError {
   return invalid(
     `Message (user) attribute '${name}' must contain a non-empty value of type '${baseType(type)}'.`,
   );
@@ -118,7 +118,7 @@ function readBinary(name: string, type: string, input: Members): Uint8Array {
   if (text === "") throw emptyValue(name, type);
   const bytes = decodeBase64(text);
   if (bytes === undefined) {
-    throw new SqsError("MalformedInput", `The BinaryValue of '${name}' is not base64.`);
+    throw new AwsError("MalformedInput", `The BinaryValue of '${name}' is not base64.`);
   }
   return bytes;
 }

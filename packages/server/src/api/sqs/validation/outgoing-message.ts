@@ -7,15 +7,16 @@ import {
   OMIT_COUNTS,
   type SendResult,
 } from "../../../broker/broker.ts";
+import { AwsError, missingParameter } from "../../aws/aws-error.ts";
+import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "../../aws/characters.ts";
+import { type Members, optionalInteger, optionalString, requiredString } from "../../aws/input.ts";
 import { sqsErrorOf } from "../broker-errors.ts";
 import type { SqsCall } from "../call.ts";
-import { invalidParameter, missingParameter, SqsError } from "../errors.ts";
+import { invalidParameter } from "../errors.ts";
 import { isWithinRange } from "../limits.ts";
 import { attributesDigest, digestOf } from "../protocol/message-digest.ts";
 import { isFifoQueueName } from "../queue-url.ts";
-import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "./fifo-attributes.ts";
-import { type Members, optionalInteger, optionalString, requiredString } from "./input.ts";
 import { type CompletedDelivery, readJobRequest } from "./job-options.ts";
 import {
   attributesBytes,
@@ -41,7 +42,7 @@ export type MessageDigests = {
   readonly MD5OfMessageSystemAttributes?: string;
 };
 
-/** Reads MessageBody, DelaySeconds, the FIFO ids, MessageAttributes and MessageSystemAttributes. Throws `SqsError`. */
+/** Reads MessageBody, DelaySeconds, the FIFO ids, MessageAttributes and MessageSystemAttributes. Throws `AwsError`. */
 export function readOutgoingMessage(call: SqsCall, input: Members, queue: string): OutgoingMessage {
   const text = requiredString(input, "MessageBody");
   const grouping = readGrouping(input, queue);
@@ -55,7 +56,7 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
     );
   }
   if (!hasAllowedCharacters(text)) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidMessageContents",
       `Invalid characters found. Valid unicode characters are ${ALLOWED_CHARACTERS}`,
     );
@@ -158,7 +159,7 @@ export async function rejectedMessageError(
   call: SqsCall,
   queue: string,
   rejection: { readonly error: KQueueyError | "too-large"; readonly inBatch: boolean },
-): Promise<SqsError> {
+): Promise<AwsError> {
   const { error, inBatch } = rejection;
   if (error !== "too-large" && error.code !== "MESSAGE_TOO_LARGE") return sqsErrorOf(error);
   // Prefer the limit from the error. Other messages of the batch are already stored, and their results must be returned
@@ -169,7 +170,7 @@ export async function rejectedMessageError(
     (await call.broker.describeQueue(call.context, queue, OMIT_COUNTS)).attributes
       .maximumMessageBytes;
   const what = inBatch ? "cannot be validated" : "are invalid";
-  return new SqsError(
+  return new AwsError(
     "InvalidParameterValue",
     `One or more parameters ${what}. Reason: Message must be shorter than ${maximum} bytes.`,
   );

@@ -1,9 +1,9 @@
 /** Pagination of queue lists: reads the page parameters of a request and creates the token for the next page. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
-import { SqsError } from "../errors.ts";
-import { decodeBase64, encodeBase64 } from "../protocol/base64.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { decodeBase64, encodeBase64 } from "../../aws/base64.ts";
+import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
 import { isFifoQueueName, isQueueName } from "../queue-url.ts";
-import { type Members, optionalInteger, optionalString } from "./input.ts";
 
 const PAGE_MAX = 1_000;
 
@@ -21,7 +21,7 @@ export interface PageRequest {
 export function readPage(input: Members): PageRequest {
   const maxResults = optionalInteger(input, "MaxResults");
   if (maxResults !== undefined && (maxResults < 1 || maxResults > PAGE_MAX)) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidParameterValue",
       `Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and ${PAGE_MAX}.`,
     );
@@ -52,7 +52,7 @@ function readToken(input: Members): string {
   const bytes = decodeBase64(token);
   const name = bytes === undefined ? undefined : decodeUtf8(bytes);
   if (name === undefined || !(isQueueName(name) || isFifoQueueName(name))) {
-    throw new SqsError("InvalidParameterValue", "Invalid or expired next token.");
+    throw new AwsError("InvalidParameterValue", "Invalid or expired next token.");
   }
   return name;
 }

@@ -1,7 +1,7 @@
 /** Enforces the Amazon SQS limits on the number of actions, principals and conditions in a queue's access policy. */
 import type { Policy } from "../../../auth/policy/policy-document.ts";
 import { isJsonRecord } from "../../../http/json.ts";
-import { SqsError } from "../errors.ts";
+import { AwsError } from "../../aws/aws-error.ts";
 
 /** The maximum number of actions in one statement. */
 export const ACTIONS_MAX = 7;
@@ -37,5 +37,5 @@ function countOf(value: unknown): number {
 /** Throws OverLimit, with the message of Amazon SQS, if `found` exceeds `max`. */
 export function checkCount(element: string, found: number, max: number): void {
   if (found <= max) return;
-  throw new SqsError("OverLimit", `${found} ${element} were found, maximum allowed is ${max}.`);
+  throw new AwsError("OverLimit", `${found} ${element} were found, maximum allowed is ${max}.`);
 }

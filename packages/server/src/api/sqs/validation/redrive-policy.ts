@@ -4,10 +4,11 @@
  */
 import type { QueueAttributes } from "../../../broker/broker.ts";
 import { isJsonRecord } from "../../../http/json.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import type { Members } from "../../aws/input.ts";
 import type { SqsIdentity } from "../call.ts";
-import { invalidParameter, SqsError } from "../errors.ts";
+import { invalidParameter } from "../errors.ts";
 import { queueArn, queueNameOfArn } from "../queue-url.ts";
-import type { Members } from "./input.ts";
 
 type DeadLetter = NonNullable<QueueAttributes["deadLetter"]>;
 
@@ -29,7 +30,7 @@ function parseObject(text: string): Members | undefined {
 
 /** Parses a RedrivePolicy. Throws InvalidParameterValue with the messages of Amazon SQS. */
 export function parseRedrivePolicy(text: string): DeadLetter {
-  const invalid = (reason: string): SqsError => invalidParameter("RedrivePolicy", text, reason);
+  const invalid = (reason: string): AwsError => invalidParameter("RedrivePolicy", text, reason);
   const policy = parseObject(text);
   if (policy === undefined) throw invalid("Redrive policy is not a valid JSON map.");
   for (const key of Object.keys(policy)) {
@@ -84,12 +85,12 @@ export function checkRedriveAllowPolicy(text: string): void {
     Array.isArray(arns) &&
     arns.every((arn) => typeof arn === "string" && queueNameOfArn(arn) !== undefined);
   if (!isKnown || !isList || Object.keys(others).length > 0) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidAttributeValue",
       "Invalid value for the parameter RedriveAllowPolicy. Reason: Amazon SQS can't create the redrive allow policy, as it\u2019s in an unsupported format.",
     );
   }
-  const invalid = (reason: string): SqsError =>
+  const invalid = (reason: string): AwsError =>
     invalidParameter(
       "RedriveAllowPolicy",
       text,

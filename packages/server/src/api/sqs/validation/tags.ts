@@ -1,7 +1,7 @@
 /** Validates queue tags, the key-value pairs that a queue's owner attaches for its own use. */
 import { encodeUtf8 } from "@kqueuey/base";
-import { SqsError } from "../errors.ts";
-import { hasAllowedCharacters } from "./characters.ts";
+import { AwsError } from "../../aws/aws-error.ts";
+import { hasAllowedCharacters } from "../../aws/characters.ts";
 
 /** The limits per queue and per tag. */
 export const TAG_LIMITS = {
@@ -52,18 +52,18 @@ export function checkTagKey(key: string): void {
 /** The error message for an invalid tag key. */
 export const INVALID_TAG_KEY_MESSAGE: string = `Tag keys must be between 1 and ${TAG_LIMITS.keyCharacters} characters in length.`;
 
-function invalid(text: string): SqsError {
-  return new SqsError("InvalidParameterValue", text);
+function invalid(text: string): AwsError {
+  return new AwsError("InvalidParameterValue", text);
 }
 
 /** Throws if the complete set of a queue's tags exceeds the count or size limit. */
 export function checkAllTags(queue: string, tags: Readonly<Record<string, string>>): void {
   const entries = Object.entries(tags);
   if (entries.length > TAG_LIMITS.count) {
-    throw new SqsError("InvalidParameterValue", `Too many tags added for queue ${queue}.`);
+    throw new AwsError("InvalidParameterValue", `Too many tags added for queue ${queue}.`);
   }
   if (bytesOfTags(entries) > TAG_LIMITS.bytes) {
-    throw new SqsError(
+    throw new AwsError(
       "InvalidParameterValue",
       `The tags of queue ${queue} must not exceed ${TAG_LIMITS.bytes} bytes in total.`,
     );

@@ -3,15 +3,11 @@
  * errors.
  */
 import type { ReceiptResult } from "../../../broker/broker.ts";
+import { type AwsError, missingParameter } from "../../aws/aws-error.ts";
+import { type Members, optionalInteger, requiredString } from "../../aws/input.ts";
 import { sqsErrorOf } from "../broker-errors.ts";
-import {
-  invalidParameter,
-  missingParameter,
-  receiptHandleIsInvalid,
-  type SqsError,
-} from "../errors.ts";
+import { invalidParameter, receiptHandleIsInvalid } from "../errors.ts";
 import { isWithinRange, type SqsLimits } from "../limits.ts";
-import { type Members, optionalInteger, requiredString } from "./input.ts";
 
 /**
  * The option that gives `Broker.extend` the behaviour of ChangeMessageVisibility: a message whose visibility timeout
@@ -53,7 +49,7 @@ export function visibilityChangeError(
   limits: SqsLimits,
   change: VisibilityChange,
   result: ReceiptResult,
-): SqsError | undefined {
+): AwsError | undefined {
   const { receiptHandle, visibilityTimeoutMs } = change;
   if (!result.ok) {
     const { error } = result;

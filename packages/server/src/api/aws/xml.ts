@@ -1,4 +1,4 @@
-/** A minimal XML 1.0 writer for SQS responses: elements and escaped text. */
+/** A minimal XML 1.0 writer for Query protocol responses: elements and escaped text. */
 
 const ESCAPES: Readonly<Record<string, string>> = {
   "&": "&amp;",

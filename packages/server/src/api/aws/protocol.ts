@@ -1,15 +1,15 @@
 /**
- * The interface that both SQS wire protocols (JSON and Query) implement: parse a request into an action name and
+ * The interface that both AWS wire protocols (JSON and Query) implement: parse a request into an action name and
  * members (the AWS term for fields), and serialize output members into a response.
  */
-import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
-import type { SqsError } from "../errors.ts";
-import type { Members } from "../validation/input.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
+import type { AwsError } from "./aws-error.ts";
+import type { Members } from "./input.ts";
 
 /** A request whose action name has been parsed. */
 export interface ProtocolRequest {
   readonly action: string;
-  /** Parses the members. It is called only once the action is known to exist. Throws `SqsError`. */
+  /** Parses the members. It is called only once the action is known to exist. Throws `AwsError`. */
   members(): Members;
 }
 
@@ -20,12 +20,12 @@ export interface ResponseTarget {
   readonly head: RequestHead;
 }
 
-/** An SQS wire protocol. */
+/** An AWS wire protocol. */
 export interface Protocol {
   readonly name: "json" | "query";
-  /** Parses a request. Throws `SqsError` if it has no action. */
+  /** Parses a request. Throws `AwsError` if it has no action. */
   read(request: PlainRequest): ProtocolRequest;
   /** Writes a success response. `output` is undefined for an action without output. */
   writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse;
-  writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse;
+  writeError(error: AwsError, requestId: string, head: RequestHead): PlainResponse;
 }

@@ -1,9 +1,9 @@
 /** Tests which requests go to the SQS API when their path also belongs to another route. */
 import { expect, test } from "vitest";
-import type { PlainHandler } from "../../http/exchange.ts";
-import { createListener } from "../../http/listener.ts";
-import { exactPath, pathPrefix } from "../../http/router.ts";
-import { withSqsRoutes } from "./sqs-routes.ts";
+import type { PlainHandler } from "../http/exchange.ts";
+import { createListener } from "../http/listener.ts";
+import { exactPath, pathPrefix } from "../http/router.ts";
+import { withAwsRoutes } from "./aws-routes.ts";
 
 const FORM = "application/x-www-form-urlencoded";
 
@@ -19,7 +19,7 @@ test.each([
   ["/members", "application/json", "{}", "members"],
   ["/members", FORM, '{"action":"remove"}', "members"],
 ])("a POST to %s as %s with the body %j goes to %s", async (path, type, body, handler) => {
-  const requests = withSqsRoutes(named("sqs"), [
+  const requests = withAwsRoutes(named("sqs"), [
     exactPath("/members", named("members")),
     pathPrefix("/backup", (_, response) => response.end("backup")),
   ]);

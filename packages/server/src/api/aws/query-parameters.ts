@@ -3,10 +3,10 @@
  * paths ("MessageAttribute.1.Value.DataType"), which are parsed into a tree. query-members.ts reads lists and maps from
  * that tree.
  */
-import type { PlainRequest } from "../../../http/exchange.ts";
-import { LONG_NAME_BYTES, LONG_NAMES_BYTES_MAX } from "../../../http/json-size.ts";
-import { decodeForm, decodeQuery } from "../../../http/query-string.ts";
-import { SqsError } from "../errors.ts";
+import type { PlainRequest } from "../../http/exchange.ts";
+import { LONG_NAME_BYTES, LONG_NAMES_BYTES_MAX } from "../../http/json-size.ts";
+import { decodeForm, decodeQuery } from "../../http/query-string.ts";
+import { AwsError } from "./aws-error.ts";
 
 /** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
 const SEGMENTS_MAX = 10;
@@ -35,6 +35,30 @@ export function readParameters(request: PlainRequest): ParameterNode {
 /** The value of a top-level parameter. */
 export function parameter(root: ParameterNode, name: string): string | undefined {
   return root.children.get(name)?.value;
+}
+
+/** The longest value that `peekParameter` returns. */
+const PEEK_BYTES_MAX = 64;
+
+/**
+ * Finds a short top-level parameter without parsing the request, which is too costly before the caller has been
+ * authenticated. The value is not percent-decoded.
+ */
+export function peekParameter(request: PlainRequest, name: string): string | undefined {
+  const { body, query } = request;
+  const inBody = isForm(request)
+    ? peekForm(Buffer.from(body.buffer, body.byteOffset, body.length), name)
+    : undefined;
+  return inBody ?? (query === "" ? undefined : peekForm(Buffer.from(query), name));
+}
+
+function peekForm(form: Buffer, name: string): string | undefined {
+  const key = `${name}=`;
+  const isFirst = form.toString("latin1", 0, key.length) === key;
+  const at = isFirst ? 0 : form.indexOf(`&${key}`, 0, "latin1") + 1;
+  if (at === 0 && !isFirst) return undefined;
+  const start = at + key.length;
+  return form.toString("latin1", start, start + PEEK_BYTES_MAX).split("&", 1)[0];
 }
 
 function isForm(request: PlainRequest): boolean {
@@ -84,6 +108,6 @@ function makeNode(): ParameterNode {
   return { value: undefined, children: NO_CHILDREN };
 }
 
-function malformed(message: string): SqsError {
-  return new SqsError("MalformedInput", message);
+function malformed(message: string): AwsError {
+  return new AwsError("MalformedInput", message);
 }

@@ -1,10 +1,10 @@
 /**
- * Typed accessors for the members (fields) of an SQS request. Both protocols parse into the same tree of objects,
+ * Typed accessors for the members (fields) of an AWS request. Both protocols parse into the same tree of objects,
  * lists, strings and numbers. `null` counts as absent, numbers may be given as strings, and unknown members are
  * ignored.
  */
-import { isJsonRecord, type JsonRecord } from "../../../http/json.ts";
-import { missingParameter, SqsError } from "../errors.ts";
+import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
+import { AwsError, missingParameter } from "./aws-error.ts";
 
 /** The members of a request, or of a structure within it. */
 export type Members = JsonRecord;
@@ -16,8 +16,8 @@ function member(input: Members, name: string): unknown {
   return input[name] ?? undefined;
 }
 
-function wrongType(name: string, expected: string): SqsError {
-  return new SqsError("MalformedInput", `The member ${name} must be ${expected}.`);
+function wrongType(name: string, expected: string): AwsError {
+  return new AwsError("MalformedInput", `The member ${name} must be ${expected}.`);
 }
 
 /** Reads an optional string. */

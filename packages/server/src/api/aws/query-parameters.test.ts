@@ -1,6 +1,6 @@
 /** Tests the bounds on the parameters of a Query protocol request. */
 import { expect, test } from "vitest";
-import { CallAborter } from "../../../broker/call-signal.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
 import { type ParameterNode, parameter, readParameters } from "./query-parameters.ts";
 
 function read(form: string): ParameterNode {
