@@ -78,3 +78,18 @@ test("a new worker prefetches nothing beside a last attempt, which may crash its
   const [neighbour] = await queue.receive();
   expect([worker.stats().running, Number(neighbour?.fencingToken)]).toEqual([1, 3]);
 });
+
+test("a last attempt that arrives while the handlers are busy is received only once", async () => {
+  const { kq, queue, send } = await startKindOfQueue("standard", 2);
+  await send("retried");
+  await queue.release(await queue.receive(), { delayMs: 100 });
+  await send("first");
+  const tokens: number[] = [];
+  const handler = (message: { readonly fencingToken: unknown }): Promise<void> => {
+    tokens.push(Number(message.fencingToken));
+    return sleep(kq, 300);
+  };
+  queue.work(handler, { concurrency: 1, prefetch: 9 });
+  await kq.advance(1_000);
+  expect(tokens).toEqual([2, 3]);
+});

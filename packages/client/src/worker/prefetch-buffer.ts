@@ -55,8 +55,10 @@ export class PrefetchBuffer {
     return this.#messages.shift();
   }
 
-  some(matches: (message: DeliveredMessage) => boolean): boolean {
-    return this.#messages.some(matches);
+  /** Counts the messages up to and including the first match. Returns undefined if none matches. */
+  countThrough(matches: (message: DeliveredMessage) => boolean): number | undefined {
+    const index = this.#messages.findIndex(matches);
+    return index < 0 ? undefined : index + 1;
   }
 
   /** Removes and returns the matching messages. */

@@ -138,7 +138,7 @@ export class QueueWorker implements Worker {
       running: () => this.#occupiedSlots,
       isStuck: () => this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
-      hasLastAttempt: () => this.#hasLastAttempt(),
+      hasLastAttempt: () => this.#countUntilLastAttempt() !== undefined,
       firstLeaseMs: () => this.#leases.firstLeaseMs,
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
@@ -229,8 +229,11 @@ export class QueueWorker implements Worker {
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     const free = Math.max(0, concurrency - this.#occupiedSlots);
     // The poll may have been sent before the handlers became slow.
-    if ((free === 0 && !this.#prefetchTuner.isActive) || this.#hasLastAttempt()) {
-      this.#waiting.releaseBeyond(free);
+    const isSlow = free === 0 && !this.#prefetchTuner.isActive;
+    const untilLast = isSlow ? 0 : this.#countUntilLastAttempt();
+    if (untilLast !== undefined) {
+      // Releasing the last attempt itself would resume prefetching, which would receive it again at once.
+      this.#waiting.releaseBeyond(Math.max(free, untilLast));
       this.#releaseBlocked();
     } else if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
@@ -267,15 +270,15 @@ export class QueueWorker implements Worker {
   }
 
   /**
-   * Whether any held message will be dead-lettered if its current attempt fails. Prefetching then stops. If that
-   * message crashes the process, few other messages have their receive counts raised with it.
+   * Counts the waiting messages up to the first that is on its last attempt: 0 if it runs, and undefined if there is
+   * none. Prefetching stops there, so if it crashes the process, few other messages use up an attempt with it.
    */
-  #hasLastAttempt(): boolean {
+  #countUntilLastAttempt(): number | undefined {
     const { deadLetters } = this.#deps;
     for (const running of this.#running.all)
       if (!this.#overdue.isAbandoned(running) && deadLetters.isLastAttempt(running.message))
-        return true;
-    return this.#waiting.some((message) => deadLetters.isLastAttempt(message));
+        return 0;
+    return this.#waiting.countThrough((message) => deadLetters.isLastAttempt(message));
   }
 
   #onLeaseLost(message: Leased, error: KQueueyError): void {
