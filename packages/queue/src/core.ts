@@ -19,6 +19,7 @@ import type { QueuePage, QueueState } from "./queue.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import { ChainHash } from "./snapshot/chain-hash.ts";
 import { MARK, type Unit, UnitTracker } from "./snapshot/units.ts";
+import type { BacklogMemory } from "./topics/topic-state.ts";
 import { TransferState } from "./transfer/transfer-state.ts";
 
 /** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
@@ -72,6 +73,7 @@ export const STEP = {
   recover: 34,
   job: 37,
   timeToLive: 38,
+  publish: 110,
 } as const;
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */
@@ -134,6 +136,8 @@ export class Core {
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   readonly transfers: TransferState = new TransferState();
+  /** The estimated memory of the copies that wait in all topics. Derived from the pages. */
+  readonly backlogMemory: BacklogMemory = { all: 0, full: 0 };
   readonly budget: EntryBudget = new EntryBudget();
   readonly jobs: GroupJobs = new GroupJobs();
   readonly schedules: ScheduleRegistry = new ScheduleRegistry(this, this.jobs.ticks);

@@ -265,7 +265,9 @@ export {
   MOVES_RUNNING_MAX,
   PARTITIONS_LEVEL,
   PARTITIONS_MAX,
+  PUBLISH_COPIES_MAX,
   SESSION_WINDOW,
+  SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
   UNIFORM_LEVEL,
 } from "./limits.ts";
@@ -357,6 +359,12 @@ export type {
   SubscriptionsView,
   TopicEntry,
 } from "./subscriptions/subscriptions-view.ts";
+export {
+  encodeDiscardCopies,
+  encodePublish,
+  type PublishCommand,
+} from "./topics/publish-commands.ts";
+export type { CopyCounts } from "./topics/topic-view.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
 export type {
   Lane,

@@ -15,6 +15,7 @@ import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "./pages/page.ts";
 import { acceptsMessages, stateName } from "./pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { checkSubscriptions } from "./subscriptions/topic-rules.ts";
+import { checkTopics } from "./topics/topic-invariants.ts";
 import { checkTransfers } from "./transfer/transfer-invariants.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
@@ -37,7 +38,11 @@ export function findViolation(core: Core): string | undefined {
   if (core.purgedPages.length === 0 && indexed !== timed) {
     return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
   }
-  const moving = checkMoves(core) ?? checkTransfers(core) ?? checkSubscriptions(core.catalogue);
+  const moving =
+    checkMoves(core) ??
+    checkTransfers(core) ??
+    checkTopics(core) ??
+    checkSubscriptions(core.catalogue);
   if (moving !== undefined) return moving;
   const next = core.wheel.nextDeadline();
   if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";

@@ -86,6 +86,10 @@ export const IDEMPOTENCY_BYTES_MAX: number = 64 * 1024 * 1024;
 export const IDEMPOTENCY_BYTES_NARROW: number = 16 * 1024 * 1024;
 /** The maximum number of messages in one shipment to another Raft group. */
 export const SHIPMENT_MESSAGES_MAX = 500;
+/** From feature level 6, the maximum number of items in one shipment, of which the copies share their bodies. */
+export const SHIPMENT_ITEMS_MAX = 4_096;
+/** The maximum number of copies that one publish makes. Storage can count 65,535 references to one entry. */
+export const PUBLISH_COPIES_MAX = 10_000;
 /** A move task pauses while this many moved messages wait in its queue's outbox. */
 export const OUTBOX_MOVES_MAX = 2_048;
 /** The number of deleted queue ids that are kept, so that a late duplicate of their creation is rejected. */

@@ -64,6 +64,7 @@ import { PartitionView } from "./partitions/partition-view.ts";
 import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
 import type { CheckpointPart } from "./snapshot/units.ts";
 import { SubscriptionsView } from "./subscriptions/subscriptions-view.ts";
+import { TopicsView } from "./topics/topic-view.ts";
 import { TransferView } from "./transfer/transfer-view.ts";
 import { TransitView } from "./transfer/transit-view.ts";
 
@@ -76,6 +77,8 @@ export class QueueMachine {
   readonly remoteQueues: RemoteQueuesView;
   /** The topics and their subscriptions. Raft group 0 only. */
   readonly subscriptions: SubscriptionsView;
+  /** The topics of a data group, with their counters and waiting copies. */
+  readonly topics: TopicsView;
   /** The outboxes, and the streams to and from other Raft groups. */
   readonly transfers: TransferView;
   /** The messages that have left their queue and wait for their target. */
@@ -96,6 +99,7 @@ export class QueueMachine {
     this.#header = new HeaderUnit(this.#core);
     this.remoteQueues = new RemoteQueuesView(this.#core.catalogue);
     this.subscriptions = new SubscriptionsView(this.#core.catalogue);
+    this.topics = new TopicsView(this.#core);
     this.transfers = new TransferView(this.#core);
     this.transit = new TransitView(this.#core);
     this.partitions = new PartitionView(this.#core);

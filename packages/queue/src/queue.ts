@@ -2,6 +2,7 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert, must } from "@kqueuey/base";
+import { isTopicName } from "./catalogue/topic-names.ts";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
 import {
   DEFAULT_ATTRIBUTES,
@@ -26,6 +27,7 @@ import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
 import { decodeRole, encodeRole, type PartitionRole } from "./partitions/partition-role.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./snapshot/units.ts";
+import { decodeTopic, type TopicState } from "./topics/topic-state.ts";
 import type { OutboxLane } from "./transfer/outbox-lane.ts";
 
 const QUEUE_UNIT_VERSION = 1;
@@ -119,6 +121,8 @@ export class QueueState implements Unit {
   readonly failures: FailureReasons = new FailureReasons();
   /** The estimated memory of the job records in the pages. Not replicated. */
   jobRecordBytes = 0;
+  /** Set for a topic, all of whose messages are copies in the outbox. */
+  topic: TopicState | undefined = undefined;
   /** Set for a FIFO queue. */
   fifo: FifoState | undefined = undefined;
   /** Set for a standard queue once it gets a message with a group or a priority. */
@@ -239,6 +243,7 @@ export class QueueState implements Unit {
     if (hasPartitionFields) encodePartitionFields(writer, this);
     if (hasJobFields) must(this.jobs, "the job state of the queue").encodeFields(writer);
     this.history?.encodeFields(writer);
+    this.topic?.encode(writer);
   }
 }
 
@@ -298,6 +303,7 @@ export function decodeQueue(
   if (hasJobFields) jobsOf(deps, queue).decodeFields(reader);
   else if (queue.attributes.jobs !== undefined) return undefined;
   decodeHistory(reader, queue, deps);
+  if (isTopicName(queue.name)) queue.topic = decodeTopic(reader);
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.nextOutboxNumber === 0)
     return undefined;
   return reader.ok && reader.remaining === 0 ? queue : undefined;

@@ -100,6 +100,13 @@ reserveQueue, topic             47     d18d614e  7              1           []  
 storeExcerpts                   22     7c80b797  7              1           []            3
 storeTraces                     31     c7e99e67  7              1           []            3
 receive, worker                 24     a027eb3f  7              3           []            3
+publish                         80     d6233ca0  7              4           [53]          3
+publishFifo                     96     f1f70033  7              2           [78]          3
+discardCopies                   26     fe0244a9  7              4096        []            3
+deliver, copies                 174    e89e6bc3  7              2           [81 136]      6
+deliver, notification           106    aea5c1e5  7              1           [88]          6
+settleShipment, unsuitable      23     56ee8fed  7              1           []            3
+recall, forbidden               33     94eff589  7              1           []            3
 hold                            20     f0055a1b  4              1           []            3
 endHold                         24     1409c8d4  4              1           []            3
 recoverGroup                    32     25fa1660  4              1           []            3
@@ -166,6 +173,9 @@ deleteTopic       102            done                yes
 forgetSubscriptions  103         done                yes
 storeExcerpts     70             done                yes
 storeTraces       71             settled             no
+publish           110            sent                yes
+publishFifo       111            sent                yes
+discardCopies     112            done                yes
 hold              32             done                yes
 endHold           33             done                yes
 recoverGroup      34             done                yes

@@ -46,6 +46,7 @@ import {
   removeSubscription,
   reserveTopic,
 } from "./subscriptions.ts";
+import { discardCopies, publish } from "./topic-commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 const queue = 1;
@@ -160,6 +161,24 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       worker: { text: "w", isName: true },
     }),
   ),
+  publish: publish([{ to: [10, 20] }, { to: [] }]),
+  publishFifo: publish([{ to: [10], group: "g", key: "k" }]),
+  discardCopies: discardCopies(10),
+  "deliver, copies": command(
+    deliver(
+      1,
+      arriving(queue, { originSequence: 2, copy: { distance: 1, isDeadLetter: true } }),
+      arriving(queue),
+    ),
+  ),
+  "deliver, notification": command(
+    deliver(
+      1,
+      arriving(queue, { originSequence: 2, notification: { subscription: 10, distance: 1 } }),
+    ),
+  ),
+  "settleShipment, unsuitable": command(settle(1, DELIVERY.unsuitable)),
+  "recall, forbidden": command(recall(itemsOf(queue, 2, 3), "forbidden")),
   hold: holdCommand(5, 250),
   endHold: endHoldCommand(5, logIndex(9)),
   recoverGroup: encoded((writer) =>

@@ -3,6 +3,7 @@
 import type { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import { readStoreRuns } from "../schedules/run-commands.ts";
+import { readPublish } from "../topics/publish-commands.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { readComplete, readSendJobs } from "./job-commands.ts";
 import { readFireSchedule } from "./schedule-commands.ts";
@@ -34,7 +35,21 @@ export const JOB_BODIES: CommandBodies = {
 /** The bodies of the messages that a `deliver` does not omit. */
 export const DELIVERED_BODIES: CommandBodies = {
   areOptional: false,
-  locate: (reader) => readDeliver(reader).messages.flatMap((message) => message?.offset ?? []),
+  locate: (reader) => {
+    const { messages, copies } = readDeliver(reader);
+    return [...messages, ...(copies?.messages ?? [])]
+      .filter((each) => each !== undefined)
+      .map(({ offset }) => offset);
+  },
+};
+
+/** The bodies of the messages of a `publish` or a `publishFifo` that match a subscription. */
+export const PUBLISHED_BODIES: CommandBodies = {
+  areOptional: false,
+  locate: (reader) =>
+    readPublish(reader)
+      .filter(({ length }) => length > 0)
+      .map(({ offset }) => offset),
 };
 
 /** The bodies of the follow-up messages of a `complete`. */

@@ -10,7 +10,13 @@
 import type { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
-import { GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../limits.ts";
+import {
+  ENTRY_OPERATIONS_MAX,
+  GROUPS_LEVEL,
+  JOBS_LEVEL,
+  PARTITIONS_LEVEL,
+  UNIFORM_LEVEL,
+} from "../limits.ts";
 import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
 import { readAdoptSchedules, readDropSchedules } from "../schedules/handover-commands.ts";
@@ -20,6 +26,7 @@ import {
   readForgetSubscriptions,
   readPutSubscription,
 } from "../subscriptions/subscription-commands.ts";
+import { readDiscardCopies, walkPublish } from "../topics/publish-commands.ts";
 import type { CommandKind } from "./command.ts";
 import {
   DELIVERED_BODIES,
@@ -27,6 +34,7 @@ import {
   FOLLOW_UP_BODIES,
   GROUPED_BODIES,
   JOB_BODIES,
+  PUBLISHED_BODIES,
   RUN_BODIES,
   SEND_BODIES,
   TICK_BODIES,
@@ -56,11 +64,13 @@ import {
   partitionVersion,
   purgeVersion,
   raiseLevelVersion,
+  recallVersion,
   receiveVersion,
   releaseJobsVersion,
   reserveVersion,
   sendJobsVersion,
   settleShipmentVersion,
+  shipVersion,
   startMoveVersion,
   syncVersion,
   updateVersion,
@@ -293,7 +303,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
 
   // Transfers between Raft groups
   ship: {
-    version: 4,
+    version: shipVersion,
     target: "group",
     walk: (reader) => readShip(reader).items.length,
     bodies: "none",
@@ -316,7 +326,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     admittedEarly: [JOBS_IN_DATA_GROUPS],
   },
   recall: {
-    version: 4,
+    version: recallVersion,
     target: "group",
     walk: (reader) => readRecall(reader).items.length,
     bodies: "none",
@@ -483,6 +493,34 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     version: 7,
     target: "catalogue",
     walk: (reader) => Math.max(1, readForgetSubscriptions(reader).length),
+    bodies: "none",
+    replay: "done",
+  },
+
+  // Topics in their data groups
+  publish: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => walkPublish(reader, false),
+    bodies: PUBLISHED_BODIES,
+    replay: "sent",
+    partitionBy: "route",
+  },
+  publishFifo: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => walkPublish(reader, true),
+    bodies: PUBLISHED_BODIES,
+    replay: "sent",
+    partitionBy: "messageGroup",
+  },
+  discardCopies: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => {
+      readDiscardCopies(reader);
+      return ENTRY_OPERATIONS_MAX;
+    },
     bodies: "none",
     replay: "done",
   },

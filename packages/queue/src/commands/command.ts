@@ -75,6 +75,9 @@ export const COMMAND = {
   removeSubscription: 101,
   deleteTopic: 102,
   forgetSubscriptions: 103,
+  publish: 110,
+  publishFifo: 111,
+  discardCopies: 112,
 } as const;
 
 /** The name of a command. */

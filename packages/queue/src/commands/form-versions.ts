@@ -5,6 +5,7 @@
 
 import { ByteReader } from "@kqueuey/base";
 import { isTopicName } from "../catalogue/topic-names.ts";
+import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { isKeyedFollowUp } from "../transfer/keyed-follow-up.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "./attributes.ts";
@@ -20,7 +21,15 @@ import {
   readSendJobs,
 } from "./job-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
-import { DELIVERY, readDeliver, readResults, usesJobFields } from "./transfer-commands.ts";
+import {
+  DELIVERY,
+  isOnlyForCopies,
+  readDeliver,
+  readRecall,
+  readResults,
+  readShipmentId,
+  usesJobFields,
+} from "./transfer-commands.ts";
 
 /** The size of the fields of a `startMove` without the optional number of shares. */
 const START_MOVE_BYTES = 26;
@@ -138,16 +147,33 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 
 /** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
 export function deliverVersion(command: Uint8Array, fields: number): number {
-  const { messages } = readDeliver(new ByteReader(command, fields));
+  if (shipVersion(command, fields) === 7) return 7;
+  const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (copies !== undefined || messages.some((each) => each?.envelope.notification)) return 7;
   if (messages.some((each) => each?.envelope.job?.owner !== undefined)) return 7;
   if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
   if (messages.some((each) => each?.envelope.job?.movedSlot !== undefined)) return 7;
   return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
 }
 
-/** A `settleShipment` needs version 6 if it reports a queue that has reached its maximum length. */
+/** A `settleShipment` needs version 6 if it reports a queue that has its maximum length, and 7 for copies. */
 export function settleShipmentVersion(command: Uint8Array, fields: number): number {
-  return readResults(new ByteReader(command, fields)).results.includes(DELIVERY.queueFull) ? 6 : 4;
+  const { results } = readResults(new ByteReader(command, fields));
+  if (results.length > SHIPMENT_MESSAGES_MAX || results.includes(DELIVERY.unsuitable)) return 7;
+  return results.includes(DELIVERY.queueFull) ? 6 : 4;
+}
+
+/** Like every command of a shipment, a `ship` needs version 7 if it has more than 500 items. */
+export function shipVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields);
+  readShipmentId(reader);
+  return reader.u16() > SHIPMENT_MESSAGES_MAX ? 7 : 4;
+}
+
+/** A `recall` needs version 7 if it has more than 500 items, or a form that only applies to copies. */
+export function recallVersion(command: Uint8Array, fields: number): number {
+  const recall = readRecall(new ByteReader(command, fields));
+  return recall.items.length > SHIPMENT_MESSAGES_MAX || isOnlyForCopies(recall) ? 7 : 4;
 }
 
 /** Advances past the attributes, extra attributes and tags of a queue, and returns the version that they need. */

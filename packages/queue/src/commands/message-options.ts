@@ -57,6 +57,9 @@ const HAS = {
   keepResult: 128,
 } as const;
 
+/** The bits of the two keys in the mask. */
+export const KEYS_MASK: number = HAS.group | HAS.deduplication;
+
 /** No delay is encoded as this word. */
 const FROM_DUE_TIME = 0xffff_ffff;
 

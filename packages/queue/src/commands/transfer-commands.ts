@@ -3,24 +3,28 @@
  * shipment's number makes them idempotent. See docs/internals/groups/courier.md.
  *
  *     ship            u16 target group · u48 number · u16 count · items
- *     deliver         u16 source group · u48 number · u16 count · one message per item of the shipment
+ *     deliver         u16 source group · u48 number · u16 count · one message per item · [table of copies]
  *     settleShipment  u16 target group · u48 number · u16 count · one result byte per item of the shipment
- *     recall          u8 reason · u16 count · items
+ *     recall          u8 reason, plus 128 to dead-letter copies · u16 count · items
  *     reportRoom      u48 source queue · u48 target queue · u32 room
  *
  *     item     u48 source queue · u48 sequence · u48 target queue
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
  *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
- *              text failure reason · [job record] · body record
+ *              text failure reason · [job record] · [notification] · body record
+ *
+ * A copy of a published message has the flags 0, and a row in the table of copy-table.ts.
  */
 
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { decodeJob, encodeJob, type Job } from "../jobs/job.ts";
-import { FAILURE_BYTES_MAX, SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { FAILURE_BYTES_MAX, SHIPMENT_ITEMS_MAX } from "../limits.ts";
+import { readNotification, writeNotification } from "../pages/notifications.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "./command.ts";
+import { type CopyFields, type CopyTable, readCopyTable, writeCopyTable } from "./copy-table.ts";
 
 /** The target group's result for one item of a shipment. These numbers are persisted. */
 export const DELIVERY = {
@@ -34,6 +38,8 @@ export const DELIVERY = {
   full: 3,
   /** The target has reached its maximum length, and the message is one that must wait for room. */
   queueFull: 4,
+  /** The message is a copy that is too large for the target, or has too many attributes. */
+  unsuitable: 5,
 } as const;
 
 /** Identifies a message in an outbox, together with the queue to which it is addressed. */
@@ -57,21 +63,12 @@ export interface ShipCommand extends ShipmentId {
 }
 
 /** What a message takes along to its target queue, apart from its body record. */
-export interface Envelope {
-  readonly target: number;
-  /** Whether the target must be a FIFO queue. */
-  readonly isFifo: boolean;
-  /** With `originSequence`, where the message was first enqueued. Its id is derived from the two. */
-  readonly originQueue: number;
-  readonly originSequence: number;
+export interface Envelope extends CopyFields {
   /** The queue that dead-lettered the message, or 0. */
   readonly sourceQueue: number;
   readonly receiveCount: number;
   /** In wall-clock ms. */
   readonly firstReceivedMs: number;
-  /** The time since the message was enqueued. It is a duration because each Raft group has its own cluster time. */
-  readonly ageMs: number;
-  readonly groupKey: Key | undefined;
   /** The last failure reason, or "" if there is none. */
   readonly failure: string;
   /** The message's job record. That of a follow-up message has the options with which it was sent. */
@@ -105,14 +102,18 @@ export interface SettleShipmentCommand extends ShipmentId {
 }
 
 /** The reasons for a recall. The order must not change, because the index is persisted. */
-const RECALL_REASONS = ["target-gone", "discarded"] as const;
+const RECALL_REASONS = ["target-gone", "discarded", "forbidden", "full"] as const;
+/** The flag for `deadLetters` in the reason byte. */
+const DEAD_LETTERS = 128;
 
 /**
  * Takes waiting messages out of an outbox without shipping them. They become available again if their target is gone,
- * and are deleted if an operator has discarded them.
+ * and are deleted if an operator has discarded them. Copies are dropped for any reason.
  */
 export interface RecallCommand {
   readonly reason: (typeof RECALL_REASONS)[number];
+  /** Moves copies to the dead-letter lanes of their subscriptions instead of dropping them. */
+  readonly deadLetters?: boolean | undefined;
   readonly items: readonly OutboxItem[];
 }
 
@@ -128,6 +129,12 @@ const FIFO = 2;
 const GROUPED = 4;
 const HAS_JOB = 8;
 const RETRY = 16;
+const HAS_NOTIFICATION = 32;
+
+/** Whether a recall leaves all messages but copies where they are. */
+export function isOnlyForCopies({ reason, deadLetters }: RecallCommand): boolean {
+  return deadLetters === true || reason === "forbidden" || reason === "full";
+}
 
 /** Whether an envelope needs feature level 5. */
 export function usesJobFields({ job, isRetry }: Envelope): boolean {
@@ -153,9 +160,10 @@ export function encodeDeliver(writer: ByteWriter, command: DeliverCommand): void
     writeShipmentId(writer, command);
     writer.u16(command.messages.length);
     for (const message of command.messages) {
-      if (message === undefined) writer.u8(0);
+      if (message === undefined || message.envelope.copy !== undefined) writer.u8(0);
       else writeMessage(writer, message);
     }
+    writeCopyTable(writer, command.messages);
   });
 }
 
@@ -167,7 +175,9 @@ export function encodeSettleShipment(writer: ByteWriter, command: SettleShipment
 /** Appends a `recall`. */
 export function encodeRecall(writer: ByteWriter, command: RecallCommand): void {
   encode(writer, COMMAND.recall, () => {
-    writer.u8(RECALL_REASONS.indexOf(command.reason));
+    writer.u8(
+      RECALL_REASONS.indexOf(command.reason) + (command.deadLetters === true ? DEAD_LETTERS : 0),
+    );
     writeItems(writer, command.items);
   });
 }
@@ -186,10 +196,18 @@ export function readShip(reader: ByteReader): ShipCommand {
   return { ...readShipmentId(reader), items: readItems(reader) };
 }
 
-/** Reads the fields of a `deliver`. */
-export function readDeliver(reader: ByteReader): DeliverCommand<LocatedMessage> {
+/** Reads the fields of a `deliver`, with which the reader must end. The message at a copy's position is undefined. */
+export function readDeliver(
+  reader: ByteReader,
+): DeliverCommand<LocatedMessage> & { readonly copies?: CopyTable } {
   const id = readShipmentId(reader);
-  return { ...id, messages: Array.from({ length: readCount(reader) }, () => readMessage(reader)) };
+  const messages: (LocatedMessage | undefined)[] = [];
+  for (let left = readCount(reader); left > 0; left--) messages.push(readMessage(reader));
+  return {
+    messages,
+    ...id,
+    ...(reader.remaining > 0 && { copies: readCopyTable(reader, messages) }),
+  };
 }
 
 /** Writes the fields of a `settleShipment`. */
@@ -203,15 +221,20 @@ export function writeResults(writer: ByteWriter, command: SettleShipmentCommand)
 export function readResults(reader: ByteReader): SettleShipmentCommand {
   const id = readShipmentId(reader);
   const results = Uint8Array.from(reader.raw(readCount(reader)));
-  if (results.some((result) => result > DELIVERY.queueFull)) reader.fail();
+  if (results.some((result) => result > DELIVERY.unsuitable)) reader.fail();
   return { ...id, results };
 }
 
 /** Reads the fields of a `recall`. */
 export function readRecall(reader: ByteReader): RecallCommand {
-  const reason = RECALL_REASONS[reader.u8()];
+  const byte = reader.u8();
+  const reason = RECALL_REASONS[byte % DEAD_LETTERS];
   if (reason === undefined) reader.fail();
-  return { reason: reason ?? "target-gone", items: readItems(reader) };
+  return {
+    reason: reason ?? "target-gone",
+    deadLetters: byte >= DEAD_LETTERS,
+    items: readItems(reader),
+  };
 }
 
 /** Reads the fields of a `reportRoom`. */
@@ -257,9 +280,10 @@ function readItems(reader: ByteReader): OutboxItem[] {
 }
 
 function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage): void {
-  const { groupKey, job } = envelope;
+  const { groupKey, job, notification } = envelope;
   const kind = (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED);
-  writer.u8(PRESENT | kind | (job === undefined ? 0 : HAS_JOB) | (envelope.isRetry ? RETRY : 0));
+  const parts = (job === undefined ? 0 : HAS_JOB) | (notification ? HAS_NOTIFICATION : 0);
+  writer.u8(PRESENT | kind | parts | (envelope.isRetry ? RETRY : 0));
   writer.u48(envelope.target);
   writer.u48(envelope.originQueue);
   writer.u48(envelope.originSequence);
@@ -270,14 +294,15 @@ function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage
   for (const word of groupKey ?? []) writer.u32(word);
   writer.text(envelope.failure);
   if (job !== undefined) encodeJob(writer, job);
+  if (notification !== undefined) writeNotification(writer, notification);
   writer.raw(record);
 }
 
 function readMessage(reader: ByteReader): LocatedMessage | undefined {
   const flags = reader.u8();
   if (flags === 0) return undefined;
-  if ((flags & ~(FIFO | GROUPED | HAS_JOB | RETRY)) !== PRESENT) reader.fail();
-  const envelope: Envelope = {
+  if ((flags & ~(FIFO | GROUPED | HAS_JOB | RETRY | HAS_NOTIFICATION)) !== PRESENT) reader.fail();
+  let envelope: Envelope = {
     isFifo: (flags & FIFO) !== 0,
     target: readPositive(reader),
     originQueue: readPositive(reader),
@@ -291,6 +316,10 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
     ...((flags & HAS_JOB) !== 0 && { job: decodeJob(reader) }),
     ...((flags & RETRY) !== 0 && { isRetry: true }),
   };
+  if ((flags & HAS_NOTIFICATION) !== 0) {
+    envelope = { notification: readNotification(reader, envelope.originSequence), ...envelope };
+    if (envelope.notification === undefined) reader.fail();
+  }
   const { failure } = envelope;
   if (failure !== "" && encodeUtf8(failure).length > FAILURE_BYTES_MAX) reader.fail();
   const offset = reader.position;
@@ -306,7 +335,7 @@ function readKey(reader: ByteReader): Key {
 
 function readCount(reader: ByteReader): number {
   const count = reader.u16();
-  if (count >= 1 && count <= SHIPMENT_MESSAGES_MAX) return count;
+  if (count >= 1 && count <= SHIPMENT_ITEMS_MAX) return count;
   reader.fail();
   return 0;
 }

@@ -208,9 +208,10 @@ export function finish(call: Call, changed: boolean): void {
   if (call.needsOutcome) call.outcome = { kind: "done", changed, replayed: false };
 }
 
-/** Returns the command's queue. If it does not exist, rejects the command and returns undefined. */
+/** Returns the command's queue. If it does not exist or is a topic, rejects the command and returns undefined. */
 export function queueOf(core: Core, call: Call): QueueState | undefined {
   const queue = core.queues.get(call.queueId);
-  if (queue === undefined) reject(core, call, "queue-not-found");
-  return queue;
+  if (queue !== undefined && queue.topic === undefined) return queue;
+  reject(core, call, "queue-not-found");
+  return undefined;
 }

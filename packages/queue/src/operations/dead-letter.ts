@@ -24,6 +24,7 @@ import { resumeJob, suspendedJob } from "../jobs/moved-jobs.ts";
 import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
+import { notificationOf, setNotification } from "../pages/notifications.ts";
 import type { Origin } from "../pages/origin.ts";
 import {
   appendMessage,
@@ -222,6 +223,7 @@ export function appendMovedMessage(
   const keepsAge =
     queue.fifo === undefined && origin.enqueuedSecond <= second && !isManagedQueue(queue.name);
   page.setOrigin(slot, keepsAge ? origin : { ...origin, enqueuedSecond: second });
+  setNotification(page, slot, origin.notification);
   trackEnqueueSecond(core, queue, page.enqueuedSecond(slot));
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, origin.groupKey ?? NO_GROUP_KEY);
   else if (origin.groupKey !== undefined) joinTenant(core, page, slot, origin.groupKey);
@@ -253,5 +255,6 @@ export function originFor(page: QueuePage, slot: number): Origin {
     enqueuedSecond: page.enqueuedSecond(slot),
     countOnArrival: page.receiveCount(slot),
     groupKey: groupKeyOf(page, slot),
+    notification: notificationOf(page, slot),
   };
 }

@@ -24,6 +24,8 @@ import {
   applyPutSubscription,
   applyRemoveSubscription,
 } from "../subscriptions/topic-admin.ts";
+import { applyDiscardCopies } from "../topics/copy-lanes.ts";
+import { applyPublish } from "../topics/publish.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfer/source.ts";
 import { applyDeliver } from "../transfer/target.ts";
 import type { Call } from "./call.ts";
@@ -106,6 +108,9 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   removeSubscription: applyRemoveSubscription,
   deleteTopic: applyDeleteTopic,
   forgetSubscriptions: applyForgetSubscriptions,
+  publish: applyPublish,
+  publishFifo: applyPublish,
+  discardCopies: applyDiscardCopies,
   storeExcerpts: applyStoreExcerpts,
   storeTraces: applyStoreTraces,
 };

@@ -163,6 +163,7 @@ function enforceRetention(core: Core, steps: number): number {
     let due = Number.POSITIVE_INFINITY;
     for (const id of core.queueOrder) {
       const queue = must(core.queues.get(id), "a queue for each listed id");
+      if (queue.topic !== undefined) continue;
       left = enforceQueueRetention(core, queue, {
         before: second - queue.retentionSeconds,
         steps: left,

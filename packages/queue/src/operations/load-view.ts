@@ -29,13 +29,17 @@ export interface QueueStats extends QueueLoad {
   readonly removed: number;
 }
 
-/** Returns the statistics of all queues, excluding those that store cluster settings. */
+/** Returns the statistics of all queues, excluding topics and the queues that store cluster settings. */
 export function viewStats({ queues }: Core): QueueStats[] {
   const stats: QueueStats[] = [];
   for (const queue of queues.values()) {
-    if (!queue.name.startsWith(SETTING_PREFIX)) stats.push(statsOf(queue));
+    if (!isHidden(queue)) stats.push(statsOf(queue));
   }
   return stats;
+}
+
+function isHidden({ name, topic }: QueueState): boolean {
+  return topic !== undefined || name.startsWith(SETTING_PREFIX);
 }
 
 function statsOf(queue: QueueState): QueueStats {
@@ -57,14 +61,14 @@ export interface LoadRange {
   readonly max: number;
 }
 
-/** Returns the statistics of the queues in the range, excluding those that store cluster settings. */
+/** Returns the statistics of the queues in the range, excluding topics and the queues that store cluster settings. */
 export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueStats[] {
   const loads: QueueStats[] = [];
   for (const id of queueOrder) {
     if (loads.length >= max) break;
     if (id <= after) continue;
     const queue = queues.get(id);
-    if (queue === undefined || queue.name.startsWith(SETTING_PREFIX)) continue;
+    if (queue === undefined || isHidden(queue)) continue;
     loads.push(statsOf(queue));
   }
   return loads;

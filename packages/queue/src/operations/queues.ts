@@ -10,6 +10,7 @@ import {
   reserveWithManagedQueue,
   whyNotReservable,
 } from "../catalogue/managed-queues.ts";
+import { isTopicName } from "../catalogue/topic-names.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
@@ -41,6 +42,7 @@ import { raiseLevel } from "../partitions/sealed.ts";
 import { jobsOf, QueueState } from "../queue.ts";
 import { beginHandover } from "../schedules/handover.ts";
 import { whyNoNewTopic } from "../subscriptions/topic-rules.ts";
+import { TopicState } from "../topics/topic-state.ts";
 import { keepSurvivors, purgeLanes } from "../transfer/purge-survivors.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 
@@ -93,6 +95,7 @@ export function addNewQueue(
   queue.tags = creation.tags;
   queue.createdAtMs = core.wall;
   queue.modifiedAtMs = core.wall;
+  if (isTopicName(name)) queue.topic = new TopicState();
   if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
   if (queue.attributes.jobs !== undefined) useJobControl(core, queue);
   configureHistory(core, queue);

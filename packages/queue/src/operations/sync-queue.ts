@@ -99,6 +99,7 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   const isPaused = pausedAtMs !== undefined;
   if (queue.synced?.isPaused === true && !isPaused) core.wake(queue);
   queue.synced = { version, purges, isPaused };
+  queue.topic?.sync(version, wanted.subscriptions, wanted.draining);
   queue.partition = partition?.role;
   if (partition?.isSealed !== true || queue.sealedAtMs !== undefined) return;
   queue.sealedAtMs = core.now;

@@ -19,7 +19,7 @@ export interface MemoryView {
   readonly planeBytes: number;
   /** Ready bitmaps: 2 bits per slot. */
   readonly bitmapBytes: number;
-  /** Origin planes: 28 bytes per row in pages that hold a moved message. */
+  /** Origin planes: 28 bytes per row in pages that hold a moved message, and 8 more with notifications. */
   readonly originBytes: number;
   /** Message group links: 4 bytes per row in FIFO queues, and 12 in standard queue pages with grouped messages. */
   readonly chainBytes: number;
@@ -44,7 +44,7 @@ export function measureMemory(core: Core): MemoryView {
   for (const page of core.pool.all()) {
     planeBytes += page.base.byteLength + page.leaseBytes;
     bitmapBytes += page.ready.byteLength;
-    originBytes += page.origin?.byteLength ?? 0;
+    originBytes += (page.origin?.byteLength ?? 0) + (page.notifications?.byteLength ?? 0);
     tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
     chainBytes += (page.chain?.byteLength ?? 0) + (page.tree?.byteLength ?? 0);
     objectBytes += PAGE_OBJECT_BYTES + arraysOf(page) * ARRAY_OBJECT_BYTES;
@@ -61,6 +61,8 @@ function arraysOf(page: QueuePage): number {
   const optional = [page.lease, page.tokenHighs, page.firstReceivedHighs, page.origin];
   return (
     2 +
-    [...optional, page.chain, page.tree, page.rows].filter((array) => array !== undefined).length
+    [...optional, page.chain, page.tree, page.rows, page.notifications].filter(
+      (array) => array !== undefined,
+    ).length
   );
 }

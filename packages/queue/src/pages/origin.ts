@@ -1,5 +1,6 @@
 /** The contents of a row in a page's origin plane. See page.ts. */
 import type { Key } from "../dedup/key-index.ts";
+import type { Notification } from "./notifications.ts";
 
 /** The origin metadata of a moved message. */
 export interface Origin {
@@ -12,4 +13,6 @@ export interface Origin {
   readonly countOnArrival: number;
   /** The key of the message's group, if it has one. */
   readonly groupKey?: Key | undefined;
+  /** Set for a message that is received in an SNS envelope. It has a plane of its own. */
+  readonly notification?: Notification | undefined;
 }

@@ -5,6 +5,7 @@
  * encoding.
  */
 import { LEASE_WORDS } from "./lease-plane.ts";
+import { NOTIFICATION_WORDS } from "./notifications.ts";
 import { BASE_WORDS, ORIGIN_WORDS, type Page, STATE, TREE_WORDS } from "./page.ts";
 
 /** By default, a page is packed when it has at least this many slots per live message. */
@@ -35,6 +36,7 @@ export function packPage(page: Page): void {
   page.tokenHighs = pickHighs(page.tokenHighs);
   page.firstReceivedHighs = pickHighs(page.firstReceivedHighs);
   page.origin = pick(page.origin, ORIGIN_WORDS);
+  page.notifications = pick(page.notifications, NOTIFICATION_WORDS);
   page.chain = pick(page.chain, 1);
   page.tree = pick(page.tree, TREE_WORDS);
   page.rows = rows;

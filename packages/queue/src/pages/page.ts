@@ -24,6 +24,8 @@
  *     5  enqueue second, low 32 (biased by 2^40, because it may precede this Raft group's time 0)
  *     6  receive count on arrival
  *
+ * notification plane, 8 bytes, in pages that hold a copy with an SNS envelope: see notifications.ts.
+ *
  * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
  * References, links and ready bitmaps always use slot numbers.
  */
@@ -49,6 +51,7 @@ import {
   TOKEN_WORD,
   widenColumn,
 } from "./lease-plane.ts";
+import { hasNotifications, notificationOf, writeNotification } from "./notifications.ts";
 import type { Origin } from "./origin.ts";
 
 /**
@@ -96,6 +99,8 @@ export const PAGE_UNIT_VERSION = 2;
 export const FAILED_PAGE_UNIT_VERSION = 3;
 /** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
 export const JOB_PAGE_UNIT_VERSION = 4;
+/** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
+export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
 
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
@@ -145,6 +150,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   firstReceivedBase: number = NO_BASE;
   firstReceivedHighs: Uint16Array | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
+  notifications: Uint32Array | undefined = undefined;
   /** False if no message of the page has an origin queue. It may differ between replicas. */
   hasMovedMessages = false;
   /** Only in FIFO queues. */
@@ -468,32 +474,24 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   originQueue(slot: number): number {
-    return this.#originPart(
-      slot,
-      0,
-      (this.origin?.[this.row(slot) * ORIGIN_WORDS + 3] ?? 0) & 0xffff,
-    );
+    return this.#originPart(slot, 0, this.#originWord(slot, 3) & 0xffff);
   }
 
   originSequence(slot: number): number {
-    return this.#originPart(
-      slot,
-      1,
-      (this.origin?.[this.row(slot) * ORIGIN_WORDS + 3] ?? 0) >>> 16,
-    );
+    return this.#originPart(slot, 1, this.#originWord(slot, 3) >>> 16);
   }
 
   sourceQueue(slot: number): number {
-    return this.#originPart(
-      slot,
-      2,
-      (this.origin?.[this.row(slot) * ORIGIN_WORDS + 4] ?? 0) & 0xffff,
-    );
+    return this.#originPart(slot, 2, this.#originWord(slot, 4) & 0xffff);
   }
 
   #originPart(slot: number, word: number, high: number): number {
     if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
-    return (this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0) + high * HIGH;
+    return this.#originWord(slot, word) + high * HIGH;
+  }
+
+  #originWord(slot: number, word: number): number {
+    return this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0;
   }
 
   /** Writes the origin words and sets `FLAG_ORIGIN`. */
@@ -574,6 +572,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   /** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
   get unitVersion(): number {
+    if (hasNotifications(this)) return NOTIFICATION_PAGE_UNIT_VERSION;
     if ((this.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
     for (let slot = 0; slot < this.used && this.queue.failures.size > 0; slot++) {
       if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0)
@@ -594,7 +593,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     for (let slot = 0; slot < this.used; slot++) {
       if (this.state(slot) === STATE.dead) continue;
       this.#encodeSlot(writer, slot);
-      if (version === JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
+      if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
+      if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationOf(this, slot));
     }
     encodeReceivers(writer, this);
   }

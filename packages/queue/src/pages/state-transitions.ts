@@ -92,6 +92,17 @@ export function appendMessage(core: Core, page: QueuePage, body: BodyLocation): 
   return slot;
 }
 
+/** Takes the queue's next sequence number and leaves its slot empty, because a page has consecutive numbers. */
+export function skipPosition(core: Core, queue: QueueState, expected: number): number {
+  const second = Math.floor(core.now / 1_000);
+  const page = openPage(core, queue, expected, second);
+  page.append(0, 0, { sizeClass: 0, second });
+  page.live -= 1;
+  trackEnqueueSecond(core, queue, second);
+  if (page.live === 0 && page.full) freePage(core, page);
+  return takeSequence(queue);
+}
+
 /** Updates the lower bounds that retention uses for a message that was enqueued in `second`. */
 export function trackEnqueueSecond(core: Core, queue: QueueState, second: number): void {
   if (second < queue.oldestSecond) queue.oldestSecond = second;

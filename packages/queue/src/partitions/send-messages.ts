@@ -6,6 +6,7 @@ import { durationMs } from "../commands/duration.ts";
 import { readSendJobs } from "../commands/job-commands.ts";
 import type { MessageOptions } from "../commands/message-options.ts";
 import { KEY_BYTES } from "../dedup/key-index.ts";
+import { readPublish } from "../topics/publish-commands.ts";
 
 /** Reads the fields of a valid send. `data` is what the reader reads, and the keys share memory with it. */
 export function readSendMessages(
@@ -15,6 +16,7 @@ export function readSendMessages(
 ): ReturnType<typeof readSendJobs> {
   if (kind === "sendJobs" || kind === "sendFifoJobs")
     return readSendJobs(reader, kind === "sendFifoJobs");
+  if (kind === "publish" || kind === "publishFifo") return readPublish(reader);
   return Array.from({ length: reader.u16() }, () => {
     const options = readOptions(kind, reader);
     const offset = reader.position;

@@ -11,8 +11,8 @@ test("entries and units above the supported version are reported as newer", () =
   const newest = {
     header: 7,
     queue: 32,
-    catalogue: 4,
-    page: 4,
+    catalogue: 16,
+    page: 5,
     requests: 1,
     session: 1,
     moves: 4,

@@ -13,8 +13,8 @@ import { UNIT_KIND } from "./units.ts";
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.header, 7],
   [UNIT_KIND.queue, 32],
-  [UNIT_KIND.catalogue, 4],
-  [UNIT_KIND.page, 4],
+  [UNIT_KIND.catalogue, 16],
+  [UNIT_KIND.page, 5],
   [UNIT_KIND.requests, 1],
   [UNIT_KIND.session, 1],
   [UNIT_KIND.moves, 4],

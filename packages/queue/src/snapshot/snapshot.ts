@@ -29,6 +29,7 @@ import { isInReadyHeap, retainTenant, tenantReady } from "../order/fair.ts";
 import { FairState } from "../order/fair-state.ts";
 import { linkLast } from "../order/fifo.ts";
 import { decodeLease } from "../pages/lease-plane.ts";
+import { readNotification, setNotification } from "../pages/notifications.ts";
 import {
   BASE_WORDS,
   FLAG_BACKOFF,
@@ -37,6 +38,7 @@ import {
   FLAG_ORIGIN,
   FLAG_REISSUED,
   JOB_PAGE_UNIT_VERSION,
+  NOTIFICATION_PAGE_UNIT_VERSION,
   ORIGIN_WORDS,
   PAGE_SLOTS_MAX,
   PAGE_SLOTS_MIN,
@@ -48,6 +50,7 @@ import { referenceTo } from "../pages/page-pool.ts";
 import { trackEnqueueSecond } from "../pages/state-transitions.ts";
 import type { QueuePage } from "../queue.ts";
 import { decodeQueue, type QueueState } from "../queue.ts";
+import { updateBacklogMemory } from "../topics/backlog-limits.ts";
 import { linkToLane, type Slot } from "../transfer/outbox.ts";
 import { decodeGroupsHeader, encodeGroupsHeader } from "./groups-header.ts";
 import { sortedEntries } from "./sorted-entries.ts";
@@ -287,6 +290,7 @@ export class CheckpointLoader {
       outbox.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
       for (const message of outbox) linkToLane(core, message);
       restoreJobTimers(core, queue);
+      updateBacklogMemory(core, queue);
     }
     return true;
   }
@@ -402,7 +406,7 @@ function decodePage(
 ): QueuePage | undefined {
   const reader = new ByteReader(unit.bytes);
   const version = reader.u8();
-  if (version < PAGE_UNIT_VERSION || version > JOB_PAGE_UNIT_VERSION) return undefined;
+  if (version < PAGE_UNIT_VERSION || version > NOTIFICATION_PAGE_UNIT_VERSION) return undefined;
   if (reader.u48() !== unit.queue.id) return undefined;
   const firstSequence = reader.u48();
   const baseSecond = reader.u48();
@@ -424,8 +428,10 @@ function decodePage(
   for (let i = 0; i < live; i++) {
     const slot = reader.u16();
     if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return undefined;
-    if (version === JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
+    if (version >= JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
       page.setJob(slot, decodeJob(reader));
+    if (version === NOTIFICATION_PAGE_UNIT_VERSION)
+      setNotification(page, slot, readNotification(reader, page.originSequence(slot)));
     if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
     lastEntry = page.entry(slot);
     least = slot + 1;

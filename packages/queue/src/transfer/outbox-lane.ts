@@ -9,6 +9,8 @@ import { shouldCompact } from "../pages/page-list.ts";
 export class OutboxLane {
   readonly source: number;
   readonly target: number;
+  /** In the lane of a subscription, an upper bound of the size of the body records. */
+  copyBytes = 0;
   /** The elements before `#head` have been removed. */
   #sequences: number[] = [];
   #head = 0;
@@ -49,13 +51,31 @@ export class OutboxLane {
     for (const [position, sequence] of moved.entries()) sequences[this.#head + position] = sequence;
   }
 
+  /** Removes several messages, in one pass up to the last of them. */
+  removeAll(sequences: readonly number[]): void {
+    if (sequences.some((sequence, position) => sequence !== this.at(position))) {
+      const left = new Set(sequences);
+      const positions: number[] = [];
+      for (let position = 0; left.size > 0 && position < this.length; position++)
+        if (left.delete(this.at(position))) positions.push(position);
+      assert(positions.length === sequences.length, "each removed message must be in its lane");
+      this.moveToFront(positions);
+    }
+    this.#removeFirst(sequences.length);
+  }
+
   /** Removes a message. The cost grows with its position, which is 0 unless earlier messages are held back. */
   remove(sequence: number): void {
     const sequences = this.#sequences;
     const found = sequences.indexOf(sequence, this.#head);
     assert(found >= 0, "an outbox message must be in its lane");
     for (let at = found; at > this.#head; at--) sequences[at] = sequences[at - 1] ?? 0;
-    this.#head += 1;
+    this.#removeFirst(1);
+  }
+
+  #removeFirst(count: number): void {
+    const sequences = this.#sequences;
+    this.#head += count;
     if (!shouldCompact(this.#head, sequences.length)) return;
     this.#sequences = sequences.slice(this.#head);
     this.#head = 0;

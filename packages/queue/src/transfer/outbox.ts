@@ -4,7 +4,7 @@
  *
  * The message's slot holds everything that is replicated. Its token is its number in the outbox, its deadline is the
  * time at which it entered, and its lease duration is a tag: the index of its purpose times 2, plus 1 once it is
- * shipped, plus 256 once it has survived a purge.
+ * shipped, plus 256 once it has survived a purge. The tag of a copy has more fields: see topics/copy-tag.ts.
  */
 
 import { must } from "@kqueuey/base";
@@ -15,12 +15,14 @@ import { resumeJob, suspendedJob } from "../jobs/moved-jobs.ts";
 import { rewindFilter } from "../moves/source-filter.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
 import { FLAG_LEASE, STATE } from "../pages/page.ts";
+import { sizeOfClass } from "../pages/size-class.ts";
 import { deleteMessage, releaseJob } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { OutboxLane } from "./outbox-lane.ts";
 import { PURPOSES, type Purpose } from "./transfer-state.ts";
 
 const SHIPPED = 1;
+const PURPOSE_MASK = 14;
 const SURVIVOR = 256;
 
 /** The location of a message. */
@@ -44,16 +46,23 @@ export function putOutbox(
   releaseJob(core, page, slot);
   if (job !== undefined) attachJob(core, page, slot, job);
   if (queue.fifo !== undefined) unlink(core, page, slot);
+  page.setVisibleAt(slot, core.now);
+  enterLane(core, { page, slot }, target, PURPOSES.indexOf(purpose) * 2);
+}
+
+/** Gives a message that is in no index the next outbox number and a tag, and appends it to the lane to `target`. */
+export function enterLane(core: Core, message: Slot, target: number, tag: number): void {
+  const { page, slot } = message;
+  const { queue } = page;
   const count = page.receiveCount(slot);
   const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.outbox);
   page.setLease(slot, { token: queue.nextOutboxNumber, leaseMs: 0, firstReceived, count });
-  page.setTarget(slot, PURPOSES.indexOf(purpose) * 2, target);
-  page.setVisibleAt(slot, core.now);
+  page.setTarget(slot, tag, target);
   queue.nextOutboxNumber += 1;
   queue.outbox += 1;
-  linkToLane(core, { page, slot });
+  linkToLane(core, message);
 }
 
 /** Appends an outbox message to its lane, and opens the lane if necessary. */
@@ -70,6 +79,7 @@ export function linkToLane(core: Core, message: Slot): void {
     core.transfers.changes += 1;
   }
   lane.push(page.firstSequence + slot);
+  if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(slot));
   if (purposeOf(message) === "move") queue.outboxMoves += 1;
 }
 
@@ -93,7 +103,8 @@ export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Slot> {
 
 /** Returns why the message is in the outbox, or undefined if its tag is invalid. */
 export function purposeOf({ page, slot }: Slot): Purpose | undefined {
-  return PURPOSES[(page.leaseMs(slot) & ~SURVIVOR) >>> 1];
+  const mask = page.queue.topic === undefined ? ~SURVIVOR : PURPOSE_MASK;
+  return PURPOSES[(page.leaseMs(slot) & mask) >>> 1];
 }
 
 /** Whether the outbox message is part of a shipment in flight, so that its target may already have it. */
@@ -164,6 +175,7 @@ export function returnWaitingMoves(core: Core, queue: QueueState): void {
 /** Removes a lane whose messages have all left the outbox. Shipments in flight keep their items. */
 export function closeLane(core: Core, queue: QueueState, lane: OutboxLane): void {
   queue.lanes?.delete(lane.target);
+  queue.topic?.fullLanes.delete(lane.target);
   core.transfers.lanes.delete(lane);
 }
 

@@ -4,7 +4,13 @@
  */
 
 import { must } from "@kqueuey/base";
-import { DELIVERY, readRecall, readResults, readShip } from "../commands/transfer-commands.ts";
+import {
+  DELIVERY,
+  isOnlyForCopies,
+  readRecall,
+  readResults,
+  readShip,
+} from "../commands/transfer-commands.ts";
 import { type Core, STEP } from "../core.ts";
 import { recordFinished } from "../history/recording.ts";
 import { countEvent } from "../jobs/job-events.ts";
@@ -13,6 +19,7 @@ import { forgetRooms } from "../moves/destination-room.ts";
 import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
 import { removeIfDrained } from "../operations/queues.ts";
+import { CopyDepartures } from "../topics/copy-lanes.ts";
 import {
   deleteFromOutbox,
   findInOutbox,
@@ -59,11 +66,15 @@ export function applySettleShipment(core: Core, call: Call): void {
   }
   core.transfers.setOutgoing(group, { number, items: [] });
   const returned: Returned = new Map();
+  const copies = new CopyDepartures(core);
   for (const [position, item] of stream.items.entries()) {
     const result = must(results[position], "a result for each item");
     core.chain.mix(result);
-    settle(core, item, result, returned);
+    const copy = core.outboxOwner(item.queue)?.topic && findInOutbox(core, item);
+    if (copy === undefined) settle(core, item, result, returned);
+    else copies.settle(copy, result);
   }
+  copies.finish();
   if (core.level >= UNIFORM_LEVEL) pauseRefusedTasks(core, stream.items, results);
   finish(call, true);
 }
@@ -81,17 +92,23 @@ function pauseRefusedTasks(core: Core, items: readonly ShippedItem[], results: U
 
 /** Applies `recall`. A shipped message is skipped, because its target may already have stored it. */
 export function applyRecall(core: Core, call: Call): void {
-  const { reason, items } = readRecall(call.reader());
+  const recall = readRecall(call.reader());
+  const { reason, items } = recall;
+  const copies = new CopyDepartures(core);
   const returned: Returned = new Map();
   let changed = false;
   for (const item of items) {
     const message = findInOutbox(core, item);
     const isWaiting = message !== undefined && !isShipped(message);
     if (!isWaiting) continue;
+    const isCopy = purposeOf(message) === "copy";
+    if (!isCopy && isOnlyForCopies(recall)) continue;
     changed = true;
-    if (reason === "discarded") remove(core, message);
+    if (isCopy) copies.giveUp(message, reason, recall.deadLetters === true);
+    else if (reason === "discarded") remove(core, message);
     else settle(core, describe(message), DELIVERY.noQueue, returned);
   }
+  copies.finish();
   finish(call, changed);
 }
 
@@ -150,6 +167,8 @@ function isReturned(core: Core, item: ShippedItem, result: number): boolean {
     case "retry":
     case "follow-up":
       return result === DELIVERY.noQueue;
+    case "copy":
+      return false;
     case "move":
       if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;
       return !isPostponed(result) || core.moves.of(item.queue)?.running === undefined;

@@ -4,6 +4,7 @@
  * of an older shipment are no longer needed.
  */
 
+import { storedEnvelopeBytes } from "../commands/body-record.ts";
 import type { Original, StoredMessage } from "../commands/outcome.ts";
 import {
   DELIVERY,
@@ -23,13 +24,15 @@ import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
+import { storeCopies } from "../topics/store-copies.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
 export function applyDeliver(core: Core, call: Call): void {
-  const { group, number, messages } = readDeliver(call.reader());
+  const { group, number, messages, copies } = readDeliver(call.reader());
   let last = core.transfers.incoming.get(group);
   if (last === undefined || number > last.number) {
-    const results = Uint8Array.from(messages, (message) => store(core, call.index, message));
+    const results = Uint8Array.from(messages, (message) => store(core, call, message));
+    if (copies !== undefined) storeCopies(core, call.data, copies, results);
     last = { group, number, results };
     core.transfers.incoming.set(group, last);
     core.chain.mix(STEP.deliver);
@@ -57,15 +60,21 @@ function originalsOf(core: Core, messages: readonly (LocatedMessage | undefined)
   });
 }
 
-/** Stores one message of the log entry `entry`, and returns its `DELIVERY` result. */
-function store(core: Core, entry: number, message: LocatedMessage | undefined): number {
+/** Stores one message of the call, and returns its `DELIVERY` result. */
+function store(
+  core: Core,
+  { index: entry, data }: Call,
+  message: LocatedMessage | undefined,
+): number {
   if (message === undefined) return DELIVERY.omitted;
   const { envelope, offset, length } = message;
   const queue = core.queues.get(envelope.target);
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
+  if (queue.topic !== undefined) return DELIVERY.noQueue;
   const followUp = envelope.job?.followUp;
-  if (envelope.job?.movedSlot !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  if (envelope.job?.movedSlot !== undefined || envelope.notification)
+    raiseLevel(core, UNIFORM_LEVEL);
   if (isTurnedAway(core, queue, envelope))
     return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
@@ -94,10 +103,14 @@ function store(core: Core, entry: number, message: LocatedMessage | undefined): 
     enqueuedSecond: Math.floor((core.now - envelope.ageMs) / 1_000),
     countOnArrival: envelope.receiveCount,
     groupKey: envelope.groupKey,
+    notification: envelope.notification,
   };
   const { firstReceivedMs: firstReceived, failure } = envelope;
   const arrival = { origin, firstReceived, failure, job: suspendedJob(core, envelope.job) };
-  appendMovedMessage(core, queue, { entry, offset, sizeClass: sizeClassOf(length) }, arrival);
+  const rendered =
+    envelope.notification && storedEnvelopeBytes(data.subarray(offset, offset + length));
+  const sizeClass = sizeClassOf(Math.max(length, rendered ?? 0));
+  appendMovedMessage(core, queue, { entry, offset, sizeClass }, arrival);
   core.addedBodies.add(entry, 1);
   return DELIVERY.stored;
 }

@@ -46,6 +46,8 @@ function checkOutbox(
       const purpose = purposeOf(message);
       if (purpose === undefined || lane.target === 0)
         return `message ${sequence} has no purpose or no target`;
+      if ((purpose === "copy") !== (queue.topic !== undefined))
+        return `message ${sequence} disagrees with its queue on whether it is a copy`;
       if (isShipped(message) !== shipped.has(`${queue.id}/${sequence}`))
         return `message ${sequence} disagrees with the shipments in flight`;
       if (isSurvivor(message) ? purpose === "move" : queue.deleted)

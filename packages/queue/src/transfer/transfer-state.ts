@@ -15,7 +15,7 @@ import {
   type SettleShipmentCommand,
   writeResults,
 } from "../commands/transfer-commands.ts";
-import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { SHIPMENT_ITEMS_MAX } from "../limits.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import type { OutboxLane } from "./outbox-lane.ts";
 
@@ -23,7 +23,7 @@ import type { OutboxLane } from "./outbox-lane.ts";
  * Why a message is in an outbox. The purpose decides what the message takes along and what happens if the target
  * refuses it. The order must not change, because the index is persisted.
  */
-export const PURPOSES = ["dead-letter", "move", "retry", "follow-up"] as const;
+export const PURPOSES = ["dead-letter", "move", "retry", "follow-up", "copy"] as const;
 /** One of `PURPOSES`. */
 export type Purpose = (typeof PURPOSES)[number];
 
@@ -99,7 +99,7 @@ export class TransferState {
   decode(reader: ByteReader): void {
     for (let left = reader.u16(); left > 0 && reader.ok; left--) {
       const [group, number, count] = [groupId(reader.u16()), reader.u48(), reader.u16()];
-      if (number === 0 || count > SHIPMENT_MESSAGES_MAX) reader.fail();
+      if (number === 0 || count > SHIPMENT_ITEMS_MAX) reader.fail();
       const items = Array.from({ length: reader.ok ? count : 0 }, () => readItem(reader));
       this.setOutgoing(group, { number, items });
     }

@@ -10,6 +10,7 @@ import { type RoomRequest, roomRequests } from "../moves/destination-room.ts";
 import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { Partition } from "../partitions/partition.ts";
+import { envelopeOfCopy } from "../topics/copy-tag.ts";
 import { findInOutbox, isShipped, messagesOf, purposeOf, type Slot } from "./outbox.ts";
 
 const QUEUE_ID_BYTES = 6;
@@ -95,11 +96,13 @@ export class TransferView {
     readonly name: string;
     readonly messages: number;
   }[] {
-    return [...this.#core.remnants.values()].map(({ id, name, outbox }) => ({
-      id,
-      name,
-      messages: outbox,
-    }));
+    return [...this.#core.remnants.values()]
+      .filter(({ topic }) => topic === undefined)
+      .map(({ id, name, outbox }) => ({
+        id,
+        name,
+        messages: outbox,
+      }));
   }
 
   /** Returns the number of the last shipment to a group, or 0. */
@@ -167,6 +170,7 @@ export class TransferView {
   /** A dead letter keeps its history. Any other message arrives like a new one, but keeps its id. */
   #envelope(message: Slot): Envelope {
     const { page, slot } = message;
+    if (page.queue.topic !== undefined) return envelopeOfCopy(message, this.#core.now);
     const origin = originFor(page, slot);
     const keepsHistory = purposeOf(message) === "dead-letter";
     const job = page.job(slot);
@@ -174,6 +178,7 @@ export class TransferView {
     const sentAt = keepsHistory ? origin.enqueuedSecond * 1_000 : page.visibleAt(slot);
     return {
       ...(job !== undefined && { job }),
+      ...(origin.notification && { notification: origin.notification }),
       ...(purposeOf(message) === "retry" && { isRetry: true }),
       target: page.targetQueue(slot),
       isFifo: followUp?.isFifo ?? page.queue.fifo !== undefined,

@@ -83,6 +83,7 @@ export class TransitView {
   /** Yields the name of each queue or partition that has messages in transit, even if it has been deleted. */
   *sources(nowMs: number): Iterable<readonly [name: string, messages: InTransit]> {
     for (const id of new Set(Array.from(this.lanes, ({ source }) => source))) {
+      if (this.#core.outboxOwner(id)?.topic !== undefined) continue;
       const [name, messages] = [this.#core.outboxOwner(id)?.name, this.of(id, nowMs)];
       if (name !== undefined && messages !== undefined) yield [name, messages];
     }

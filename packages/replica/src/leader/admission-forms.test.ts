@@ -87,6 +87,13 @@ reserveQueue, topic             6        6           admitted         direct
 storeExcerpts                   6        6           admitted         direct
 storeTraces                     6        6           admitted         direct
 receive, worker                 6        3           admitted         direct
+publish                         6        6           STORAGE_FULL     direct
+publishFifo                     6        6           STORAGE_FULL     direct
+discardCopies                   6        6           admitted         direct
+deliver, copies                 6        3           STORAGE_FULL     direct
+deliver, notification           6        3           STORAGE_FULL     direct
+settleShipment, unsuitable      6        6           admitted         direct
+recall, forbidden               6        6           admitted         direct
 hold                            3        3           admitted         direct
 endHold                         3        3           admitted         direct
 recoverGroup                    3        3           admitted         direct

@@ -1,0 +1,169 @@
+/**
+ * The table with which a `deliver` ends if its shipment has copies of published messages. It has the body of each
+ * message once, and a row of a fixed size for each copy, which is decoded without an allocation.
+ *
+ *     table    u16 count · published messages · u16 count · rows, by ascending position
+ *     message  u8 flags · u48 topic · u48 sequence · u48 age · [16 bytes group key] · body record
+ *     row      u16 position in the shipment · u16 index of the message · u48 target queue
+ *              u16 distance, plus 32,768 for a dead letter · u48 subscription, or 0 without an envelope
+ */
+import { ByteReader, type ByteWriter } from "@kqueuey/base";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { ID_END } from "../ids.ts";
+import type { Notification } from "../pages/notifications.ts";
+import { walkBodyRecord } from "./body-record.ts";
+
+const FIFO = 1;
+const GROUPED = 2;
+const DEAD_LETTER = 0x8000;
+const ROW_BYTES = 18;
+
+/** The members of an `Envelope` that the table stores. */
+export interface CopyFields {
+  readonly target: number;
+  /** Whether the target must be a FIFO queue. For a copy, it says whether the target may be one. */
+  readonly isFifo: boolean;
+  /** With `originSequence`, where the message was first enqueued. Its id is derived from the two. */
+  readonly originQueue: number;
+  readonly originSequence: number;
+  /** The time since the message was enqueued. It is a duration because each Raft group has its own cluster time. */
+  readonly ageMs: number;
+  readonly groupKey: Key | undefined;
+  /** Set for a copy that leaves its topic. Its publish has the sequence number `originSequence - distance`. */
+  readonly copy?: { readonly distance: number; readonly isDeadLetter: boolean } | undefined;
+  /** Set for a message that is received in an SNS envelope. */
+  readonly notification?: Notification | undefined;
+}
+
+interface MessageToWrite {
+  readonly envelope: CopyFields;
+  readonly record: Uint8Array;
+}
+
+/** A published message of the table, with the location of its body record in the reader's bytes. */
+export interface SharedMessage extends Pick<CopyFields, "isFifo" | "ageMs" | "groupKey"> {
+  readonly topic: number;
+  readonly sequence: number;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** A decoded table. The rows share memory with the reader. */
+export interface CopyTable {
+  readonly messages: readonly SharedMessage[];
+  readonly rows: Uint8Array;
+}
+
+/** A cursor over the rows of a table. */
+export class CopyRow {
+  position = -1;
+  index = 0;
+  target = 0;
+  distance = 0;
+  isDeadLetter = false;
+  subscription = 0;
+  readonly #reader: ByteReader;
+
+  constructor({ rows }: CopyTable) {
+    this.#reader = new ByteReader(rows);
+  }
+
+  /** Reads the next row, or returns false at the end. */
+  next(): boolean {
+    const reader = this.#reader;
+    if (reader.remaining < ROW_BYTES) return false;
+    this.position = reader.u16();
+    this.index = reader.u16();
+    this.target = reader.u48();
+    const word = reader.u16();
+    this.distance = word % DEAD_LETTER;
+    this.isDeadLetter = word >= DEAD_LETTER;
+    this.subscription = reader.u48();
+    return true;
+  }
+}
+
+/** Appends the table for the copies among the messages of a shipment. It writes nothing if there are none. */
+export function writeCopyTable(
+  writer: ByteWriter,
+  messages: readonly (MessageToWrite | undefined)[],
+): void {
+  const { distinct, indexes } = findDistinct(messages);
+  if (distinct.length === 0) return;
+  writer.u16(distinct.length);
+  for (const { envelope, record } of distinct) {
+    writer.u8((envelope.isFifo ? FIFO : 0) | (envelope.groupKey === undefined ? 0 : GROUPED));
+    writer.u48(envelope.originQueue);
+    writer.u48(publishSequenceOf(envelope));
+    writer.u48(envelope.ageMs);
+    for (const word of envelope.groupKey ?? []) writer.u32(word);
+    writer.raw(record);
+  }
+  writer.u16(indexes.length);
+  for (let position = 0, row = 0; position < messages.length; position++) {
+    const envelope = messages[position]?.envelope;
+    if (envelope?.copy === undefined) continue;
+    writer.u16(position);
+    writer.u16(indexes[row++] ?? 0);
+    writer.u48(envelope.target);
+    writer.u16(envelope.copy.distance + (envelope.copy.isDeadLetter ? DEAD_LETTER : 0));
+    writer.u48(envelope.notification?.subscription ?? 0);
+  }
+}
+
+/** Returns the first copy of each published message, and for every copy the index of its message among those. */
+function findDistinct(messages: readonly (MessageToWrite | undefined)[]): {
+  readonly distinct: readonly MessageToWrite[];
+  readonly indexes: readonly number[];
+} {
+  const byTopic = new Map<number, Map<number, number>>();
+  const distinct: MessageToWrite[] = [];
+  const indexes: number[] = [];
+  for (const message of messages) {
+    if (message?.envelope.copy === undefined) continue;
+    const { originQueue } = message.envelope;
+    const sequence = publishSequenceOf(message.envelope);
+    const known = byTopic.get(originQueue);
+    let index = known?.get(sequence);
+    if (index === undefined) {
+      index = distinct.push(message) - 1;
+      byTopic.set(originQueue, (known ?? new Map<number, number>()).set(sequence, index));
+    }
+    indexes.push(index);
+  }
+  return { distinct, indexes };
+}
+
+function publishSequenceOf({ originSequence, copy }: CopyFields): number {
+  return originSequence - (copy?.distance ?? 0);
+}
+
+/** Reads a table. Each row must have a position at which `others` is undefined. Invalid fields fail the reader. */
+export function readCopyTable(reader: ByteReader, others: readonly unknown[]): CopyTable {
+  const count = reader.u16();
+  if (count > others.length) reader.fail();
+  const messages = Array.from({ length: reader.ok ? count : 0 }, () => readShared(reader));
+  const table = { messages, rows: reader.raw(reader.u16() * ROW_BYTES) };
+  if (table.rows.length === 0) reader.fail();
+  for (let row = new CopyRow(table), least = 0; row.next(); least = row.position + 1) {
+    const { position, target, distance } = row;
+    const isFree = position >= least && position < others.length && others[position] === undefined;
+    const sequence = (messages[row.index]?.sequence ?? ID_END) + distance;
+    if (!isFree || target === 0 || distance === 0 || sequence >= ID_END) reader.fail();
+  }
+  return table;
+}
+
+function readShared(reader: ByteReader): SharedMessage {
+  const flags = reader.u8();
+  const topic = reader.u48();
+  const sequence = reader.u48();
+  const ageMs = reader.u48();
+  if (flags > FIFO + GROUPED || topic === 0 || sequence === 0) reader.fail();
+  const groupKey = (flags & GROUPED) === 0 ? undefined : new Uint32Array(KEY_WORDS);
+  if (groupKey !== undefined) reader.u32s(groupKey, 0, KEY_WORDS);
+  const offset = reader.position;
+  walkBodyRecord(reader);
+  const length = reader.position - offset;
+  return { isFifo: (flags & FIFO) !== 0, topic, sequence, ageMs, groupKey, offset, length };
+}

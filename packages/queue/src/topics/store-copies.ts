@@ -1,0 +1,81 @@
+/**
+ * Stores the copies of a `deliver` in their queues. A copy respects the delay, the size limit and the maximum length of
+ * its queue. It bypasses deduplication, because a backlog can bring two legitimate uses of one id close together.
+ *
+ * No queue gains room while copies are stored, so a copy never overtakes one that was refused for lack of room.
+ */
+import { must } from "@kqueuey/base";
+import { CopyRow, type CopyTable, type SharedMessage } from "../commands/copy-table.ts";
+import { DELIVERY } from "../commands/transfer-commands.ts";
+import type { Core } from "../core.ts";
+import { type CopySize, measureCopy } from "../envelopes/copy-size.ts";
+import { FIFO_GROUPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
+import { NO_GROUP_KEY } from "../operations/dead-letter.ts";
+import { joinTenant } from "../order/fair.ts";
+import { joinGroup } from "../order/fifo.ts";
+import { setNotification } from "../pages/notifications.ts";
+import { sizeClassOf } from "../pages/size-class.ts";
+import { appendMessage, openPage, putDue } from "../pages/state-transitions.ts";
+import { raiseLevel, turnsAway } from "../partitions/sealed.ts";
+import type { QueueState } from "../queue.ts";
+
+interface Measured {
+  readonly message: SharedMessage;
+  readonly size: CopySize;
+}
+
+/** Stores the copies of the entry with this data, and sets their `DELIVERY` results. */
+export function storeCopies(
+  core: Core,
+  data: Uint8Array,
+  table: CopyTable,
+  results: Uint8Array,
+): void {
+  // The level of this group follows that of group 0, and may not have done so yet.
+  raiseLevel(core, UNIFORM_LEVEL);
+  const measured = table.messages.map((message) => ({
+    message,
+    size: measureCopy(data.subarray(message.offset, message.offset + message.length)),
+  }));
+  for (const row = new CopyRow(table); row.next(); ) {
+    const published = must(measured[row.index], "a message for each copy");
+    const queue = core.queues.get(row.target);
+    const result = queue === undefined ? DELIVERY.noQueue : decide(core, queue, row, published);
+    if (queue !== undefined && result === DELIVERY.stored) store(core, queue, row, published);
+    results[row.position] = result;
+  }
+}
+
+function decide(core: Core, queue: QueueState, row: CopyRow, { message, size }: Measured): number {
+  const isOfWrongType = queue.topic !== undefined || (queue.fifo !== undefined && !message.isFifo);
+  if (isOfWrongType || turnsAway(queue, message.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
+  const isRaw = row.subscription === 0;
+  if ((isRaw ? size.rawBytes : size.envelopeBytes) > queue.attributes.maximumMessageBytes)
+    return DELIVERY.unsuitable;
+  if (isRaw && size.hasTooManyAttributes && !row.isDeadLetter) return DELIVERY.unsuitable;
+  if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
+  return core.roomIn(queue) > 0 ? DELIVERY.stored : DELIVERY.queueFull;
+}
+
+function store(core: Core, queue: QueueState, row: CopyRow, { message, size }: Measured): void {
+  const { offset, length, groupKey } = message;
+  const hasEnvelope = row.subscription !== 0;
+  // The byte limit of a receive counts the envelope, which is rendered only then.
+  const sizeClass = sizeClassOf(Math.max(length, hasEnvelope ? size.envelopeBytes : 0));
+  const enqueuedSecond = Math.floor(core.now / 1_000);
+  core.touch(queue);
+  const page = openPage(core, queue, 1, enqueuedSecond);
+  const slot = appendMessage(core, page, { entry: core.appliedIndex, offset, sizeClass });
+  core.addedBodies.add(core.appliedIndex, 1);
+  page.setOrigin(slot, {
+    queue: message.topic,
+    sequence: message.sequence + row.distance,
+    source: 0,
+    enqueuedSecond,
+    countOnArrival: 0,
+  });
+  if (hasEnvelope) setNotification(page, slot, row);
+  if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
+  else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);
+  putDue(core, page, slot, core.now - message.ageMs + queue.attributes.delayMs);
+}
