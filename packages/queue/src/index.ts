@@ -24,7 +24,7 @@ export {
   type SettingPage,
   type SettingView,
 } from "./catalogue/settings-view.ts";
-export { isTopicName, storedTopicName, topicNameOf } from "./catalogue/topic-names.ts";
+export { displayName, isTopicName, storedTopicName, topicNameOf } from "./catalogue/topic-names.ts";
 export type {
   DeadLetter,
   FifoAttributes,
@@ -34,6 +34,7 @@ export type {
   Texts,
 } from "./commands/attributes.ts";
 export {
+  changeTexts,
   DEFAULT_ATTRIBUTES,
   decodeAllAttributes,
   encodeAttributes,
@@ -343,11 +344,18 @@ export {
 } from "./snapshot/queue-counts.ts";
 export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";
 export {
+  addCounterRows,
+  COUNTER_ROW_FIELDS,
+  type CounterRow,
+  TOPIC_ROW,
+} from "./subscriptions/count-archive.ts";
+export {
   SUBSCRIPTION_LIMITS,
   type Subscription,
   type SubscriptionSettings,
 } from "./subscriptions/subscription.ts";
 export {
+  encodeArchiveCounts,
   encodeDeleteTopic,
   encodeForgetSubscriptions,
   encodePutSubscription,
@@ -365,6 +373,7 @@ export {
   type PublishCommand,
 } from "./topics/publish-commands.ts";
 export type { CopyCounts } from "./topics/topic-view.ts";
+export type { UndeliverableCopies } from "./topics/undeliverable-tally.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
 export type {
   Lane,

@@ -92,6 +92,7 @@ settleShipment                  24     61577f02  4              2           []  
 settleShipment, queue full      24     ff33eaa1  6              2           []            3
 recall                          51     a02a0d0c  4              2           []            3
 reportRoom                      28     910ae0ae  7              1           []            3
+archiveCounts                   66     a57b245b  7              1           []            3
 putSubscription                 46     43ad6310  7              1           []            3
 removeSubscription              18     a0f9288c  7              1           []            3
 deleteTopic                     12     5eddc9a1  7              1000        []            3
@@ -167,6 +168,7 @@ deliver           none
 settleShipment    30             done                yes
 recall            31             done                yes
 reportRoom        62             done                yes
+archiveCounts     104            done                yes
 putSubscription   100            done                yes
 removeSubscription  101          done                yes
 deleteTopic       102            done                yes

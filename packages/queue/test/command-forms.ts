@@ -40,6 +40,7 @@ import {
 import { deadLettersTo, encodeJobCommand, FIFO_QUEUE, JOB_COMMANDS } from "./job-driver.ts";
 import { adoptSchedules, dropSchedules, settleRuns, storeRuns } from "./schedule-commands.ts";
 import {
+  archiveCounts,
   deleteTopic,
   forgetSubscriptions,
   putSubscription,
@@ -135,6 +136,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "settleShipment, queue full": command(settle(1, DELIVERY.stored, DELIVERY.queueFull)),
   recall: command(recall(itemsOf(queue, 2, 3, 4))),
   reportRoom: encoded((writer) => encodeReportRoom(writer, { source: queue, target: 2, room: 3 })),
+  archiveCounts: archiveCounts(queue, { published: 3 }),
   putSubscription: putSubscription(queue, { queue: "billing", filter: "{}" }),
   removeSubscription: removeSubscription(queue, 2),
   deleteTopic: deleteTopic(queue),

@@ -1,7 +1,9 @@
 /** Encodes the commands of group 0 for topics and subscriptions, with defaults for tests. */
 import { ByteWriter, groupId } from "@kqueuey/base";
 import {
+  type CounterRow,
   DEFAULT_ATTRIBUTES,
+  encodeArchiveCounts,
   encodeCreateQueue,
   encodeDeleteTopic,
   encodeForgetSubscriptions,
@@ -65,6 +67,16 @@ export function deleteTopic(topic: number): Uint8Array {
 /** Removes the records of drained subscriptions. */
 export function forgetSubscriptions(topic: number, ...ids: readonly number[]): Uint8Array {
   return bytesOf((writer) => encodeForgetSubscriptions(writer, queueId(topic), ids));
+}
+
+/** Archives the counters of a partition. */
+export function archiveCounts(
+  partition: number,
+  ...given: readonly Partial<CounterRow>[]
+): Uint8Array {
+  const counts = { published: 0, filtered: 0, delivered: 0, deadLettered: 0, dropped: 0 };
+  const rows = given.map((row) => ({ id: 0, lastDropAtMs: 0, ...counts, ...row }));
+  return bytesOf((writer) => encodeArchiveCounts(writer, queueId(partition), rows));
 }
 
 function bytesOf(encode: (writer: ByteWriter) => void): Uint8Array {

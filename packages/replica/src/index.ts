@@ -39,6 +39,12 @@ export {
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 export type { Calendar, Channel, CopyPermission, EnginePorts, Net, Urgency } from "./api/ports.ts";
 export type { ReplicaLimits } from "./api/replica-deps.ts";
+export {
+  TOPIC_SELECTIONS_MAX,
+  type TopicReport,
+  type TopicRow,
+  type TopicSelection,
+} from "./api/topic-report.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
@@ -74,6 +80,7 @@ export {
   FEATURES_WITHOUT_GROUPS,
   highestLevel,
   LEVEL_2,
+  LEVEL_6,
   LINEAGE,
 } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";

@@ -118,7 +118,7 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
     writer.u32(this.placement);
     writer.u8(STATES.indexOf(this.state));
     writer.u8(this.creation === undefined ? 0 : 1);
-    if (this.remote !== undefined) encodeRemoteQueue(writer, this.remote);
+    if (this.remote !== undefined) encodeRemoteQueue(writer, this.remote, this.name);
     if (this.creation !== undefined) {
       encodeAttributes(writer, this.creation.attributes);
       encodeTexts(writer, this.creation.extra);
@@ -317,7 +317,7 @@ export class Catalogue {
     const hasCreation = reader.u8();
     if (state === undefined || this.#byName.has(name) || this.#byId.has(queueId)) return false;
     record.state = state;
-    if (version === REMOTE_UNIT_VERSION) record.remote = decodeRemoteQueue(reader);
+    if (version === REMOTE_UNIT_VERSION) record.remote = decodeRemoteQueue(reader, name);
     if (hasCreation === 1) {
       const attributes = decodeAllAttributes(reader);
       const extra = textsWithoutRemovals(decodeTexts(reader));

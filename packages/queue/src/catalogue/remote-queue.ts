@@ -12,6 +12,8 @@ import {
   type Texts,
   textsWithoutRemovals,
 } from "../commands/attributes.ts";
+import { COUNT_ARCHIVE, type CountArchive, EMPTY_ARCHIVE } from "../subscriptions/count-archive.ts";
+import { isTopicName } from "./topic-names.ts";
 
 /** The part of a remote queue that group 0 copies to the data group. */
 export interface QueueDefinition {
@@ -35,6 +37,8 @@ export interface RemoteQueue {
   readonly confirmed: number;
   /** Group 0's cluster time at the last purge that specified an interval. */
   readonly purgedAtMs: number | undefined;
+  /** For a topic, the counters of its drained partitions. */
+  readonly archive?: CountArchive | undefined;
 }
 
 /** Appends a definition. */
@@ -62,20 +66,22 @@ export function decodeDefinition(reader: ByteReader): QueueDefinition {
 }
 
 /** Appends a remote queue to the checkpoint unit of its catalogue record. */
-export function encodeRemoteQueue(writer: ByteWriter, remote: RemoteQueue): void {
+export function encodeRemoteQueue(writer: ByteWriter, remote: RemoteQueue, name: string): void {
   encodeDefinition(writer, remote.definition);
   writer.u48(remote.version);
   writer.u48(remote.confirmed);
   encodeOptionalTime(writer, remote.purgedAtMs);
+  if (isTopicName(name)) COUNT_ARCHIVE.write(writer, remote.archive ?? EMPTY_ARCHIVE);
 }
 
 /** Reads a remote queue. Malformed bytes fail the reader. */
-export function decodeRemoteQueue(reader: ByteReader): RemoteQueue {
+export function decodeRemoteQueue(reader: ByteReader, name: string): RemoteQueue {
   const definition = decodeDefinition(reader);
   const version = reader.u48();
   const confirmed = reader.u48();
   if (version === 0 || confirmed > version) reader.fail();
-  return { definition, version, confirmed, purgedAtMs: decodeOptionalTime(reader) };
+  const remote = { definition, version, confirmed, purgedAtMs: decodeOptionalTime(reader) };
+  return isTopicName(name) ? { archive: COUNT_ARCHIVE.read(reader), ...remote } : remote;
 }
 
 function decodeCompleteTexts(reader: ByteReader): Texts {

@@ -43,3 +43,8 @@ export function deletedTopicPrefix(storedName: string): string {
 export function isDeletedTopicName(storedName: string): boolean {
   return storedName.startsWith(DELETED_TOPIC_PREFIX);
 }
+
+/** Returns the name of a queue or topic for an operator's report that lists both. */
+export function displayName(storedName: string): string {
+  return isTopicName(storedName) ? `${topicNameOf(storedName)} (topic)` : storedName;
+}

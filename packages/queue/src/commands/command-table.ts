@@ -21,6 +21,7 @@ import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
 import { readAdoptSchedules, readDropSchedules } from "../schedules/handover-commands.ts";
 import { readSettleRuns, readStoreRuns } from "../schedules/run-commands.ts";
+import { COUNTER_ROWS } from "../subscriptions/count-archive.ts";
 import { SUBSCRIPTION_LIMITS } from "../subscriptions/subscription.ts";
 import {
   readForgetSubscriptions,
@@ -486,6 +487,13 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     version: 7,
     target: "catalogue",
     walk: () => SUBSCRIPTION_LIMITS.perTopic,
+    bodies: "none",
+    replay: "done",
+  },
+  archiveCounts: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => Math.max(1, COUNTER_ROWS.read(reader)?.length ?? 0),
     bodies: "none",
     replay: "done",
   },

@@ -75,6 +75,7 @@ export const COMMAND = {
   removeSubscription: 101,
   deleteTopic: 102,
   forgetSubscriptions: 103,
+  archiveCounts: 104,
   publish: 110,
   publishFifo: 111,
   discardCopies: 112,

@@ -19,6 +19,7 @@ import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.t
 import { applySettleRuns } from "../schedules/runs.ts";
 import { applyStoreRuns } from "../schedules/store-runs.ts";
 import {
+  applyArchiveCounts,
   applyDeleteTopic,
   applyForgetSubscriptions,
   applyPutSubscription,
@@ -106,6 +107,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   dropSchedules: applyDropSchedules,
   putSubscription: applyPutSubscription,
   removeSubscription: applyRemoveSubscription,
+  archiveCounts: applyArchiveCounts,
   deleteTopic: applyDeleteTopic,
   forgetSubscriptions: applyForgetSubscriptions,
   publish: applyPublish,

@@ -8,6 +8,7 @@ import type { CatalogueRecord } from "../catalogue/catalogue.ts";
 import type { RemoteQueue } from "../catalogue/remote-queue.ts";
 import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import { findSetting, PAUSE_SETTING_PREFIX } from "../catalogue/settings-view.ts";
+import { isTopicName } from "../catalogue/topic-names.ts";
 import type { RejectionReason } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
@@ -34,8 +35,7 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   }
   const before = record.partitions ?? [ownPartition(record.queueId, record.group, remote)];
   const newest = before.at(-1);
-  const needsDivision = command.isByGroup === true && count > 1 && newest?.isByGroup !== true;
-  if (newest?.count === count && newest.group !== 0 && !needsDivision) {
+  if (!needsNewGeneration(record, newest, command)) {
     finish(call, false);
     return;
   }
@@ -68,6 +68,18 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   core.catalogue.nextQueueId += count;
   core.catalogue.setRemote(record, { ...remote, definition, version }, [...before, ...added]);
   changed(core, call);
+}
+
+function needsNewGeneration(
+  { name, remote }: CatalogueRecord,
+  newest: Partition | undefined,
+  { count, isByGroup, narrowsDeduplication }: ReturnType<typeof readPartitionQueue>,
+): boolean {
+  if (newest?.count !== count || newest.group === 0) return true;
+  if (isByGroup === true && count > 1 && newest.isByGroup !== true) return true;
+  // SNS lets a topic change its deduplication scope without any other change.
+  const isWide = remote?.definition.attributes.fifo?.deduplicationScope === "queue";
+  return isWide && narrowsDeduplication && isTopicName(name);
 }
 
 /** Applies `confirmSync` for a partition. Returns true if the queue's deletion is complete with it. */

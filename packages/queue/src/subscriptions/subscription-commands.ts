@@ -12,6 +12,7 @@ import { COMMAND, NO_REQUEST_ID, type QueueCommand } from "../commands/command.t
 import { begin, end } from "../commands/command-encoders.ts";
 import type { QueueId } from "../ids.ts";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
+import { COUNTER_ROWS, type CounterRow } from "./count-archive.ts";
 import { SUBSCRIPTION_SETTINGS, type SubscriptionSettings } from "./subscription.ts";
 
 /** Creates or replaces the subscription of `settings.queue`. */
@@ -68,4 +69,15 @@ export function encodeForgetSubscriptions(
 /** Reads the ids in a `forgetSubscriptions`. */
 export function readForgetSubscriptions(reader: ByteReader): readonly number[] {
   return IDS.read(reader) ?? [];
+}
+
+/** Appends an `archiveCounts` for a drained partition of a topic. It is idempotent. See count-archive.ts. */
+export function encodeArchiveCounts(
+  writer: ByteWriter,
+  partition: QueueId,
+  rows: readonly CounterRow[],
+): void {
+  const start = begin(writer, COMMAND.archiveCounts, NO_REQUEST_ID, partition);
+  COUNTER_ROWS.write(writer, rows);
+  end(writer, start);
 }

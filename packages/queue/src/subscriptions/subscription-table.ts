@@ -57,6 +57,8 @@ interface TopicIndex {
 export class SubscriptionTable {
   /** The topics that have a draining subscription. The order differs between replicas. */
   readonly drainingTopics: Set<QueueId> = new Set();
+  /** The number of subscriptions that name each dead-letter queue. */
+  readonly deadLetterUses: Map<string, number> = new Map();
   readonly #units: UnitTracker;
   readonly #byId = new Map<number, SubscriptionUnit>();
   readonly #byTopic = new Map<number, TopicIndex>();
@@ -179,6 +181,10 @@ export class SubscriptionTable {
 
   #count({ value, bytes }: SubscriptionUnit, index: TopicIndex, sign: 1 | -1): void {
     this.#bytes += sign * bytes;
+    const uses = (this.deadLetterUses.get(value.deadLetterQueue) ?? 0) + sign;
+    if (uses > 0 && value.deadLetterQueue !== "")
+      this.deadLetterUses.set(value.deadLetterQueue, uses);
+    else this.deadLetterUses.delete(value.deadLetterQueue);
     if (value.isDraining || value.filter === "") return;
     index.filters += sign;
     this.#filters += sign;

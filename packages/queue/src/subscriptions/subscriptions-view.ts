@@ -9,6 +9,7 @@ import {
   topicNameOf,
 } from "../catalogue/topic-names.ts";
 import type { QueueId } from "../ids.ts";
+import { type CountArchive, EMPTY_ARCHIVE } from "./count-archive.ts";
 import type { Subscription, SubscriptionSettings } from "./subscription.ts";
 import type { SubscriptionLimit } from "./subscription-table.ts";
 
@@ -28,6 +29,7 @@ export interface TopicEntry {
   readonly subscriptions: readonly Subscription[];
   /** The subscriptions that have been removed and may still have copies. */
   readonly draining: readonly Subscription[];
+  readonly archive: CountArchive;
 }
 
 /** The destination of one of the two lanes of a subscription. */
@@ -50,9 +52,10 @@ export class SubscriptionsView {
     this.#catalogue = catalogue;
   }
 
-  /** The ids of all topics, including those that are being created or deleted. */
-  get topicIds(): ReadonlySet<QueueId> {
-    return this.#catalogue.remotes.topics;
+  /** The number of topics, including those that are being created. */
+  get topicCount(): number {
+    const { topics, deletedTopics } = this.#catalogue.remotes;
+    return topics.size - deletedTopics.size;
   }
 
   /** Returns the topic with this name, unless it is still being created or has been deleted. */
@@ -94,6 +97,12 @@ export class SubscriptionsView {
     return this.#catalogue.subscriptions.ofQueue(queue);
   }
 
+  /** Returns the ids of the existing queues that are the dead-letter queue of a subscription. */
+  deadLetterQueues(): readonly QueueId[] {
+    const names = [...this.#catalogue.subscriptions.deadLetterUses.keys()];
+    return names.flatMap((name) => this.#catalogue.byName(name)?.queueId ?? []);
+  }
+
   /** Resolves the id of a lane. Returns undefined if this replica does not have its subscription. */
   lane(laneId: number): SubscriptionLane | undefined {
     const { subscriptions } = this.#catalogue;
@@ -124,6 +133,7 @@ export class SubscriptionsView {
       version: remote.version,
       confirmed: remote.confirmed,
       definition: remote.definition,
+      archive: remote.archive ?? EMPTY_ARCHIVE,
       isDeleted: isDeletedTopicName(name),
       subscriptions: all.filter(({ isDraining }) => !isDraining),
       draining: all.filter(({ isDraining }) => isDraining),

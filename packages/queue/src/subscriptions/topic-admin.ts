@@ -10,6 +10,13 @@ import type { Core } from "../core.ts";
 import { type QueueId, queueId } from "../ids.ts";
 import { type Call, finish, reject } from "../operations/call.ts";
 import { hashQueueCommand } from "../operations/queues.ts";
+import {
+  addCounterRows,
+  COUNTER_ROWS,
+  type CounterRow,
+  EMPTY_ARCHIVE,
+  TOPIC_ROW,
+} from "./count-archive.ts";
 import { readForgetSubscriptions, readPutSubscription } from "./subscription-commands.ts";
 
 interface Topic {
@@ -107,7 +114,30 @@ export function applyForgetSubscriptions(core: Core, call: Call): void {
   else finish(call, false);
 }
 
-function findTopic(core: Core, call: Call): Topic | undefined {
+/** Applies `archiveCounts`. It also drops the archived rows of the subscriptions that no longer exist. */
+export function applyArchiveCounts(core: Core, call: Call): void {
+  const { remotes, subscriptions } = core.catalogue;
+  const partition = call.queueId === 0 ? undefined : remotes.draining.get(call.queueId)?.queueId;
+  const topic = partition && findTopic(core, { queueId: remotes.parents.get(partition) ?? 0 });
+  const before = topic?.remote.archive ?? EMPTY_ARCHIVE;
+  if (topic === undefined || before.partitions.includes(call.queueId)) {
+    finish(call, false);
+    return;
+  }
+  const { record, remote } = topic;
+  const rows = new Map<number, CounterRow>();
+  for (const row of before.rows.concat(COUNTER_ROWS.read(call.reader()) ?? [])) {
+    const known = rows.get(row.id);
+    if (row.id === TOPIC_ROW || subscriptions.get(row.id)?.topicId === record.queueId)
+      rows.set(row.id, known === undefined ? row : addCounterRows(known, row));
+  }
+  const existing = (record.partitions ?? []).map((each) => each.queueId);
+  const partitions = existing.filter((id) => id === partition || before.partitions.includes(id));
+  const archive = { partitions, rows: [...rows.values()] };
+  finishWithVersion(core, call, { ...topic, remote: { ...remote, archive } }, remote.version);
+}
+
+function findTopic(core: Core, call: Pick<Call, "queueId">): Topic | undefined {
   const record = call.queueId === 0 ? undefined : core.catalogue.byId(call.queueId);
   if (record?.state !== "active" || record.remote === undefined || !isTopicName(record.name))
     return undefined;

@@ -12,6 +12,7 @@ import type {
   Sequence,
   StoredMessage,
 } from "@kqueuey/queue";
+import type { TopicReport, TopicSelection } from "./topic-report.ts";
 
 /** Selects one page of a queue's messages. */
 interface PeekFields {
@@ -54,6 +55,10 @@ export type InspectQuery =
   | ({ readonly kind: "finished" } & FinishedQuery)
   | ({ readonly kind: "peek" } & PeekFields)
   | MessageGroupQuery
+  /** Reads the counters and backlogs of topics. Needs feature level 6. */
+  | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
+  /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. Needs feature level 6. */
+  | { readonly kind: "appliedIndex" }
   | {
       readonly kind: "explain";
       readonly queueId: QueueId;
@@ -221,6 +226,7 @@ export interface GroupHistory {
 /** The result of an inspection query. */
 export type InspectResult =
   | { readonly kind: "no-queue" }
+  | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)
   | {
       readonly kind: "largestGroups";

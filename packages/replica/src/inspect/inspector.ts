@@ -26,6 +26,7 @@ import {
   listQueueStats,
   type QueueStatsSources,
 } from "./queue-stats.ts";
+import { TopicReporter } from "./topic-reporter.ts";
 
 type Reply = (reply: EngineReply) => void;
 
@@ -44,16 +45,20 @@ export interface InspectorDeps {
 export class Inspector {
   readonly #deps: InspectorDeps;
   readonly #rates = new QueueRates();
+  readonly #topics: TopicReporter;
   #nowMs: MonotonicMs | undefined;
 
   constructor(deps: InspectorDeps) {
     this.#deps = deps;
+    this.#topics = new TopicReporter(deps);
   }
 
-  /** Samples the queues' counters if a sample is due. The leader calls it for every request. */
+  /** Samples the counters of queues and topics if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#rates.isDue(nowMs)) this.#rates.sample(nowMs, readCounters(this.#deps.machine()));
+    if (!this.#rates.isDue(nowMs)) return;
+    this.#rates.sample(nowMs, readCounters(this.#deps.machine()));
+    this.#topics.sample();
   }
 
   /** Executes a query and replies once, after reading any bodies that it needs. */
@@ -81,6 +86,12 @@ export class Inspector {
       case "stats":
       case "ownerStats":
         respond(this.#queueStats(query));
+        return;
+      case "topics":
+        respond({ kind: "topics", reports: this.#topics.report(query.selections) });
+        return;
+      case "appliedIndex":
+        reply({ kind: "applied", index: this.#deps.machine().appliedIndex });
         return;
       case "fates":
         respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });

@@ -79,6 +79,7 @@ settleShipment                  3        3           admitted         direct
 settleShipment, queue full      5        3           admitted         direct
 recall                          3        3           admitted         direct
 reportRoom                      6        6           admitted         direct
+archiveCounts                   6        6           admitted         direct
 putSubscription                 6        6           admitted         reconciled
 removeSubscription              6        6           admitted         reconciled
 deleteTopic                     6        6           admitted         reconciled

@@ -1,13 +1,15 @@
 /**
  * Follows the sealed partitions at the leader of group 0. It asks each one's group how far it has drained, records
  * that, and has a finished partition deleted. A partition leaves the list that calls use before it is deleted. All
- * progress is in the logs, so the next leader continues where this one stops.
+ * progress is in the logs, so the next leader continues where this one stops. The monitor also runs the remover of
+ * drained subscriptions.
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
-import type { DrainStep, Partition, QueueId } from "@kqueuey/queue";
+import type { DrainStep, Partition, QueueId, TopicEntry } from "@kqueuey/queue";
 import {
   archiveFates,
   encodeAdvancePartition,
+  encodeArchiveCounts,
   encodeSetQueue,
   encodeSyncQueue,
   FATE_ARCHIVE_ATTRIBUTE,
@@ -17,6 +19,7 @@ import {
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { archiveTasks, type PartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./partition-tasks.ts";
 import type { ReconcilerDeps } from "./reconciler.ts";
+import { SubscriptionRemover } from "./subscription-remover.ts";
 
 const RUN_EVERY_MS = 100;
 /** The pause before a partition that has made no progress is asked again. */
@@ -27,6 +30,7 @@ const STARTS_MAX = 256;
 /** The monitor of one period of leadership. In a data group it has nothing to do. */
 export class DrainMonitor {
   readonly #deps: ReconcilerDeps;
+  readonly #subscriptions: SubscriptionRemover;
   /** When each partition's next step may begin. It is infinite while a step is in progress. */
   readonly #dueMs = new Map<QueueId, number>();
   /** The finished partitions that this leader has archived. */
@@ -39,6 +43,7 @@ export class DrainMonitor {
 
   constructor(deps: ReconcilerDeps) {
     this.#deps = deps;
+    this.#subscriptions = new SubscriptionRemover(deps);
   }
 
   /** Begins the steps that are due. */
@@ -46,6 +51,7 @@ export class DrainMonitor {
     this.#nowMs = nowMs;
     if (nowMs < this.#nextRunMs) return;
     this.#nextRunMs = nowMs + RUN_EVERY_MS;
+    this.#subscriptions.run(nowMs);
     const { draining } = this.#deps.machine().remoteQueues;
     for (const id of this.#dueMs.keys()) if (!draining.has(id)) this.#dueMs.delete(id);
     for (const id of this.#archived) if (!draining.has(id)) this.#archived.delete(id);
@@ -58,6 +64,7 @@ export class DrainMonitor {
   /** Ends the monitor after a step-down. */
   stop(): void {
     this.#isStopped = true;
+    this.#subscriptions.stop();
   }
 
   #step(partition: Partition): void {
@@ -88,11 +95,39 @@ export class DrainMonitor {
   /** Records that a partition is finished, once its move tasks and its messages' fates are in the queue's archives. */
   #finish(partition: Partition): void {
     const { queueId } = partition;
+    const topic = this.#deps.machine().subscriptions.topicById(queueId);
+    if (topic !== undefined) {
+      this.#archiveCounts(partition, topic);
+      return;
+    }
     this.#ask(partition, { kind: "moveTasks", queueId }, (reply) => {
       const tasks = reply.kind === "tasks" ? (reply.tasks ?? []) : undefined;
       if (tasks === undefined || tasks.some(({ status }) => status === "running"))
         this.#pause(queueId);
       else this.#readFates(partition, { queueId, tasks });
+    });
+  }
+
+  /** Archives the counters of a topic's finished partition. The next step records that it is finished. */
+  #archiveCounts(partition: Partition, topic: TopicEntry): void {
+    const { queueId } = partition;
+    const subscriptions = [...topic.subscriptions, ...topic.draining].map(({ id }) => id);
+    const query = { kind: "topics", selections: [{ queueId, subscriptions }] } as const;
+    this.#ask(partition, { kind: "inspect", query }, (reply) => {
+      if (reply.kind !== "inspected" || reply.result.kind !== "topics") {
+        this.#pause(queueId);
+        return;
+      }
+      const rows = reply.result.reports[0]?.rows ?? [];
+      const writer = new ByteWriter();
+      encodeArchiveCounts(writer, queueId, rows);
+      this.#deps.propose(writer.take(), Math.max(1, rows.length), {
+        settled: () => {
+          this.#archived.add(queueId);
+          this.#pause(queueId);
+        },
+        lost: () => this.#pause(queueId),
+      });
     });
   }
 

@@ -43,6 +43,7 @@ import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
 import { HISTORY_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
+import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
 
 /** Added to the state of a message if its job record follows. It occurs only from feature level 5 on. */
 const HAS_JOB = 0x80;
@@ -89,6 +90,8 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
   cancelled: [40, { among: RESULT_IDS, callHash: REQUEST_HASH }],
   keyed: [41, { queueId: QUEUE_ID, keyHash: REQUEST_HASH }],
+  topics: [50, { selections: TOPIC_SELECTIONS }],
+  appliedIndex: [51, {}],
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */
@@ -107,6 +110,7 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   finished: [24, FINISHED_PAGE_FIELDS],
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
+  topics: [50, { reports: TOPIC_REPORTS }],
 });
 
 /** The result of an inspection query. It must be the last part of its frame. */

@@ -18,6 +18,7 @@ import type { JobCounts, Pacing } from "./job-types.ts";
 import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
 import type { MessageAttribute, NewMessage } from "./new-message.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
+import type { SubscribedTopics } from "./topic-api.ts";
 
 export type { CallContext } from "./call-context.ts";
 export type { MessageAttribute, NewMessage } from "./new-message.ts";
@@ -93,6 +94,8 @@ export interface QueueDescription {
   readonly jobs?: JobCounts;
   /** The messages that have left this queue and wait for an unavailable target queue. Absent if there are none. */
   readonly inTransit?: { readonly count: number; readonly oldestAgeMs: number };
+  /** Absent if the queue has no subscription, and no copy waits for it. */
+  readonly topics?: SubscribedTopics;
 }
 
 /** The options of `describeQueue`. */

@@ -114,6 +114,13 @@ export interface TopicDescription extends TopicSummary {
   readonly subscriptions: readonly SubscriptionDescription[];
 }
 
+/** What the description of a queue says about topics. */
+export interface SubscribedTopics {
+  readonly subscriptions: number;
+  /** The copies that have been published and have not reached the queue yet. */
+  readonly waiting: { readonly count: number; readonly oldestAgeMs: number };
+}
+
 /** Selects one subscription of a topic. */
 export type SubscriptionSelector = { readonly queue: string } | { readonly id: number };
 
@@ -174,6 +181,7 @@ export interface TopicApi {
     topic: string,
     options: TopicChanges & { readonly mustExist?: boolean },
   ): Promise<{ readonly created: boolean }>;
+  /** Like `createTopic`, it fails with UNSUPPORTED below feature level 6. */
   describeTopic(
     context: CallContext,
     topic: string,
@@ -200,12 +208,16 @@ export interface TopicApi {
   ): Promise<boolean>;
   /** Deletes a topic and its subscriptions. The name is free at once, and waiting copies are still delivered. */
   deleteTopic(context: CallContext, topic: string): Promise<void>;
-  /** Subscribes a queue. A repeat that changes nothing writes nothing. */
+  /** Subscribes a queue. `changed` is false for a repeat that changes nothing, which also writes nothing. */
   subscribe(
     context: CallContext,
     topic: string,
     options: SubscribeOptions,
-  ): Promise<{ readonly subscription: SubscriptionDescription; readonly created: boolean }>;
+  ): Promise<{
+    readonly subscription: SubscriptionDescription;
+    readonly created: boolean;
+    readonly changed: boolean;
+  }>;
   describeSubscription(
     context: CallContext,
     topic: string,

@@ -35,6 +35,7 @@ import type { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { AuditQueue } from "../auth/audit/audit-queue.ts";
 import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { auditJoins, auditMembership } from "../auth/audit/membership-audit.ts";
+import { createCopyPermission } from "../auth/copy-permission.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
@@ -188,6 +189,7 @@ export class ClientPort {
     return createEngineBroker(this.#deps.engine, {
       clusterId,
       crc32: nodeCrc32,
+      acceptsCopies: createCopyPermission(this.#config),
       monotonicMs: () => nodeClock.monotonicMs(),
       wallMs: () => nodeClock.nowMs(),
       isStopping: () => this.#stopping.signal.aborted,

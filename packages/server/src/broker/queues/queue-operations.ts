@@ -2,7 +2,7 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import type { Broker, CallContext, QueueDescription } from "../broker.ts";
+import type { Broker, CallContext } from "../broker.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { checkAccessPolicy, checkIsNotManaged } from "./attempts.ts";
@@ -39,10 +39,6 @@ export class QueueOperations {
     return await this.#withPolicy(name, options.extra[POLICY_ATTRIBUTE], () =>
       this.#deps.admin.create(context, name, options),
     );
-  }
-
-  describeQueue(...args: Parameters<Broker["describeQueue"]>): Promise<QueueDescription> {
-    return this.#deps.admin.describe(...args);
   }
 
   async listQueues(

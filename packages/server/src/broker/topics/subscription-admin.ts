@@ -1,0 +1,159 @@
+/**
+ * Creates, changes and removes subscriptions. Whether a change is valid and permitted depends on the stored settings, so
+ * the broker computes the new settings, and group 0 stores them only if the subscription has not changed since.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "@kqueuey/queue";
+import { encodePutSubscription, encodeRemoveSubscription } from "@kqueuey/queue";
+import type { CallContext } from "../call-context.ts";
+import { contentOfValues } from "../request-ids.ts";
+import type { SubscribeOptions, SubscriptionTarget, TopicApi } from "../topic-api.ts";
+import {
+  changedSettings,
+  defaultSettings,
+  describeSubscription,
+  differingSetting,
+  isSameFilter,
+  selectedBy,
+  subscriptionLimitError,
+  subscriptionNotFound,
+} from "./subscription-settings.ts";
+import { type TopicCatalogue, topicRejection } from "./topic-catalogue.ts";
+
+/** How often a call computes its change. Each repeat means that a concurrent change has succeeded. */
+const ATTEMPTS_MAX = 16;
+
+/** Computes the settings to store from the selected subscription, if there is one. It throws to refuse the call. */
+type Plan = (before: Subscription | undefined) => SubscriptionSettings;
+
+interface Stored {
+  readonly subscription: Subscription | undefined;
+  readonly created: boolean;
+  readonly changed: boolean;
+}
+
+/** Implements the broker's operations that change a subscription. */
+export class SubscriptionAdmin {
+  readonly #catalogue: TopicCatalogue;
+
+  constructor(catalogue: TopicCatalogue) {
+    this.#catalogue = catalogue;
+  }
+
+  async subscribe(
+    context: CallContext,
+    topic: string,
+    options: SubscribeOptions,
+  ): ReturnType<TopicApi["subscribe"]> {
+    const { subscription, ...effect } = await this.#store(context, topic, options, (before) => {
+      const base = before ?? defaultSettings(options, context.principal);
+      const given = changedSettings(topic, base, options, options.rights);
+      const after = {
+        ...given,
+        filter: isSameFilter(base.filter, given.filter) ? base.filter : given.filter,
+        isQueueTrusted: base.isQueueTrusted || (options.rights?.maySendTo(base.queue) ?? true),
+      };
+      const attribute = before && differingSetting(before, after);
+      if (attribute === undefined || options.ifDifferent === "update") return after;
+      const text = `the subscription of queue ${base.queue} to topic ${topic} already exists with a different value of ${attribute}: change the subscription instead`;
+      throw new KQueueyError("SUBSCRIPTION_EXISTS", text, { details: { attribute } });
+    });
+    // Another call has removed the subscription since it was stored.
+    if (subscription === undefined) throw subscriptionNotFound(topic, options);
+    return { subscription: describeSubscription(topic, subscription), ...effect };
+  }
+
+  async changeSubscription(
+    context: CallContext,
+    topic: string,
+    options: Parameters<TopicApi["changeSubscription"]>[2],
+  ): Promise<void> {
+    await this.#store(context, topic, options, (before) => {
+      if (before === undefined) throw subscriptionNotFound(topic, options);
+      return changedSettings(topic, before, options, options.rights);
+    });
+  }
+
+  async unsubscribe(
+    context: CallContext,
+    name: string,
+    target: SubscriptionTarget,
+  ): Promise<boolean> {
+    const catalogue = this.#catalogue;
+    const topic = await catalogue.find(context, name);
+    const requestId = this.#requestId(context, "unsubscribe", name, target);
+    const isRetry = catalogue.ids.isRetry(requestId);
+    const found = topic.subscriptions.find(selectedBy(target));
+    if (found === undefined || isRetry) {
+      await catalogue.confirm(context, topic, lastOf(topic, target)?.version ?? 0);
+      return isRetry;
+    }
+    target.rights?.checkChange(describeSubscription(name, found));
+    const command = { requestId, queueId: found.topicId, subscription: found.id };
+    const outcome = await catalogue.propose(context, (to) => encodeRemoveSubscription(to, command));
+    return outcome.kind !== "done" || outcome.changed;
+  }
+
+  /** A creation and an update have different request ids, from which a retry learns what its first attempt did. */
+  async #store(
+    context: CallContext,
+    name: string,
+    target: SubscriptionTarget,
+    plan: Plan,
+  ): Promise<Stored> {
+    const catalogue = this.#catalogue;
+    let topic = await catalogue.find(context, name);
+    const creating = this.#requestId(context, "subscribe", name, target);
+    const updating = this.#requestId(context, "changeSubscription", name, target);
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const created = catalogue.ids.isRetry(creating);
+      const changed = created || catalogue.ids.isRetry(updating);
+      const change = changed ? undefined : this.#planChange(topic, target, plan);
+      if (change === undefined) {
+        const subscription = lastOf(topic, target);
+        await catalogue.confirm(context, topic, subscription?.version ?? 0);
+        return { subscription, created, changed };
+      }
+      const requestId = change.expectedVersion === 0 ? creating : updating;
+      const command = { requestId, queueId: topic.entry.queueId, ...change };
+      // The next pass sees from the request id whether group 0 has accepted the command.
+      await catalogue.propose(context, (writer) => encodePutSubscription(writer, command));
+      topic = await catalogue.find(context, name);
+    }
+    throw topicRejection("not-as-expected", name);
+  }
+
+  /** Returns the fields of the command, or undefined if the subscription already is as the caller wants it. */
+  #planChange(
+    { name, entry, subscriptions }: TopicEntry,
+    target: SubscriptionTarget,
+    plan: Plan,
+  ): { readonly settings: SubscriptionSettings; readonly expectedVersion: number } | undefined {
+    const before = subscriptions.find(selectedBy(target));
+    const settings = plan(before);
+    if (before !== undefined && differingSetting(before, settings) !== undefined)
+      target.rights?.checkChange(describeSubscription(name, before));
+    else if (
+      before?.isQueueTrusted === settings.isQueueTrusted &&
+      before.isDeadLetterTrusted === settings.isDeadLetterTrusted
+    )
+      return undefined;
+    const exceeded = this.#catalogue.local.subscriptions.exceededLimit(entry.queueId, settings);
+    if (exceeded !== undefined) throw subscriptionLimitError(name, exceeded);
+    return { settings, expectedVersion: before?.version ?? 0 };
+  }
+
+  #requestId(
+    context: CallContext,
+    action: string,
+    topic: string,
+    { rights: _, ...content }: SubscriptionTarget,
+  ): RequestId {
+    return this.#catalogue.ids.make(context, action, topic, (crc) => contentOfValues(content, crc));
+  }
+}
+
+/** Returns the selected subscription, or else the one that was removed last. */
+function lastOf(topic: TopicEntry, target: SubscriptionTarget): Subscription | undefined {
+  return [...topic.draining, ...topic.subscriptions].findLast(selectedBy(target));
+}
