@@ -44,6 +44,14 @@ export function locateSent(queue: QueueState, sequence: number): Located | undef
   return found?.page.originQueue(found.slot) === 0 ? found : undefined;
 }
 
+/** Returns the id of the message at a position, or undefined if its id is derived from that position. */
+export function idOfMoved(queue: QueueState, sequence: number): StoredMessage | undefined {
+  const found = locate(queue, sequence);
+  const origin = found?.page.originQueue(found.slot) ?? 0;
+  if (found === undefined || origin === 0) return undefined;
+  return { queueId: queueId(origin), sequence: asSequence(found.page.originSequence(found.slot)) };
+}
+
 /** Gives a detached message its job record, and adds it to the indexes. */
 export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
   const { queue } = page;

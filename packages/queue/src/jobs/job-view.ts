@@ -16,7 +16,7 @@ import type { ScheduleSet } from "../schedules/schedule-registry.ts";
 import { messagesOfKey, wasCancelledBefore } from "./cancelled-keys.ts";
 import { isNearLimit } from "./delivery-limits.ts";
 import type { JobEventCounts } from "./job-events.ts";
-import { firstSequenceOf, reportsForeignIds, resultKeyOf } from "./job-index.ts";
+import { firstSequenceOf, idOfMoved, reportsForeignIds, resultKeyOf } from "./job-index.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./job-memory.ts";
 import type { EndedMessage } from "./queue-jobs.ts";
 import { ENDINGS, type ScheduleProgress, type ScheduleRecord } from "./records.ts";
@@ -99,6 +99,12 @@ export class JobsView {
   constructor(core: Core) {
     this.#core = core;
     this.registry = new RegistryView(core);
+  }
+
+  /** Returns the numbers from which the id of the message at a position is derived. A moved message keeps its first. */
+  idAt(position: StoredMessage): StoredMessage {
+    const queue = this.#core.outboxOwner(position.queueId);
+    return (queue && idOfMoved(queue, position.sequence)) ?? position;
   }
 
   /** Whether a limit may keep a new message of the queue from being leased at once. */

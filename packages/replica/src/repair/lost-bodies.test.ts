@@ -1,6 +1,7 @@
 /** Tests how the leader withholds, undoes and discards the leases of messages whose bodies are lost. */
-import { clusterTime, duration, logIndex, monotonic } from "@kqueuey/base";
+import { clusterTime, duration, groupId, logIndex, monotonic } from "@kqueuey/base";
 import {
+  encodeDeliver,
   encodeInitCluster,
   encodeTombstone,
   fencingToken,
@@ -20,6 +21,19 @@ import { type HeldLeases, LostBodies } from "./lost-bodies.ts";
 
 const QUEUE = queueId(1);
 const BODY = Uint8Array.of(1);
+/** An empty body record, without a valid checksum. */
+const RECORD = new Uint8Array(33).with(0, 25);
+const ENVELOPE = {
+  target: QUEUE,
+  isFifo: false,
+  originQueue: 9,
+  sourceQueue: 0,
+  receiveCount: 0,
+  firstReceivedMs: 0,
+  ageMs: 0,
+  groupKey: undefined,
+  failure: "",
+};
 
 /** A leader whose queue has four messages, some of whose bodies may be lost. */
 class Leader {
@@ -112,6 +126,38 @@ describe("LostBodies", () => {
     expect(leader.commit()).toEqual([4, 2]);
     leader.bodies.tick(monotonic(LEASE_MS));
     expect(leader.ended).toHaveLength(2);
+  });
+
+  test.each(["undelivered", "tombstone"])(
+    "every lease of messages that share a lost body ends with %s",
+    (kind) => {
+      const grant = leader.log.receive(QUEUE, 2);
+      const shared = { ...grant, offsets: grant.offsets.map(() => refOf(grant, 0).offset) };
+      leader.lost = [refOf(grant, 0)];
+      leader.bodies.withholdLost(shared, [LOST_BODY, LOST_BODY]);
+      if (kind === "tombstone") leader.bodies.discard(leader.lost, () => undefined);
+      else leader.bodies.tick(monotonic(0.8 * LEASE_MS));
+      expect(leader.ended).toEqual([kind, kind]);
+    },
+  );
+
+  test("each copy of a lost shared body is listed with its own id", () => {
+    const copyOf = (distance: number) => ({
+      record: RECORD,
+      envelope: {
+        ...ENVELOPE,
+        originSequence: 1 + distance,
+        copy: { distance, isDeadLetter: false },
+      },
+    });
+    leader.log.write(
+      encoded(encodeDeliver, { group: groupId(1), number: 1, messages: [1, 2].map(copyOf) }),
+    );
+    leader.lost = [refOf(leader.log.receive(QUEUE, 6), 5)];
+    expect(leader.bodies.count).toBe(2);
+    expect(leader.bodies.list(9).map((each) => each.messageId)).toEqual(
+      [2, 3].map((at) => messageId(new Uint8Array(32), queueId(9), sequence(at))),
+    );
   });
 
   test("undoing a held lease is retried after 500 ms if the proposal is lost", () => {

@@ -5,17 +5,21 @@
  *
  * If the body is found again, the message is redelivered. If an operator discards the message, the leader uses the held
  * lease to delete it with an ordinary tombstone command, which every version supports.
+ *
+ * The copies of a published message share a body. Each has its own lease, and a discard applies to all of them.
  */
-import type { LogIndex, MonotonicMs } from "@kqueuey/base";
+import type { MonotonicMs } from "@kqueuey/base";
 import { ByteWriter, logIndex, must } from "@kqueuey/base";
 import type { FencingToken, GrantedOutcome, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 import {
   encodeTombstone,
   encodeUndelivered,
   fencingToken,
+  isTopicName,
   messageId,
   NO_REQUEST_ID,
   sequence,
+  topicNameOf,
 } from "@kqueuey/queue";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { LOST_BODY } from "@kqueuey/storage";
@@ -35,7 +39,7 @@ export interface LostBodiesDeps {
    * deletes it.
    */
   readonly discarded: DiscardedMessages;
-  machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret">;
+  machine(): Pick<QueueMachine, "visitLiveBodies" | "describe" | "secret" | "jobs">;
   /** Returns the cluster time since which only this node has made grants, or infinity unless it is the leader. */
   leaderSince(): number;
   /** Returns the leases that this node holds as leader, or undefined unless it is the leader. */
@@ -52,16 +56,19 @@ export interface LostMessage extends BodyRef {
   readonly messageId: string;
 }
 
-interface HeldLease extends BodyRef {
+interface LostPosition extends BodyRef {
   readonly queueId: QueueId;
   readonly sequence: Sequence;
+}
+
+interface HeldLease extends LostPosition {
   readonly token: FencingToken;
   untilMs: number;
   /** True while the command that undoes the lease is in flight. */
   isReturning: boolean;
 }
 
-/** The leases of lost messages that a leader holds, keyed by the location of the body. */
+/** The leases of lost messages that a leader holds, keyed by queue and sequence number. */
 export type HeldLeases = Map<string, HeldLease>;
 
 /** Lists lost messages and, on the leader, holds their leases. */
@@ -82,7 +89,7 @@ export class LostBodies {
     const lost = this.#pollLost(nowMs);
     for (const [key, held] of leases) {
       // Check the deadline on every tick, because a short lease may expire before the next poll.
-      const isLost = lost?.has(key) ?? true;
+      const isLost = lost?.has(keyOf(held)) ?? true;
       if (held.isReturning || (isLost && nowMs < held.untilMs)) continue;
       held.isReturning = true;
       this.#endLease(held, encodeUndelivered, {
@@ -135,27 +142,39 @@ export class LostBodies {
     };
   }
 
-  /** The number of lost bodies. */
+  /** The number of messages whose bodies are lost. */
   get count(): number {
-    return this.#deps.store.lostBodies().length;
+    return this.#find().length;
   }
 
   /** Returns up to `limit` lost messages with their queue names and message ids. */
   list(limit: number): readonly LostMessage[] {
     const machine = this.#deps.machine();
     const { secret } = machine;
-    const lost = this.#deps.store.lostBodies().slice(0, limit);
-    const unlisted = new Set(lost.map(keyOf));
-    const entries = new Set(lost.map(({ entry }) => entry));
     if (secret === undefined) return [];
-    const messages: LostMessage[] = [];
-    const visit = (entry: LogIndex, offset: number, queueId: QueueId, at: Sequence): void => {
-      if (!unlisted.delete(keyOf({ entry, offset }))) return;
-      const queue = machine.describe(queueId)?.name ?? "";
-      messages.push({ entry, offset, queue, messageId: messageId(secret, queueId, at) });
-    };
-    for (const entry of entries) machine.visitLiveBodies({ from: entry, upTo: entry }, visit);
-    return messages;
+    return this.#find()
+      .slice(0, limit)
+      .map(({ entry, offset, ...position }) => {
+        const name = machine.describe(position.queueId)?.name ?? "";
+        const queue = isTopicName(name) ? `${topicNameOf(name)} (topic)` : name;
+        const id = machine.jobs.idAt(position);
+        return { entry, offset, queue, messageId: messageId(secret, id.queueId, id.sequence) };
+      });
+  }
+
+  /** Returns the messages whose bodies are lost, in the order of the log. */
+  #find(): readonly LostPosition[] {
+    const lost = this.#deps.store.lostBodies().toSorted((a, b) => a.entry - b.entry);
+    const [from, upTo] = [lost[0]?.entry, lost.at(-1)?.entry];
+    if (from === undefined || upTo === undefined) return [];
+    const keys = new Set(lost.map(keyOf));
+    const entries = new Set(lost.map(({ entry }) => entry));
+    const found = new Map<string, LostPosition>();
+    this.#deps.machine().visitLiveBodies({ from, upTo }, (entry, offset, queueId, at) => {
+      if (entries.has(entry) && keys.has(keyOf({ entry, offset })))
+        found.set(positionKey(queueId, at), { entry, offset, queueId, sequence: at });
+    });
+    return [...found.values()].sort((a, b) => a.entry - b.entry || a.offset - b.offset);
   }
 
   /**
@@ -165,13 +184,11 @@ export class LostBodies {
    */
   discard(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
     const leases = this.#deps.heldLeases();
-    for (const ref of refs) {
-      const key = keyOf(ref);
-      const held = leases?.get(key);
-      if (held !== undefined) {
-        leases?.delete(key);
-        this.#endLease(held, encodeTombstone);
-      }
+    const bodies = new Set(refs.map(keyOf));
+    for (const [key, held] of leases ?? []) {
+      if (!bodies.has(keyOf(held))) continue;
+      leases?.delete(key);
+      this.#endLease(held, encodeTombstone);
     }
     // Always record the discard, because the tombstone may be lost in a leader change.
     this.#deps.discarded.add(refs, done);
@@ -192,7 +209,8 @@ export class LostBodies {
     if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);
     // A replayed grant (one returned to a retry) may have reached the client earlier. If it did not, the lease is
     // already held or will expire.
-    else if (!grant.replayed) this.#deps.heldLeases()?.set(keyOf(ref), held);
+    else if (!grant.replayed)
+      this.#deps.heldLeases()?.set(positionKey(held.queueId, held.sequence), held);
   }
 
   #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: PendingCommand): void {
@@ -205,11 +223,15 @@ export class LostBodies {
 
 /** Passes a held lease to a retried receive that could read the body. Returns false if the lease is being undone. */
 function releaseToClient(leases: HeldLeases, grant: GrantedOutcome, at: number): boolean {
-  const key = keyOf(refOf(grant, at));
+  const key = positionKey(grant.queueId, must(grant.sequences[at], "a sequence"));
   const held = leases.get(key);
   if (held?.isReturning === true && held.token === grant.tokens[at]) return false;
   leases.delete(key);
   return true;
+}
+
+function positionKey(queueId: QueueId, at: number): string {
+  return `${queueId}/${at}`;
 }
 
 function refOf({ entries, offsets }: GrantedOutcome, at: number): BodyRef {

@@ -167,7 +167,7 @@ function locate(refs: readonly Ref[], lost: LostList): LocatedRef[] | PlainRespo
     const { entry, offset } = ref;
     const matches = lost.messages.filter((each) => each.entry === entry && each.offset === offset);
     const position = `entry ${entry}, offset ${offset}`;
-    if (matches.length > 1) {
+    if (new Set(matches.map(({ group }) => group)).size > 1) {
       const advice = 'add its "group", or use the kqueuey command of this release';
       return json(400, { message: `several groups have lost a message at ${position}: ${advice}` });
     }
