@@ -144,6 +144,8 @@ export class Core {
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
   purgedPages: QueuePage[] = [];
   readonly addedBodies: BodyCounts = new BodyCounts();
+  /** The references to new bodies beyond the first to each, which the copies of a published message add. */
+  readonly sharedBodies: BodyCounts = new BodyCounts();
   readonly releasedBodies: BodyCounts = new BodyCounts();
   readonly histories: GroupHistories = new GroupHistories((entry, count) =>
     this.releasedBodies.add(entry, count),

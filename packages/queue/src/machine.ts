@@ -493,9 +493,10 @@ export class QueueMachine {
     return woken.map((queue) => queue.id);
   }
 
-  /** Reports the bodies that became referenced since the last call. An entry may be reported more than once. */
-  drainAddedBodies(each: (entry: LogIndex, count: number) => void): void {
-    this.#core.addedBodies.drain((entry, count) => each(entry as LogIndex, count));
+  /** Reports the bodies that became referenced since the last call, and then further references to shared ones. */
+  drainAddedBodies(each: (entry: LogIndex, count: number, areShared: boolean) => void): void {
+    this.#core.addedBodies.drain((entry, count) => each(entry as LogIndex, count, false));
+    this.#core.sharedBodies.drain((entry, count) => each(entry as LogIndex, count, true));
   }
 
   /** Reports the bodies that became unreferenced since the last call. An entry may be reported more than once. */

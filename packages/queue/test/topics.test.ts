@@ -12,7 +12,7 @@ import {
 } from "../src/index.ts";
 import { sendForPartition, splitSend } from "../src/partitions/addressing.ts";
 import { encodeCommand } from "./commands.ts";
-import { entryOf } from "./driver.ts";
+import { applyEntry, entryOf } from "./driver.ts";
 import { syncQueue } from "./group-commands.ts";
 import { deadLettersTo, FIFO_QUEUE } from "./job-driver.ts";
 import {
@@ -339,5 +339,56 @@ describe("backlog limits", () => {
       { changed: false },
     ]);
     expect(driver.counts).toMatchObject({ dropped: 4_098, backlog: { count: 2 } });
+  });
+});
+
+describe("storage and restore", () => {
+  test("a shared body is reported once, and its other references separately", () => {
+    const driver = setUp({ 10: {}, 20: {} });
+    const command = publish(times(3, { to: [10, 20, 30] }));
+    driver.do(command);
+    const deliver = driver.ship([30, 10, 20].flatMap((id) => driver.lane(id)));
+    const reported: unknown[] = [];
+    for (const [i, each] of [command, deliver].entries()) {
+      applyEntry(driver.machine, 100 + i, entryOf(each, 0));
+      driver.machine.drainAddedBodies((_, count, areShared) => reported.push([count, areShared]));
+    }
+    expect(reported).toEqual([
+      [3, false],
+      [6, true],
+      [3, false],
+      [3, true],
+    ]);
+  });
+
+  test.each([1, 6, 600])("the memory estimate covers one waiting lane among %i", (fanOut) => {
+    const driver = setUp({});
+    const to = subscribers(fanOut);
+    for (let round = 0; round < 12; round++) {
+      driver.apply(entryOf(publish(times(600 / fanOut, { to })), 0));
+      if (fanOut > 1) driver.run([recall(to.slice(1).flatMap((id) => driver.lane(id)))]);
+    }
+    const { planeBytes, bitmapBytes, objectBytes } = driver.machine.memory();
+    const openPageBytes = 512 * 44;
+    const [{ bytes = 0 } = {}] = driver.machine.jobs.memory();
+    expect(bytes + openPageBytes).toBeGreaterThan(planeBytes + bitmapBytes + objectBytes);
+    expect(bytes).toBeLessThan(2 * (planeBytes + objectBytes));
+  });
+
+  test("a restore forgets a version that only a publish has brought", () => {
+    const driver = setUp({});
+    driver.do(publish([{ to: [10] }], { version: 2 }));
+    driver.machine.markRestored("backup");
+    expect(driver.do(publish([{ to: [10] }]))).toMatchObject({ kind: "sent" });
+  });
+
+  test("a restore advances a topic that was ahead of the clock by 2,000 numbers per millisecond", () => {
+    const driver = setUp({});
+    driver.machine.markRestored("first");
+    driver.do(publish([{ to: [10, 20] }]));
+    const before = driver.machine.nextSequence(TOPIC) ?? 0;
+    driver.machine.markRestored("second");
+    driver.run([], 1_000);
+    expect(driver.machine.nextSequence(TOPIC)).toBe(before + 2_000_000);
   });
 });

@@ -27,7 +27,7 @@ export interface JobMemory {
   readonly bytes: number;
   /** The part of `bytes` that results use. */
   readonly resultBytes: number;
-  /** Undefined for state that `limitMemory` cannot reach: that of the schedule registry or of a deleted queue. */
+  /** Undefined for state that `limitMemory` cannot reach: that of the schedule registry, a topic or a deleted queue. */
   readonly isCapped: boolean | undefined;
 }
 
@@ -37,9 +37,9 @@ export function measureJobMemory(core: Core): readonly JobMemory[] {
   for (const queues of [core.queues, core.remnants]) {
     for (const queue of queues.values()) {
       const resultBytes = tableBytes(queue.jobs?.results);
-      const bytes = resultBytes + bytesWithoutResults(queue);
+      const bytes = resultBytes + bytesWithoutResults(queue) + (queue.topic?.memory.all ?? 0);
       if (bytes === 0 && !queue.isCapped) continue;
-      const isCapped = queue.deleted ? undefined : queue.isCapped;
+      const isCapped = queue.deleted || queue.topic !== undefined ? undefined : queue.isCapped;
       found.push({ queueId: queue.id, publicId: queue.publicId, bytes, resultBytes, isCapped });
     }
   }

@@ -31,8 +31,17 @@ interface Pace {
   readonly gap: number;
 }
 
+/** The wall-clock times of a restore, and how far above the clock the counters of a partition are. */
+interface Times {
+  readonly backupMs: number;
+  readonly nowMs: number;
+  readonly offset: number;
+}
+
 const TOKENS: Pace = { perMs: NUMBERS_PER_MS, gap: 2 ** 40 };
 const SEQUENCES: Pace = { perMs: NUMBERS_PER_MS, gap: 2 ** 33 };
+/** The pace of a topic that has used its sequence numbers faster than the clock, since each copy takes one. */
+const FAN_OUT_PER_MS = 10 * NUMBERS_PER_MS;
 const QUEUE_IDS: Pace = { perMs: 10, gap: 2 ** 24 };
 
 /**
@@ -46,6 +55,9 @@ export function lineageOf(core: Core): string {
 /** Completes a restore. It runs before anything else in the first entry, while `core.wall` is the backup's time. */
 export function completeRestore(core: Core, backupId: string, wallMs: number): void {
   advanceCounters(core, wallMs);
+  // The recovered state of group 0 may lack a version that only a publish has brought here.
+  for (const { topic, synced } of core.queues.values())
+    if (topic !== undefined) topic.version = synced?.version ?? 0;
   // Only group 0 may assign queue ids, which a setting needs, and nodes compare only its lineage.
   if (core.group === 0) storeLineage(core, `${backupId}/${wallMs}`);
   core.chain.number(wallMs);
@@ -64,15 +76,25 @@ export function advanceCounters(core: Core, wallMs: number): void {
     closeTail(core, queue);
     const own = { ...times, offset: queue.partition?.numberOffset ?? 0 };
     queue.nextToken = advanced(queue.nextToken, TOKENS, own);
-    queue.nextSequence = advanced(queue.nextSequence, SEQUENCES, own);
+    queue.nextSequence = Math.max(
+      advanced(queue.nextSequence, SEQUENCES, own),
+      projectedFanOut(queue, own),
+    );
   }
 }
 
-function advanced(
-  next: number,
-  { perMs, gap }: Pace,
-  { backupMs, nowMs, offset }: { backupMs: number; nowMs: number; offset: number },
+/** Returns how far a topic may have counted since the backup if it was ahead of the clock then, and otherwise 0. */
+function projectedFanOut(
+  { topic, nextSequence }: QueueState,
+  { backupMs, nowMs, offset }: Times,
 ): number {
+  if (topic === undefined || nextSequence <= counterByClock(backupMs) + offset) return 0;
+  const isAgeKnown = counterByClock(backupMs) > 0;
+  const used = isAgeKnown ? (nowMs - backupMs) * FAN_OUT_PER_MS : 0;
+  return Math.min(nextSequence + used, COUNTER_MAX);
+}
+
+function advanced(next: number, { perMs, gap }: Pace, { backupMs, nowMs, offset }: Times): number {
   const byClock = counterByClock(nowMs, perMs) + offset;
   // A counter is ahead of the clock only if this clock or that of an earlier restore is wrong. The age of the backup
   // still separates two restores of it.

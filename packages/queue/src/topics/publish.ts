@@ -129,6 +129,7 @@ function addCopies(core: Core, queue: QueueState, message: LocatedPublish, seque
   const { matches, options, offset } = message;
   const topic = topicOf(queue);
   const body = { entry: core.appliedIndex, offset, sizeClass: sizeClassOf(message.length) };
+  let references = core.addedBodies;
   const second = Math.floor(core.now / 1_000);
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
   for (let at = 0; at < matches.length; at += MATCH_BYTES) {
@@ -143,7 +144,8 @@ function addCopies(core: Core, queue: QueueState, message: LocatedPublish, seque
     const tag = copyTag(queue.nextSequence - sequence, (flags & MATCH.hasEnvelope) !== 0);
     const page = openPage(core, queue, queue.nextSequence - sequence, second);
     const slot = appendMessage(core, page, body);
-    core.addedBodies.add(body.entry, 1);
+    references.add(body.entry, 1);
+    references = core.sharedBodies;
     if (options.groupKey !== undefined) holdGroup(core, page, slot);
     page.setVisibleAt(slot, core.now);
     enterLane(core, { page, slot }, lane, lane === subscription ? tag : withCause(tag, "full"));

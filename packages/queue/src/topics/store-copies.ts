@@ -22,6 +22,7 @@ import type { QueueState } from "../queue.ts";
 interface Measured {
   readonly message: SharedMessage;
   readonly size: CopySize;
+  isReferenced: boolean;
 }
 
 /** Stores the copies of the entry with this data, and sets their `DELIVERY` results. */
@@ -35,6 +36,7 @@ export function storeCopies(
   raiseLevel(core, UNIFORM_LEVEL);
   const measured = table.messages.map((message) => ({
     message,
+    isReferenced: false,
     size: measureCopy(data.subarray(message.offset, message.offset + message.length)),
   }));
   for (const row = new CopyRow(table); row.next(); ) {
@@ -57,7 +59,8 @@ function decide(core: Core, queue: QueueState, row: CopyRow, { message, size }: 
   return core.roomIn(queue) > 0 ? DELIVERY.stored : DELIVERY.queueFull;
 }
 
-function store(core: Core, queue: QueueState, row: CopyRow, { message, size }: Measured): void {
+function store(core: Core, queue: QueueState, row: CopyRow, published: Measured): void {
+  const { message, size, isReferenced } = published;
   const { offset, length, groupKey } = message;
   const hasEnvelope = row.subscription !== 0;
   // The byte limit of a receive counts the envelope, which is rendered only then.
@@ -66,7 +69,8 @@ function store(core: Core, queue: QueueState, row: CopyRow, { message, size }: M
   core.touch(queue);
   const page = openPage(core, queue, 1, enqueuedSecond);
   const slot = appendMessage(core, page, { entry: core.appliedIndex, offset, sizeClass });
-  core.addedBodies.add(core.appliedIndex, 1);
+  (isReferenced ? core.sharedBodies : core.addedBodies).add(core.appliedIndex, 1);
+  published.isReferenced = true;
   page.setOrigin(slot, {
     queue: message.topic,
     sequence: message.sequence + row.distance,

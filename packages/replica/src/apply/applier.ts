@@ -148,7 +148,9 @@ export class Applier {
       this.#caughtUpAtMs = this.#nowMs;
       this.#batchBytes = 0;
     }
-    this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesAdded(entry, count));
+    this.#machine.drainAddedBodies((entry, count, areShared) =>
+      this.#store.bodiesAdded(entry, count, areShared),
+    );
     for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
     this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesReleased(entry, count));
     this.#raft.applied(last);

@@ -31,6 +31,11 @@ const EXPANSION = 8;
 /** Sends with job options are never throttled while fewer bytes than this are waiting to be applied. */
 const PROPOSED_BYTES_MIN = 4 * MIB;
 const RETRY = failure("THROTTLED", "the memory for job state is almost full: retry shortly");
+/** The waiting copies of a topic count as its job state, because a node can hold the backlogs of many Raft groups. */
+const BACKLOG_FULL = failure(
+  "THROTTLED",
+  "the backlog of the topic has reached its share of a node's memory: publish again once its queues have caught up, discard a backlog, or give the nodes more memory",
+);
 
 /** The collaborators of {@link MemoryGuard}. */
 export interface MemoryGuardDeps {
@@ -93,8 +98,10 @@ export class MemoryGuard {
     const { bytes, resultBytes } = monitor.usageOf(machine.partitions.parentOf(queueId) ?? queueId);
     const evictable = machine.level < UNIFORM_LEVEL ? 0 : Math.max(0, resultBytes - share / 2);
     const isExhausted = addsState && free < -OVERDRAFT * budget;
-    if (isExhausted || bytes - evictable > share)
-      return machine.isKnownRequest(command) ? undefined : limitReached(bytes, isExhausted);
+    if (isExhausted || bytes - evictable > share) {
+      if (machine.isKnownRequest(command)) return undefined;
+      return machine.topics.has(queueId) ? BACKLOG_FULL : limitReached(bytes, isExhausted);
+    }
     const proposedMax = Math.max(PROPOSED_BYTES_MIN, free / EXPANSION);
     return addsState && this.#deps.proposedBytes() > proposedMax ? RETRY : undefined;
   }

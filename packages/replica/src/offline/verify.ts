@@ -147,7 +147,9 @@ export class DirectoryVerifier {
         if (kind === "commands") machine.apply(index, data, undefined);
         else machine.skip(index);
       }
-      machine.drainAddedBodies((entry, count) => store.bodiesAdded(entry, count));
+      machine.drainAddedBodies((entry, count, areShared) =>
+        store.bodiesAdded(entry, count, areShared),
+      );
       machine.drainReleasedBodies((entry, count) => store.bodiesReleased(entry, count));
       this.#apply(store, machine);
     });

@@ -19,6 +19,23 @@ function checkpoint(map: EntryMap): void {
 }
 
 describe("EntryMap", () => {
+  test("bodies that one of many subscribers still needs count as live, also after a move and a restore", () => {
+    const map = new EntryMap(1);
+    map.setLocation(1, location(1));
+    map.addBodies(1, 4);
+    map.addBodies(1, 396, true);
+    map.releaseBodies(1, 360);
+    expect(map.ledger.allLiveBytes).toBe(1000);
+    map.move(1, 1, { bodies: 4, ...location(1, bodySegmentRef(1)) });
+    const restored = new EntryMap(1);
+    restored.loadChunk(0, map.encodeChunk(0, { upTo: 1, keepOmitted: false }) ?? Uint8Array.of());
+    restored.addLive(1, 40);
+    restored.releaseBodies(1, 36);
+    expect(restored.ledger.allLiveBytes).toBe(1000);
+    restored.releaseBodies(1, 3);
+    expect(restored.ledger.allLiveBytes).toBe(250);
+  });
+
   test("locate finds entries that were added with gaps and out of order", () => {
     const map = new EntryMap(0);
     for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.setLocation(index, location(index));
@@ -217,12 +234,12 @@ describe("EntryMap after a restart", () => {
     return map;
   }
 
-  test("a chunk becomes dirty if more bodies are reported live than the checkpoint recorded", () => {
+  test("an entry keeps its number of bodies if more references are reported", () => {
     const map = restarted();
     expect(map.addLive(1, 1)).toBe(true);
     expect([map.takeDirty(), map.counts(1)]).toEqual([[], { total: 1, live: 1 }]);
     expect(map.addLive(1, 1)).toBe(true);
-    expect([map.takeDirty(), map.counts(1)]).toEqual([[0], { total: 2, live: 2 }]);
+    expect([map.takeDirty(), map.counts(1)]).toEqual([[], { total: 1, live: 2 }]);
   });
 
   test("markUnreportedDead keeps entries that have live bodies or that will be replayed", () => {

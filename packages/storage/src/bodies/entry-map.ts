@@ -3,6 +3,10 @@
  * uses about 23 bytes per entry. A body is live from when its entry is applied until the state machine releases it (for
  * example when the message is acknowledged). After that the body is dead.
  *
+ * Several messages can share one body, so `live` counts references and may exceed `total`, which counts bodies. The
+ * estimate of live bytes assumes that the remaining references are to different bodies. Otherwise a body that one
+ * subscriber of many still needs would look dead, and compaction would copy it without freeing anything.
+ *
  * An entry stays in the map while either of these holds:
  * - It is *in the log*, where followers can read it whole. This is true of every index above `logBase`.
  * - It *has bodies* that the latest durable checkpoint or the state machine may still reference.
@@ -108,11 +112,11 @@ export class EntryMap {
     return { total: chunk.total(row), live: chunk.live(row) };
   }
 
-  /** Adds `count` live bodies to the entry, which must be in the map. */
-  addBodies(index: number, count: number): void {
+  /** Adds `count` live bodies to the entry, which must be in the map. Shared ones are further references. */
+  addBodies(index: number, count: number, areShared = false): void {
     const { chunk, row } = this.#find(index);
     this.#account(chunk, row, -1);
-    chunk.setTotal(row, chunk.total(row) + count);
+    if (!areShared) chunk.setTotal(row, chunk.total(row) + count);
     chunk.setLive(row, chunk.live(row) + count);
     this.#liveBodies += count;
     this.#account(chunk, row, 1);
@@ -138,7 +142,7 @@ export class EntryMap {
     if (chunk === undefined || row < 0) return false;
     this.#account(chunk, row, -1);
     const live = chunk.live(row) + count;
-    if (chunk.total(row) < live) {
+    if (chunk.total(row) === 0) {
       chunk.setTotal(row, live);
       this.#dirty.add(chunk.number);
     }
@@ -172,7 +176,7 @@ export class EntryMap {
     if (segmentOf(chunk, row) !== from) return false;
     this.#account(chunk, row, -1);
     // The block omits bodies that died before the copy, so the live fraction is reset.
-    chunk.setTotal(row, Math.max(1, to.bodies, chunk.live(row)));
+    chunk.setTotal(row, Math.max(1, to.bodies));
     chunk.setLocation(row, toChunkLocation(to));
     this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
@@ -353,7 +357,7 @@ export class EntryMap {
   #account(chunk: MapChunk, row: number, sign: 1 | -1): void {
     const total = chunk.total(row);
     if (total === 0) return;
-    const share = Math.floor((chunk.length(row) * chunk.live(row)) / total);
+    const share = Math.floor((chunk.length(row) * Math.min(chunk.live(row), total)) / total);
     this.ledger.add(segmentOf(chunk, row), sign, sign * share);
   }
 }

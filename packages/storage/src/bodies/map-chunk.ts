@@ -150,7 +150,8 @@ export class MapChunk {
     return this.#live[row] ?? 0;
   }
   setLive(row: number, count: number): void {
-    assert(count >= 0 && count <= this.total(row), "live bodies do not exceed the entry's total");
+    assert(count >= 0 && count <= 0xffff, "an entry has at most 65,535 references to its bodies");
+    assert(count === 0 || this.total(row) > 0, "only an entry with bodies has references");
     this.#live[row] = count;
   }
   /** Whether all of the entry's bodies died before the checkpoint started, so that its manifest omits the entry. */

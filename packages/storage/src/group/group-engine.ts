@@ -180,8 +180,8 @@ export class GroupEngine implements GroupStore {
     });
   }
 
-  bodiesAdded(entry: LogIndex, count: number): void {
-    this.#components.map.addBodies(entry, count);
+  bodiesAdded(entry: LogIndex, count: number, areShared?: boolean): void {
+    this.#components.map.addBodies(entry, count, areShared);
   }
 
   bodiesReleased(entry: LogIndex, count: number): void {

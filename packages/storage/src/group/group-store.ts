@@ -92,8 +92,8 @@ export interface GroupStore {
   setLive(entry: LogIndex, count: number): void;
   /** Signals that every live body has been reported. Nothing is reclaimed before this call. Compaction uses `live`. */
   finishRestore(live: LiveBodies): void;
-  /** Reports that applying `entry` made `count` of its bodies live. */
-  bodiesAdded(entry: LogIndex, count: number): void;
+  /** Reports that applying `entry` made `count` of its bodies live. Shared ones are further references to them. */
+  bodiesAdded(entry: LogIndex, count: number, areShared?: boolean): void;
   /** Reports that `count` bodies of `entry` will never be read again. */
   bodiesReleased(entry: LogIndex, count: number): void;
 
