@@ -4,6 +4,7 @@
  * here against the caller's rights, the queue's policy and the access key's limits.
  */
 import { KQueueyError } from "@kqueuey/contract";
+import { isTopicName, topicNameOf } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import {
   OPERATIONS,
@@ -56,6 +57,7 @@ export interface AccessControlDeps {
     queue: string,
   ) => Promise<readonly (readonly string[])[]>;
   readonly partitionsOf: QueueQuota["partitionsOf"];
+  readonly topics: QueueQuota["topics"];
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
   /** The wall clock. */
@@ -318,7 +320,11 @@ export class AccessControl implements Authorizer {
     return {
       id: principal,
       max,
-      manages: (queue) => key.rights.allows("manage", queue),
+      manages: (name) =>
+        isTopicName(name)
+          ? key.rights.allows("manage-topics", topicNameOf(name))
+          : key.rights.allows("manage", name),
+      topics: this.#deps.topics,
       partitionsOf: this.#deps.partitionsOf,
       exclusively: (create) => withCreationLock(this.#deps.settings, principal, create),
     };

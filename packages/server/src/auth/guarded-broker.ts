@@ -15,6 +15,7 @@ import {
   type QueueCall,
 } from "./call-guard.ts";
 import { guardJobCalls } from "./guarded-jobs.ts";
+import { guardTopicCalls } from "./guarded-topics.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import { failureBytes, messageBytes, progressBytes, queueTextBytes } from "./limits/sent-bytes.ts";
@@ -35,6 +36,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     ),
     ...guardClusterCalls(broker, authorizer, charged),
     ...guardJobCalls(broker, authorizer, guarded),
+    ...guardTopicCalls(broker, authorizer, guarded),
     createQueue: guarded("createQueue", createQueue, {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
@@ -92,14 +94,11 @@ function guardClusterCalls(
     context: CallContext,
     name: "listQueues" | "listQueueStats",
   ): Promise<ReturnType<Authorizer["visibilityFilter"]>> => {
-    await authorizer.pending;
-    authorizeOrThrow(authorizer, context, name);
-    const throttled = charged.has(context) ? undefined : authorizer.consumeRateLimit(context, 0);
-    if (throttled !== undefined) throw throttled;
-    charged.add(context);
+    await admitList(authorizer, charged, context, name);
     return authorizer.visibilityFilter(context);
   };
   return {
+    ...guardTopicLists(broker, authorizer, charged),
     listQueues: async (context, options) => {
       const sees = await admit(context, "listQueues");
       if (sees === undefined) return broker.listQueues(context, options);
@@ -141,6 +140,40 @@ function guardClusterCalls(
       return { ...status, pausedQueues, lastBackup };
     },
   };
+}
+
+function guardTopicLists(
+  broker: Broker,
+  authorizer: Authorizer,
+  charged: ChargedRequests,
+): Pick<Broker, "listTopics" | "listSubscriptions"> {
+  return {
+    listTopics: async (context, options) => {
+      await admitList(authorizer, charged, context, "listTopics");
+      return broker.listTopics(context, { ...options, isVisible: authorizer.topicFilter(context) });
+    },
+    listSubscriptions: async (context, options) => {
+      await admitList(authorizer, charged, context, "listSubscriptions");
+      // The manager of a queue may remove its subscriptions, and therefore has to be able to find them.
+      const isManager = options.queue !== undefined && authorizer.manages(context, options.queue);
+      const isVisible = isManager ? () => true : authorizer.topicFilter(context);
+      return broker.listSubscriptions(context, { ...options, isVisible });
+    },
+  };
+}
+
+/** Authorizes a list call, and charges its request to the rate limit once. */
+async function admitList(
+  authorizer: Authorizer,
+  charged: ChargedRequests,
+  context: CallContext,
+  name: Exclude<keyof Broker, QueueCall>,
+): Promise<void> {
+  await authorizer.pending;
+  authorizeOrThrow(authorizer, context, name);
+  const throttled = charged.has(context) ? undefined : authorizer.consumeRateLimit(context, 0);
+  if (throttled !== undefined) throw throttled;
+  charged.add(context);
 }
 
 /**

@@ -83,6 +83,7 @@ export class NodeAccess {
       runningMoveSources: ({ signal }, queue) => runningMoveSources(deps.engine, queue, signal),
       partitionsOf: (queue) =>
         deps.engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions,
+      topics: () => storedTopicNames(deps.engine),
       catchUp: new CatchUpGate(isCaughtUp, config.requestTimeoutMs),
       wallMs,
     });
@@ -149,6 +150,11 @@ export class NodeAccess {
       });
     }
   }
+}
+
+function storedTopicNames(engine: NodeAccessDeps["engine"]): readonly string[] {
+  const view = engine.replica(METADATA_GROUP)?.machine.subscriptions;
+  return [...(view?.topics("", "") ?? [])].map(({ entry }) => entry.name);
 }
 
 function loadSealingKeys(path: string | undefined): readonly SealingKey[] {

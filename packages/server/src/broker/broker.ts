@@ -18,7 +18,7 @@ import type { JobCounts, Pacing } from "./job-types.ts";
 import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
 import type { MessageAttribute, NewMessage } from "./new-message.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
-import type { SubscribedTopics } from "./topic-api.ts";
+import type { SubscribedTopics, TopicApi } from "./topic-api.ts";
 
 export type { CallContext } from "./call-context.ts";
 export type { MessageAttribute, NewMessage } from "./new-message.ts";
@@ -379,7 +379,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends InspectApi, JobApi, HistoryApi {
+export interface Broker extends InspectApi, JobApi, HistoryApi, TopicApi {
   createQueue(
     context: CallContext,
     name: string,

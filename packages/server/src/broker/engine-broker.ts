@@ -24,7 +24,7 @@ import { getQueueHistory } from "./queues/queue-history.ts";
 import { QueueOperations } from "./queues/queue-operations.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
-import { withSubscribedTopics } from "./topics/topic-operations.ts";
+import { createTopicOperations, withSubscribedTopics } from "./topics/topic-operations.ts";
 import type { TopicDeps } from "./topics/topic-reader.ts";
 
 /** Dependencies of `createEngineBroker`. */
@@ -54,6 +54,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),
     ...operationsOf(new Schedules(calls, deps)),
+    ...createTopicOperations(calls, deps),
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
     getResult: (...args) => readResult(calls, ...args),
     getQueueHistory: (...args) => getQueueHistory(engine, deps, ...args),

@@ -29,6 +29,9 @@ type Expected = readonly [
 
 const METADATA =
   "GetQueueAttributes GetQueueUrl ListDeadLetterSourceQueues ListMessageMoveTasks ListQueueTags";
+const TOPIC_METADATA =
+  "GetTopicAttributes GetSubscriptionAttributes ListSubscriptionsByTopic ListTagsForResource";
+const TOPIC_SETTERS = "SetTopicAttributes TagResource UntagResource";
 const SETTERS = "SetQueueAttributes TagQueue UntagQueue";
 
 const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
@@ -66,6 +69,31 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   deleteSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
   pauseSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
   runSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
+  createTopic: ["manage-topics", "CreateTopic", "manage_topic", "always", "t"],
+  setTopicAttributes: ["manage-topics", TOPIC_SETTERS, "manage_topic", "always", "t"],
+  replaceTopicText: [
+    "manage-topics",
+    "AddPermission RemovePermission",
+    "manage_topic",
+    "always",
+    "t",
+  ],
+  deleteTopic: ["manage-topics", "DeleteTopic", "manage_topic", "always", "t"],
+  describeTopic: ["see", TOPIC_METADATA, "look", "refused", "t"],
+  describeSubscription: ["see", TOPIC_METADATA, "look", "refused", "t"],
+  listTopicSubscriptions: ["see", TOPIC_METADATA, "look", "refused", "t"],
+  listTopics: ["key", "", "look", "refused", ""],
+  listSubscriptions: ["key", "", "look", "refused", ""],
+  subscribe: ["subscribe", "Subscribe", "manage_topic", "always", "t/q"],
+  changeSubscription: [
+    "manage-topics",
+    "SetSubscriptionAttributes",
+    "manage_topic",
+    "always",
+    "t/q",
+  ],
+  unsubscribe: ["manage-topics", "Unsubscribe", "manage_topic", "always", "t/q"],
+  discardBacklog: ["manage-topics", "Unsubscribe", "manage_topic", "always", "t/q"],
 };
 
 const message = { body: Buffer.from("x"), attributes: [] };
@@ -109,10 +137,30 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   deleteSchedule: ["q", "s"],
   pauseSchedule: ["q", { name: "s", isPaused: true }],
   runSchedule: ["q", "s"],
+  createTopic: ["t", {}],
+  setTopicAttributes: ["t", {}],
+  replaceTopicText: ["t", { name: "Policy", from: "", to: "" }],
+  deleteTopic: ["t"],
+  describeTopic: ["t", { withStats: false }],
+  describeSubscription: ["t", { queue: "q" }],
+  listTopicSubscriptions: ["t", { limit: 1 }],
+  listTopics: [{ prefix: "", after: "", limit: 1, withStats: false }],
+  listSubscriptions: [{ limit: 1 }],
+  subscribe: ["t", { queue: "q", ifDifferent: "update" }],
+  changeSubscription: ["t", { queue: "q" }],
+  unsubscribe: ["t", { queue: "q" }],
+  discardBacklog: ["t", { queue: "q" }],
 };
 
 /** In a policy, the name of a batch action is only an alias of the single action. */
-const POLICY_ACTIONS = ACTION_NAMES.filter((action) => !action.endsWith("Batch")).sort();
+const POLICY_ACTIONS = [
+  ...new Set([
+    ...ACTION_NAMES,
+    ...Object.values(EXPECTED).flatMap(([, actions]) => actions.match(/\w+/g) ?? []),
+  ]),
+]
+  .filter((action) => !action.endsWith("Batch"))
+  .sort();
 const NAMES = Object.keys(EXPECTED).filter((name): name is keyof Broker => name in EXPECTED);
 
 const { broker: unguarded, engine, settings } = new MemoryCluster().node;
@@ -129,19 +177,34 @@ function contextOf(principal: string): CallContext {
   return { principal, signal: new CallAborter() };
 }
 
+/** The calls on a topic name the topic `t`, and the calls on a queue name the queue `q`. */
+function resourceOf(name: keyof Broker): "queue" | "topic" {
+  return ARGUMENTS[name][0] === "t" ? "topic" : "queue";
+}
+
 beforeAll(async () => {
-  await keys.create("holder", ["send", "receive", "manage"], "test");
-  await keys.create("outsider", ["manage:other"], "test");
+  const queueRights = ["send", "receive", "manage"];
+  const topicRights = ["publish", "subscribe", "manage-topics"];
+  await keys.create("holder", [...queueRights, ...topicRights], "test");
+  // The outsider has every right on the queue that is named like the topic, and on the topic that is named like the queue.
+  const crossed = [
+    ...queueRights.map((each) => `${each}:t`),
+    ...topicRights.map((each) => `${each}:q`),
+  ];
+  await keys.create("outsider", ["watch:t", ...crossed], "test");
   for (const action of POLICY_ACTIONS) {
     const Statement = { Effect: "Deny", Principal: "*", Action: `sqs:${action}` };
     const extra = { Policy: JSON.stringify({ Statement }) };
     await unguarded.createQueue(contextOf("test"), `denies-${action}`, { ...DEFAULTS, extra });
+    const Policy = extra.Policy.replace("sqs:", "sns:");
+    await unguarded.createTopic(contextOf("test"), `denies-${action}`, { extra: { Policy } });
   }
 });
 
 /** Calls the operation, and returns its error, its metric labels and its audit records. */
 async function callAs(principal: string, name: keyof Broker) {
   await unguarded.createQueue(contextOf("test"), "q", DEFAULTS);
+  await unguarded.createTopic(contextOf("test"), "t", {});
   const records: string[][] = [];
   access.audit.sink = ({ who, what, on = "", answer }) => records.push([who, what, on, answer]);
   const args = [contextOf(principal), ...ARGUMENTS[name]];
@@ -157,7 +220,10 @@ test.each(NAMES)("%s refuses and audits a caller without its permission", async 
     records: [["unknown", name, target, "UNAUTHENTICATED"]],
   });
   const refused = {
-    error: { code: "ACCESS_DENIED", details: { right: permission, queue: "q" } },
+    error: {
+      code: "ACCESS_DENIED",
+      details: { right: permission, [resourceOf(name)]: ARGUMENTS[name][0] },
+    },
     records: [["outsider", name, target, "ACCESS_DENIED"]],
   };
   const allowed = { error: undefined, records: [] };
@@ -173,11 +239,11 @@ test.each(NAMES)("an authorized call of %s has its metric label and audit record
   expect(records).toEqual(audited === "always" ? [["holder", name, target, answer]] : []);
 });
 
-test.each(NAMES)("a queue policy denies %s by exactly its SQS actions", (name) => {
+test.each(NAMES)("a policy denies %s by exactly its AWS actions", (name) => {
   const actions = EXPECTED[name][1].match(/\w+/g) ?? [];
   const denials = POLICY_ACTIONS.flatMap(
     (action) => access.authorize(contextOf("holder"), name, `denies-${action}`)?.message ?? [],
   );
-  const text = `The access key holder is denied ${actions[0]} by the policy of queue`;
-  expect(denials).toEqual(actions.map((action) => `${text} denies-${action}.`));
+  const text = `The access key holder is denied ${actions[0]} by the policy of ${resourceOf(name)}`;
+  expect(denials).toEqual(actions.toSorted().map((action) => `${text} denies-${action}.`));
 });

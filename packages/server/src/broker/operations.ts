@@ -175,4 +175,66 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["SetQueueAttributes"],
     metric: "schedule",
   },
+
+  /** Any right on the topic allows a call that changes nothing. */
+  createTopic: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["CreateTopic"],
+    metric: "manage_topic",
+  },
+  setTopicAttributes: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["SetTopicAttributes", "TagResource", "UntagResource"],
+    metric: "manage_topic",
+  },
+  replaceTopicText: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["AddPermission", "RemovePermission"],
+    metric: "manage_topic",
+  },
+  deleteTopic: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["DeleteTopic"],
+    metric: "manage_topic",
+  },
+  describeTopic: { on: "topic", needs: "see", actions: TOPIC_METADATA_ACTIONS, metric: "look" },
+  describeSubscription: {
+    on: "topic",
+    needs: "see",
+    actions: TOPIC_METADATA_ACTIONS,
+    metric: "look",
+  },
+  listTopicSubscriptions: {
+    on: "topic",
+    needs: "see",
+    actions: TOPIC_METADATA_ACTIONS,
+    metric: "look",
+  },
+  /** The results of these two omit the topics that the key may not see. */
+  listTopics: { on: "cluster", needs: "key", actions: [], metric: "look" },
+  listSubscriptions: { on: "cluster", needs: "key", actions: [], metric: "look" },
+  subscribe: { on: "topic", needs: "subscribe", actions: ["Subscribe"], metric: "manage_topic" },
+  /** The subscription's creator and the manager of its queue may also call these three. */
+  changeSubscription: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["SetSubscriptionAttributes"],
+    metric: "manage_topic",
+  },
+  unsubscribe: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["Unsubscribe"],
+    metric: "manage_topic",
+  },
+  discardBacklog: {
+    on: "topic",
+    needs: "manage-topics",
+    actions: ["Unsubscribe"],
+    metric: "manage_topic",
+  },
 };

@@ -8,6 +8,7 @@ function change(queues: Readonly<Record<string, readonly number[]>>, partitions:
   const quota: QueueQuota = {
     id: "shop",
     max: 8,
+    topics: () => [],
     manages: () => true,
     partitionsOf: (queue) =>
       queues[queue]?.flatMap((length, generation) =>

@@ -3,10 +3,11 @@
  * one counts as a queue until it has drained and is removed. Only the partitions that a change replaces are left out
  * for that change. A key can therefore repartition within its quota, and never holds more than twice as much.
  *
- * A managed dead-letter queue is included in its owner, unless it has been partitioned.
+ * A managed dead-letter queue is included in its owner, unless it has been partitioned. A topic counts as a queue,
+ * and is identified here by its stored name.
  */
 import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
-import type { Partition } from "@kqueuey/queue";
+import { isTopicName, type Partition } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../../broker/broker.ts";
 import { scanQueueNames } from "../queue-scan.ts";
 
@@ -20,6 +21,8 @@ export interface QueueQuota {
    * it.
    */
   manages(queue: string): boolean;
+  /** Returns the stored names of all topics from the local replica. */
+  topics(): readonly string[];
   /** Returns a queue's partitions from the local replica, which is current while `exclusively` runs. */
   partitionsOf(queue: string): readonly Pick<Partition, "generation">[] | undefined;
   /** Runs `create` while no other node creates queues or partitions for this key. */
@@ -67,22 +70,26 @@ async function countUsage(
 ): Promise<{ readonly others: number; readonly exists: boolean }> {
   let others = 0;
   let exists = false;
-  for await (const names of scanQueueNames(broker, context)) {
+  const count = (names: readonly string[]): void => {
     for (const name of names) {
       const unpartitioned = ownerOfManagedQueue(name) === undefined ? 1 : 0;
       if (name === queue) exists = true;
       else if (quota.manages(name)) others += quota.partitionsOf(name)?.length ?? unpartitioned;
     }
-  }
+  };
+  for await (const names of scanQueueNames(broker, context)) count(names);
+  count(quota.topics());
   return { others, exists };
 }
 
-function requireRoom({ quota: { id, max }, partitions }: QuotaRequest, count: number): void {
+function requireRoom({ quota: { id, max }, queue, partitions }: QuotaRequest, count: number): void {
   if (count + partitions <= max) return;
   const problem =
     partitions === 1
       ? `already manages ${count}: delete one`
       : `each partition counts as one, so it has room for ${Math.max(0, max - count)} partitions and not for ${partitions}: choose fewer, delete a queue`;
-  const text = `the access key ${id} has a limit of ${max} queues and ${problem}, or use a key with a higher limit`;
-  throw new KQueueyError("LIMIT_REACHED", text, { details: { queues: count, queuesMax: max } });
+  const isTopic = isTopicName(queue);
+  const details = { queues: count, queuesMax: max, ...(isTopic && { limit: "topics" }) };
+  const text = `the access key ${id} has a limit of ${max} ${isTopic ? "queues or topics" : "queues"} and ${problem}, or use a key with a higher limit`;
+  throw new KQueueyError("LIMIT_REACHED", text, { details });
 }

@@ -4,6 +4,7 @@
  */
 import type { Broker, LeaseExtension, LeaseRelease, NewMessage } from "../../broker/broker.ts";
 import type { Completion } from "../../broker/job-api.ts";
+import type { SubscriptionChanges, TopicChanges } from "../../broker/topic-api.ts";
 
 /** The bytes of the messages' bodies, attributes, trace headers, ids and slots. */
 export function messageBytes(messages: readonly NewMessage[]): number {
@@ -46,6 +47,16 @@ export function queueTextBytes({
   const texts = [...Object.entries(extra), ...Object.entries(tags)];
   const groups = Object.keys(attributes.jobs?.groupOverrides?.groups ?? {});
   return [...texts.flat(), ...groups].reduce((sum, text) => sum + textBytes(text), 0);
+}
+
+/** The bytes of the tags, the text attributes and the filter of a topic or a subscription. */
+export function topicTextBytes({
+  extra = {},
+  tags = {},
+  filter,
+}: TopicChanges & SubscriptionChanges): number {
+  const texts = [...Object.entries(extra), ...Object.entries(tags)].flat();
+  return texts.reduce((sum, text) => sum + textBytes(text), textBytes(filter));
 }
 
 function textBytes(text: string | undefined): number {

@@ -21,6 +21,10 @@ class OperationMetrics {
 }
 
 const LABELS = new Set(Object.values(OPERATIONS).flatMap(({ metric }) => metric ?? []));
+/** The labels that are exposed before their first call. A cluster without topics shows no label for them. */
+const PERMANENT_LABELS = new Set(
+  Object.values(OPERATIONS).flatMap(({ on, metric }) => (on === "topic" ? [] : [metric])),
+);
 /** The labels under which messages are counted as well as calls. */
 const MESSAGE_LABELS = new Set(MESSAGE_OPERATIONS.map((name) => OPERATIONS[name].metric));
 
@@ -111,6 +115,7 @@ export class CallMetrics {
 
   collect(exposition: Exposition): void {
     for (const [operation, { times, failures, messages }] of this.#operations) {
+      if (times.isEmpty && !PERMANENT_LABELS.has(operation)) continue;
       exposition.addHistogram("kqueuey_call_seconds", times, { operation });
       for (const [code, count] of failures) {
         exposition.add("kqueuey_calls_failed_total", count, { operation, code });

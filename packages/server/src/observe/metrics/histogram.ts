@@ -24,7 +24,7 @@ export class Histogram {
 
   /** Returns the contents and empties the histogram. Returns undefined if it is empty. */
   take(): HistogramCounts | undefined {
-    if (this.#counts.every((count) => count === 0)) return undefined;
+    if (this.isEmpty) return undefined;
     const taken = { counts: [...this.#counts], sumMs: this.#sumMs };
     this.#counts.fill(0);
     this.#sumMs = 0;
@@ -39,6 +39,10 @@ export class Histogram {
 
   get sumSeconds(): number {
     return this.#sumMs / 1_000;
+  }
+
+  get isEmpty(): boolean {
+    return this.#counts.every((count) => count === 0);
   }
 
   /** Yields each upper bound in seconds with its cumulative count. The last one, +Inf, counts all values. */
