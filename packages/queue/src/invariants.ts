@@ -143,7 +143,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     }
     if (state === STATE.dead) continue;
     // Storage would skip the page when it looks for live bodies, and lose them.
-    if (page.entry(slot) < lastEntry && page.isInLogOrder && !page.hasMovedMessages)
+    if (page.entry(slot) < lastEntry && page.isInLogOrder)
       return `${nameOf(page, slot)} is out of log order`;
     lastEntry = page.entry(slot);
     live += 1;

@@ -40,9 +40,9 @@ export function visitLiveBodies(
     let last = page.used - 1;
     while (first <= last && page.state(first) === STATE.dead) first++;
     while (last >= first && page.state(last) === STATE.dead) last--;
-    // Sent messages are in log order, so a page can be skipped by its first and last entry, unless a message was
-    // moved there or replaced in its slot.
-    const sorted = !page.hasMovedMessages && page.isInLogOrder;
+    // Sent and delivered messages are in log order, so a page can be skipped by its first and last entry, unless a
+    // message was moved there within the Raft group or replaced in its slot.
+    const sorted = page.isInLogOrder;
     if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
     for (let slot = first; slot <= last; slot++) {
       const entry = page.entry(slot);

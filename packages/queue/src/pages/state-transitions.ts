@@ -87,6 +87,7 @@ export function appendMessage(core: Core, page: QueuePage, body: BodyLocation): 
   const second = Math.floor(core.now / 1_000);
   takeSequence(queue);
   core.stored += 1;
+  if (body.entry < core.appliedIndex) page.isInLogOrder = false;
   const slot = page.append(body.entry, body.offset, { sizeClass: body.sizeClass, second });
   trackEnqueueSecond(core, queue, second);
   return slot;
