@@ -222,7 +222,13 @@ export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { decodeReplacements, isReplacement } from "./dedup/replacements.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
 export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
-export { measureEnvelope, sequenceNumberOf, subscriptionUuid } from "./envelopes/envelope.ts";
+export {
+  isFifoTopic,
+  measureEnvelope,
+  sequenceNumberOf,
+  subscriptionUuid,
+} from "./envelopes/envelope.ts";
+export { type EnvelopeOrigin, shownRecord, withEnvelope } from "./envelopes/shown-record.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";
 export { readExcerpt, writeExcerpt } from "./history/excerpt.ts";
 export {

@@ -2,7 +2,9 @@
  * The results of commands. Outcomes are plain values that would be equal on every replica, but a replica only builds
  * them when a caller is waiting.
  */
+
 import type { ClusterTimeMs, DurationMs, GroupId, LogIndex } from "@kqueuey/base";
+import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
@@ -126,6 +128,8 @@ export interface GrantedOutcome {
   readonly originSequences: Float64Array | undefined;
   /** The queue that most recently dead-lettered the message, or 0. */
   readonly sourceQueues: Float64Array | undefined;
+  /** The origin of each copy that has an envelope. Absent if no message has one. */
+  readonly envelopes?: (EnvelopeOrigin | undefined)[] | undefined;
   /** The last failure reason of each message, or "" if it has none. Undefined if no message has one. */
   readonly failures?: readonly string[] | undefined;
   /** Set if the receive ran out of steps before it found a message. The leader then proposes it again. */

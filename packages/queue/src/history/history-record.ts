@@ -7,10 +7,13 @@
  *     trace   varint stack trace
  *     record  u53 position · varint sequence, or 0 if it is the origin sequence · u8 outcome · u48 first receive
  *             varint run time + 1, or 0 · varint worker · text failure reason · optional job record
+ *             for a copy with an envelope: u48 subscription · u48 sequence of the publish
  */
+
 import { ByteReader } from "@kqueuey/base";
 import { decodeFlag } from "../commands/job-attributes.ts";
 import { decodeChoice, PRIORITIES, type Priority } from "../commands/message-options.ts";
+import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import type { Attempt } from "../jobs/job.ts";
 
@@ -87,6 +90,27 @@ export function readTrace(reader: ByteReader, texts: readonly string[]): History
 
 /** Decodes a record. */
 export function readRecord(reader: ByteReader, texts: readonly string[]): HistoryRecord {
+  const record = readFields(reader, texts);
+  readEnvelope(reader, record);
+  return record;
+}
+
+/** Decodes a record, and returns the origin of its message's envelope. */
+export function readRecordEnvelope(
+  reader: ByteReader,
+  texts: readonly string[],
+): EnvelopeOrigin | undefined {
+  return readEnvelope(reader, readFields(reader, texts));
+}
+
+function readEnvelope(reader: ByteReader, item: HistoryItem): EnvelopeOrigin | undefined {
+  if (reader.remaining === 0) return undefined;
+  const envelope = { topic: item.originQueue, subscription: reader.u48(), sequence: reader.u48() };
+  if (envelope.sequence === 0) reader.fail();
+  return envelope;
+}
+
+function readFields(reader: ByteReader, texts: readonly string[]): HistoryRecord {
   const item = readItem(reader);
   return {
     position: reader.u53(),

@@ -1,6 +1,8 @@
 /** The read-only view of the histories in one Raft group. A query scans one history at most twice. */
+
 import { ByteReader, type LogIndex, logIndex } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId } from "../ids.ts";
 import { inverterOf } from "../operations/explain-view.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
@@ -11,6 +13,7 @@ import {
   type HistoryTrace,
   type IdFilter,
   readRecord,
+  readRecordEnvelope,
   readTrace,
   scanItems,
 } from "./history-record.ts";
@@ -23,6 +26,8 @@ const ROUND_BODIES_MAX = 8_192;
 /** The bodies of consecutive records that have no excerpt yet. */
 export interface PendingBodies extends ExcerptTarget {
   readonly refs: readonly { readonly entry: LogIndex; readonly offset: number }[];
+  /** Decodes the records, and returns the origin of each message that has an envelope. */
+  envelopes(): readonly (EnvelopeOrigin | undefined)[];
 }
 
 /** Selects the newest `limit` records below the position `before`, or of all positions if that is 0. */
@@ -172,5 +177,25 @@ function bodiesOf(chunk: HistoryChunk, first: number, end: number): PendingBodie
     entry: logIndex(entry),
     offset: (places[first - copied + at] ?? 0) >>> 8,
   }));
-  return { queueId, chunk: chunk.number, first, refs };
+  return {
+    queueId,
+    chunk: chunk.number,
+    first,
+    refs,
+    envelopes: () => envelopesOf(chunk, first, end),
+  };
+}
+
+function envelopesOf(
+  chunk: HistoryChunk,
+  first: number,
+  end: number,
+): (EnvelopeOrigin | undefined)[] {
+  const envelopes: (EnvelopeOrigin | undefined)[] = [];
+  const visit = (item: ByteReader, index: number): void => {
+    if (index < first || index >= end) item.skip(item.remaining);
+    else envelopes.push(readRecordEnvelope(item, chunk.texts));
+  };
+  scanItems(chunk.records.view(), () => true, visit);
+  return envelopes;
 }

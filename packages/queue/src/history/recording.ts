@@ -1,9 +1,11 @@
 /** Writes the history of finished messages, and keeps it within its period and its size limits. */
+
 import { type ByteWriter, must } from "@kqueuey/base";
 import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import type { Job } from "../jobs/job.ts";
 import { type Call, finish } from "../operations/call.ts";
+import { envelopeOriginOf } from "../pages/notifications.ts";
 import { STATE } from "../pages/page.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { countExcerpts } from "./history-commands.ts";
@@ -73,6 +75,11 @@ export function recordFinished(
   writer.varint(chunk.indexOf(hasAttempt ? (page.receivers?.[slot]?.worker ?? "") : ""));
   writer.text(page.failure(slot));
   writeJob(writer, page.job(slot));
+  const envelope = envelopeOriginOf(page, slot);
+  if (envelope !== undefined) {
+    writer.u48(envelope.subscription);
+    writer.u48(envelope.sequence);
+  }
   writer.setU16(start, writer.length - start - 2);
   if (chunk.entries.push(page.entry(slot)) === 1) core.histories.pending.set(chunk.number, chunk);
   chunk.places.push(page.offset(slot) * 256 + page.sizeClass(slot));

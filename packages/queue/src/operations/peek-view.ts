@@ -7,12 +7,14 @@ import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
 import { PRIORITIES } from "../commands/message-options.ts";
 import type { Core } from "../core.ts";
 import { KEY_WORDS, readKey } from "../dedup/key-index.ts";
+import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import type { Job } from "../jobs/job.ts";
 import { isSuccessor } from "../jobs/job-index.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
 import type { FifoState } from "../order/fifo-state.ts";
+import { envelopeOriginOf } from "../pages/notifications.ts";
 import { isReady, STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../pages/page-pool.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
@@ -60,6 +62,8 @@ export interface MessageView {
   readonly failure: string;
   /** Absent if the message has no job options and no recorded attempts. */
   readonly job?: JobView;
+  /** Absent unless the message is a copy with an envelope. */
+  readonly envelope?: EnvelopeOrigin;
 }
 
 /** The job record of a message. `expiresAt` is in cluster time, or 0. */
@@ -128,8 +132,10 @@ export function viewMessage(page: QueuePage, slot: number): MessageView {
   const ends = state === "delayed" || state === "in-flight";
   const job = viewJob(page, slot);
   const untilMs = job?.waitsForSlot ? (page.job(slot)?.dueAt ?? 0) : page.visibleAt(slot);
+  const envelope = envelopeOriginOf(page, slot);
   return {
     ...(job !== undefined && { job }),
+    ...(envelope !== undefined && { envelope }),
     sequence: sequence as Sequence,
     state,
     entry: page.entry(slot) as LogIndex,

@@ -14,6 +14,7 @@ import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { recordReceiver } from "../history/recording.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limits.ts";
 import { UNIFORM_LEVEL } from "../limits.ts";
+import { envelopeOriginOf } from "../pages/notifications.ts";
 import { leaseRun } from "../pages/runs.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
@@ -203,8 +204,20 @@ export function grantedOutcome(
     sourceQueues: origins.sourceQueues,
     failures: queue.failures.size > 0 ? failuresOf(call) : undefined,
   };
-  const marked = withLastAttempts(core, outcome, call, queue);
+  const marked = withLastAttempts(
+    core,
+    moved ? withEnvelopes(outcome, call) : outcome,
+    call,
+    queue,
+  );
   return queue.jobs === undefined ? marked : withJobFields(core, marked, call, queue);
+}
+
+/** Adds the origins from which the node or edge that responds renders envelopes. */
+function withEnvelopes(outcome: GrantedOutcome, { pages, slots }: Call): GrantedOutcome {
+  if (pages.every((page) => page.notifications === undefined)) return outcome;
+  const envelopes = pages.map((page, i) => envelopeOriginOf(page, slots[i] ?? 0));
+  return envelopes.some(Boolean) ? { envelopes, ...outcome } : outcome;
 }
 
 /** Marks the messages that have no further attempt after this one. */

@@ -5,7 +5,9 @@
  *     0  subscription, low 32 bits
  *     1  subscription, high 16 bits | distance << 16
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 
 /** The number of words per row of the plane. */
 export const NOTIFICATION_WORDS = 2;
@@ -73,4 +75,19 @@ export function readNotification(
   const subscription = reader.u48();
   if (subscription === 0 || distance >= originSequence) reader.fail();
   return { subscription, distance };
+}
+
+/** Returns what the envelope of a message is rendered from, or undefined if it has none. */
+export function envelopeOriginOf(
+  page: NotificationPage & Record<"originQueue" | "originSequence", (slot: number) => number>,
+  slot: number,
+): EnvelopeOrigin | undefined {
+  const notification = notificationOf(page, slot);
+  if (notification === undefined) return undefined;
+  const { subscription, distance } = notification;
+  return {
+    topic: page.originQueue(slot),
+    sequence: page.originSequence(slot) - distance,
+    subscription,
+  };
 }

@@ -119,7 +119,7 @@ export type QueueStatsSortKey = (typeof QUEUE_STATS_SORTS)[number];
 
 /** A message's index state and its body record, truncated as requested. */
 export interface InspectedMessage {
-  readonly view: Omit<MessageView, "entry" | "offset">;
+  readonly view: Omit<MessageView, "entry" | "offset" | "envelope">;
   /** The record with its body truncated, or undefined if the body is lost on all replicas. */
   readonly record: Uint8Array | undefined;
   /** The length of the complete body. */

@@ -4,6 +4,8 @@ import {
   type FinishedQuery,
   type PendingBodies,
   type QueueMachine,
+  shownRecord,
+  storedEnvelopeBytes,
   writeExcerpt,
 } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
@@ -60,7 +62,21 @@ export function readPending(
   for (const batch of batches) refs.push(...batch.refs);
   deps.receives.readBodies(
     refs,
-    (records) => done(records ?? (isReleased() ? "released" : "failed")),
+    (records) => {
+      if (records === undefined) done(isReleased() ? "released" : "failed");
+      else done(withEnvelopes(deps.machine(), batches, records));
+    },
     isReleased,
   );
+}
+
+/** The history shows the body that a worker has received. */
+function withEnvelopes(
+  { secret }: QueueMachine,
+  batches: readonly PendingBodies[],
+  records: readonly Uint8Array[],
+): readonly Uint8Array[] {
+  if (records.every((record) => storedEnvelopeBytes(record) === 0)) return records;
+  const envelopes = batches.flatMap((batch) => batch.envelopes());
+  return records.map((record, at) => shownRecord(record, envelopes[at], secret));
 }

@@ -10,6 +10,7 @@ import {
   type MessageView,
   type QueueMachine,
   readBodyRecord,
+  shownRecord,
 } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
@@ -234,12 +235,18 @@ export class Inspector {
         );
         return;
       }
-      done(views.map((view, at) => toInspectedMessage(view, records[at] ?? LOST_BODY, bodyBytes)));
+      const { secret } = this.#deps.machine();
+      const messages = views.map((view, at) => {
+        const record = shownRecord(records[at] ?? LOST_BODY, view.envelope, secret);
+        return toInspectedMessage(view, record, bodyBytes);
+      });
+      done(messages);
     });
   }
 }
 
-function withoutBodyRef({ entry: _, offset: __, ...view }: MessageView): InspectedMessage["view"] {
+function withoutBodyRef(message: MessageView): InspectedMessage["view"] {
+  const { entry: _entry, offset: _offset, envelope: _envelope, ...view } = message;
   return view;
 }
 

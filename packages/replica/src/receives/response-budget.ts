@@ -6,8 +6,10 @@
  * The consumer of a response calls `release` when it no longer needs the bodies. Unreleased bodies stop counting after
  * a timeout, so a slow client or a missed release cannot block other responses forever.
  */
+
 import type { MonotonicMs } from "@kqueuey/base";
 import { monotonic } from "@kqueuey/base";
+import { storedEnvelopeBytes } from "@kqueuey/queue";
 import type { BodyRef, GroupStore, StoreDone } from "@kqueuey/storage";
 
 type Records = readonly Uint8Array[];
@@ -96,7 +98,8 @@ export class ResponseBudget {
 
   #hold(records: Records): void {
     let bytes = 0;
-    for (const record of records) bytes += record.length;
+    // An envelope is rendered beside its record, and escaping can make it six times as large.
+    for (const record of records) bytes += record.length + storedEnvelopeBytes(record);
     if (bytes < LARGE_RESPONSE_BYTES) return;
     this.#heldBytes += bytes;
     this.#held.set(records, { bytes, untilMs: this.#nowMs + HELD_FOR_MAX_MS });

@@ -255,6 +255,7 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     originQueues: grant.originQueues?.filter(stays),
     originSequences: grant.originSequences?.filter(stays),
     sourceQueues: grant.sourceQueues?.filter(stays),
+    envelopes: grant.envelopes?.filter(stays),
     failures: grant.failures?.filter(stays),
     keepsResult: grant.keepsResult?.filter(stays),
     isLastAttempt: grant.isLastAttempt?.filter(stays),

@@ -1,16 +1,18 @@
 /**
  * The wire format of a grant (the messages that one receive leased) and of their bodies:
  *
- *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts)
+ *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
+ *                 128 envelopes)
  *     u48 first token · u16 messages of the whole grant · u16 count · u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
  *                  [u8 keeps its result] · [u8 has its last attempt]
+ *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
  *     then the body records in order, each starting with its length
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime, duration } from "@kqueuey/base";
-import type { GrantedOutcome } from "@kqueuey/queue";
+import type { EnvelopeOrigin, GrantedOutcome } from "@kqueuey/queue";
 import { bodyRecordLength, queueId } from "@kqueuey/queue";
 import type { Granted } from "../api/engine-request.ts";
 
@@ -22,23 +24,17 @@ const FAILURES = 4;
 const LIMITED = 8;
 const PRIORITIZED = 16;
 const RESULTS = 32;
-/** Set only from feature level 6 on. */
+/** The flags from here on are set only from feature level 6 on. */
 const LAST_ATTEMPTS = 64;
+const ENVELOPES = 128;
 const MESSAGES_MAX = 1_000;
 
 /** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
-  const { failures, keepsResult, isLastAttempt, pacing } = grant;
-  const flags =
-    (grant.replayed ? REPLAYED : 0) |
-    (failures === undefined ? 0 : FAILURES) |
-    (pacing === "limited" ? LIMITED : 0) |
-    (pacing === "prioritized" ? PRIORITIZED : 0) |
-    (keepsResult === undefined ? 0 : RESULTS) |
-    (isLastAttempt === undefined ? 0 : LAST_ATTEMPTS);
+  const { failures, keepsResult, isLastAttempt, envelopes } = grant;
   const origins = grant.originQueues !== undefined;
   writer.u48(grant.queueId);
-  writer.u8(flags | (origins ? ORIGINS : 0));
+  writer.u8(flagsOf(grant));
   writer.u48(grant.grantFirst);
   writer.u16(grant.grantCount);
   writer.u16(grant.count);
@@ -58,10 +54,29 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     if (failures !== undefined) writer.text(failures[i] ?? "");
     if (keepsResult !== undefined) writer.u8(keepsResult[i] ?? 0);
     if (isLastAttempt !== undefined) writer.u8(isLastAttempt[i] ?? 0);
+    if (envelopes !== undefined) writeEnvelope(writer, envelopes[i]);
   }
   // Grow the buffer once, because the records may total several megabytes.
   writer.reserve(records.reduce((bytes, { length }) => bytes + length, 0));
   for (const record of records) writer.raw(record);
+}
+
+function flagsOf(grant: GrantedOutcome): number {
+  return (
+    (grant.replayed ? REPLAYED : 0) |
+    (grant.originQueues === undefined ? 0 : ORIGINS) |
+    (grant.failures === undefined ? 0 : FAILURES) |
+    (grant.pacing === "limited" ? LIMITED : 0) |
+    (grant.pacing === "prioritized" ? PRIORITIZED : 0) |
+    (grant.keepsResult === undefined ? 0 : RESULTS) |
+    (grant.isLastAttempt === undefined ? 0 : LAST_ATTEMPTS) |
+    (grant.envelopes === undefined ? 0 : ENVELOPES)
+  );
+}
+
+function writeEnvelope(writer: ByteWriter, envelope: EnvelopeOrigin | undefined): void {
+  writer.u48(envelope?.subscription ?? 0);
+  writer.u48(envelope?.sequence ?? 0);
 }
 
 function at(column: Float64Array | Uint32Array | undefined, i: number): number {
@@ -101,6 +116,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     sourceQueues: origins ? column() : undefined,
     ...((flags & PRIORITIZED) !== 0 && { pacing: "prioritized" }),
     ...((flags & LIMITED) !== 0 && { pacing: "limited" }),
+    ...((flags & ENVELOPES) !== 0 && { envelopes: [] }),
     ...((flags & RESULTS) !== 0 && { keepsResult: new Uint8Array(count) }),
     ...((flags & LAST_ATTEMPTS) !== 0 && { isLastAttempt: new Uint8Array(count) }),
   };
@@ -110,6 +126,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     failures?.push(reader.text());
     if (grant.keepsResult !== undefined) grant.keepsResult[i] = reader.u8();
     if (grant.isLastAttempt !== undefined) grant.isLastAttempt[i] = reader.u8();
+    grant.envelopes?.push(readEnvelope(reader, at(grant.originQueues, i)));
   }
   const records = readRecords(reader, count);
   if (records === undefined) return undefined;
@@ -127,6 +144,13 @@ function readMessage(reader: ByteReader, grant: GrantedOutcome, i: number): void
   grant.originQueues[i] = reader.u48();
   if (grant.originSequences !== undefined) grant.originSequences[i] = reader.u48();
   if (grant.sourceQueues !== undefined) grant.sourceQueues[i] = reader.u48();
+}
+
+function readEnvelope(reader: ByteReader, topic: number): EnvelopeOrigin | undefined {
+  const [subscription, sequence] = [reader.u48(), reader.u48()];
+  if (subscription === 0 && sequence === 0) return undefined;
+  if (subscription === 0 || sequence === 0 || topic === 0) reader.fail();
+  return { topic, sequence, subscription };
 }
 
 function readRecords(reader: ByteReader, count: number): Uint8Array[] | undefined {

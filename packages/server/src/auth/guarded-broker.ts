@@ -18,7 +18,13 @@ import { guardJobCalls } from "./guarded-jobs.ts";
 import { guardTopicCalls } from "./guarded-topics.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
-import { failureBytes, messageBytes, progressBytes, queueTextBytes } from "./limits/sent-bytes.ts";
+import {
+  failureBytes,
+  messageBytes,
+  progressBytes,
+  publishedBytes,
+  queueTextBytes,
+} from "./limits/sent-bytes.ts";
 import { authorizeRedrive, authorizeSource } from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
@@ -71,6 +77,9 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     send: guarded("send", (...args) => broker.send(...args), { sizeOf: messageBytes }),
     sendPacked: guarded("sendPacked", (...args) => broker.sendPacked(...args), {
       sizeOf: ({ bytes }) => bytes.length,
+    }),
+    publish: guarded("publish", (...args) => broker.publish(...args), {
+      sizeOf: (...[messages]) => publishedBytes(messages),
     }),
     receive: guarded("receive", receiveWhileAuthorized(broker, authorizer)),
     tombstone: guarded("tombstone", (...args) => broker.tombstone(...args)),

@@ -3,6 +3,7 @@
  * native APIs translate their requests into these calls. Every call may throw `KQueueyError`, and a batch returns one
  * result per entry. Any node can serve any call, because the implementation forwards it to the leader.
  */
+
 import type {
   BasicScalar,
   GroupSummary,
@@ -16,12 +17,13 @@ import type { HistoryApi, InspectApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
 import type { JobCounts, Pacing } from "./job-types.ts";
 import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
-import type { MessageAttribute, NewMessage } from "./new-message.ts";
+import type { MessageAttribute, NewMessage, SendResult } from "./new-message.ts";
+import type { PublishApi } from "./publish-api.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
 import type { SubscribedTopics, TopicApi } from "./topic-api.ts";
 
 export type { CallContext } from "./call-context.ts";
-export type { MessageAttribute, NewMessage } from "./new-message.ts";
+export type { MessageAttribute, NewMessage, SendResult } from "./new-message.ts";
 
 /** The attributes of a queue. `QUEUE_ATTRIBUTES` has their ranges and defaults. */
 export interface QueueAttributes extends ScalarValues<BasicScalar> {
@@ -132,24 +134,6 @@ export interface PartitionDescription {
 export const NO_DEDUPLICATION_ID: string =
   "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly";
 
-/** The result for one sent message. */
-export type SendResult =
-  | {
-      readonly ok: true;
-      readonly messageId: string;
-      /** The message's position in its queue. A duplicate reports the position of the original. */
-      readonly sequence: number;
-      /** FIFO queues only: 20 digits. */
-      readonly sequenceNumber?: string;
-      /** Set if nothing was stored, because another message had the same deduplication id. See duplicates.ts. */
-      readonly duplicate?: true;
-      /** Set if the message has replaced the waiting message of its slot. */
-      readonly replaced?: true;
-      /** Set if the message was stored but may expire before a consumer can process it. */
-      readonly warning?: string;
-    }
-  | { readonly ok: false; readonly error: KQueueyError };
-
 /** The concatenated bodies of messages that have no other fields. `lengths` add up to the length of `bytes`. */
 export interface PackedBodies {
   readonly bytes: Uint8Array;
@@ -237,6 +221,8 @@ export interface ReceivedMessage {
   readonly deduplicationId?: string | undefined;
   /** FIFO queues only: an increasing number of 20 digits. */
   readonly sequenceNumber?: string | undefined;
+  /** Set for a copy of a FIFO topic's message in a standard queue, whose group id the SQS API does not show. */
+  readonly isFromFifoTopic?: true;
   readonly sender: string;
   /** Wall clock, ms. */
   readonly sentAtMs: number;
@@ -379,7 +365,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends InspectApi, JobApi, HistoryApi, TopicApi {
+export interface Broker extends InspectApi, JobApi, PublishApi, HistoryApi, TopicApi {
   createQueue(
     context: CallContext,
     name: string,

@@ -2,6 +2,7 @@
  * The `Broker` implementation on top of this node's engine (the layer that runs the Raft replicas). It turns API calls
  * into commands and reads for the queue's Raft group.
  */
+
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
 import { readClusterStatus } from "./cluster-status.ts";
@@ -15,6 +16,8 @@ import { Receiver, type ReceiverDeps } from "./messages/receiver.ts";
 import { Sender, type SenderDeps } from "./messages/sender.ts";
 import { operationsOf } from "./operation-mapping.ts";
 import type { MessageOperation } from "./operations.ts";
+import { Publisher, type PublisherDeps } from "./publish/publisher.ts";
+import { nodeTopicSource } from "./publish/topic-source.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { MessageGroups } from "./queues/message-groups.ts";
 import { MoveTasks } from "./queues/move-tasks.ts";
@@ -24,6 +27,7 @@ import { getQueueHistory } from "./queues/queue-history.ts";
 import { QueueOperations } from "./queues/queue-operations.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
+import { TopicCatalogue } from "./topics/topic-catalogue.ts";
 import { createTopicOperations, withSubscribedTopics } from "./topics/topic-operations.ts";
 import type { TopicDeps } from "./topics/topic-reader.ts";
 
@@ -31,6 +35,7 @@ import type { TopicDeps } from "./topics/topic-reader.ts";
 export interface EngineBrokerDeps
   extends SenderDeps,
     ReceiverDeps,
+    PublisherDeps,
     Pick<TopicDeps, "acceptsCopies"> {
   readonly clusterId: string;
   /** The replicated settings, which record the paused queues. */
@@ -89,7 +94,9 @@ function messageOperations(
   const sender = new Sender(calls, deps);
   const receiver = new Receiver(calls, deps);
   const receipts = new ReceiptActions(calls);
+  const publisher = new Publisher(calls, nodeTopicSource(new TopicCatalogue(calls)), deps);
   return {
+    publish: (...args) => publisher.publish(...args),
     send: (context, queue, messages) => sender.send(context, queue, messages),
     sendPacked: (context, queue, bodies) => sender.sendPacked(context, queue, bodies),
     receive: (context, queue, options) => receiver.receive(context, queue, options),

@@ -1,4 +1,5 @@
-/** The message type that sends, schedules and follow-up messages share. */
+/** The message type that sends, publishes, schedules and follow-up messages share, and the result of a send. */
+import type { KQueueyError } from "@kqueuey/contract";
 import type { JobOptions } from "./job-types.ts";
 
 /** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
@@ -31,3 +32,21 @@ export interface NewMessage {
   readonly isKeyOptional?: true;
   readonly job?: JobOptions | undefined;
 }
+
+/** The result for one sent message. */
+export type SendResult =
+  | {
+      readonly ok: true;
+      readonly messageId: string;
+      /** The message's position in its queue. A duplicate reports the position of the original. */
+      readonly sequence: number;
+      /** FIFO queues only: 20 digits. */
+      readonly sequenceNumber?: string;
+      /** Set if nothing was stored, because another message had the same deduplication id. See duplicates.ts. */
+      readonly duplicate?: true;
+      /** Set if the message has replaced the waiting message of its slot. */
+      readonly replaced?: true;
+      /** Set if the message was stored but may expire before a consumer can process it. */
+      readonly warning?: string;
+    }
+  | { readonly ok: false; readonly error: KQueueyError };

@@ -69,6 +69,7 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   deleteSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
   pauseSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
   runSchedule: ["manage", "SetQueueAttributes", "schedule", "always", "q/s"],
+  publish: ["publish", "Publish", "publish", "refused", "t"],
   createTopic: ["manage-topics", "CreateTopic", "manage_topic", "always", "t"],
   setTopicAttributes: ["manage-topics", TOPIC_SETTERS, "manage_topic", "always", "t"],
   replaceTopicText: [
@@ -137,6 +138,7 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   deleteSchedule: ["q", "s"],
   pauseSchedule: ["q", { name: "s", isPaused: true }],
   runSchedule: ["q", "s"],
+  publish: ["t", [message]],
   createTopic: ["t", {}],
   setTopicAttributes: ["t", {}],
   replaceTopicText: ["t", { name: "Policy", from: "", to: "" }],

@@ -33,6 +33,7 @@ export const MESSAGE_OPERATIONS = [
   "tombstoneRuns",
   "extend",
   "release",
+  "publish",
 ] as const;
 
 /** The name of an operation on the hot path. */
@@ -74,6 +75,7 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["ChangeMessageVisibility"],
     metric: "release",
   },
+  publish: { on: "topic", needs: "publish", actions: ["Publish"], metric: "publish" },
 
   createQueue: { on: "queue", needs: "manage", actions: ["CreateQueue"], metric: "create_queue" },
   describeQueue: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "describe_queue" },

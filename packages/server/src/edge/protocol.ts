@@ -1,10 +1,12 @@
 /** The control calls between a node and its edges. docs/internals/edges.md explains how they work together. */
+
 import type { AdminRoute } from "@kqueuey/contract";
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import type { AwsServiceName } from "../auth/policy/policy-document.ts";
 import type { SignatureErrorKind } from "../auth/sigv4/signature-error.ts";
 import type { Broker, CallContext, SendResult } from "../broker/broker.ts";
 import type { ControlOperation } from "../broker/operations.ts";
+import type { TopicRoute, TopicVersion } from "../broker/publish/topic-source.ts";
 import type { AuthMode, ServerConfig } from "../config/spec.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { RequestCredentials } from "../http/guard.ts";
@@ -106,6 +108,11 @@ type Response = Pick<PlainResponse, "status" | "headers" | "body">;
 export interface NodeCalls {
   /** Waits until the node has caught up with its cluster, and looks up a queue in its replica of group 0. */
   readonly lookUp: [name: string, record: QueueRecord];
+  /** Serves `TopicSource.refresh`. */
+  readonly lookUpTopic: [
+    query: { readonly name: string; readonly known: TopicVersion | undefined },
+    route: TopicRoute,
+  ];
   /** Authenticates an SQS request. The key is undefined if no signature is required. */
   readonly authenticate: [
     call: { readonly service: AwsServiceName; readonly request: RemoteRequest },

@@ -185,8 +185,9 @@ export class ClientPort {
   }
 
   #makeBroker(): Broker {
-    const { clusterId } = this.#config;
+    const { clusterId, sqsRegion: region, sqsAccount: account, sqsUrl } = this.#config;
     return createEngineBroker(this.#deps.engine, {
+      snsIdentity: () => ({ region, account, baseUrl: sqsUrl ?? this.#deps.clientUrl() }),
       clusterId,
       crc32: nodeCrc32,
       acceptsCopies: createCopyPermission(this.#config),

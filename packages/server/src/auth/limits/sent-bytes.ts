@@ -2,8 +2,10 @@
  * Measures calls for the `bytesPerSecond` limit. Everything counts that the caller can fill with data of its own and
  * the cluster stores. Otherwise a key could avoid the limit by putting its payload into attributes.
  */
+
 import type { Broker, LeaseExtension, LeaseRelease, NewMessage } from "../../broker/broker.ts";
 import type { Completion } from "../../broker/job-api.ts";
+import type { PublishedMessage } from "../../broker/publish-api.ts";
 import type { SubscriptionChanges, TopicChanges } from "../../broker/topic-api.ts";
 
 /** The bytes of the messages' bodies, attributes, trace headers, ids and slots. */
@@ -17,6 +19,11 @@ export function messageBytes(messages: readonly NewMessage[]): number {
     }
   }
   return bytes;
+}
+
+/** The bytes of published messages with their subjects. Each counts once, however many copies it has. */
+export function publishedBytes(messages: readonly PublishedMessage[]): number {
+  return messages.reduce((sum, { subject }) => sum + textBytes(subject), messageBytes(messages));
 }
 
 /** The bytes of the failure texts of released messages. */

@@ -189,7 +189,7 @@ describe("the packed form of a grant", () => {
       granted({ replayed: true }),
       // The body of the second of three messages is lost.
       granted({ grantCount: 3, tokens: Float64Array.of(4, 6) }),
-      granted({ originQueues: new Float64Array(2) }),
+      granted({ sourceQueues: Float64Array.of(0, 9) }),
       granted({ failures: ["", "a time-out"] }),
       granted({}, [recordOf(), recordOf({ traceHeader: "a" })]),
       granted({}, [recordOf(), recordOf({ sender: "anonymouse" })]),

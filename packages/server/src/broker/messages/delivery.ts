@@ -8,6 +8,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { BodyRecord, GrantedOutcome, PlainRecord, QueueId, Sequence } from "@kqueuey/queue";
 import {
   decodeBodyRecord,
+  isFifoTopic,
   isIntactBodyRecord,
   MESSAGE_ID_BYTES,
   messageId,
@@ -16,12 +17,13 @@ import {
   readBodyRecord,
   readPlainRecord,
   sequence,
+  sequenceNumberOf,
+  withEnvelope,
   writeMessageId,
 } from "@kqueuey/queue";
 import { type Granted, isFreshGrant } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../receipts.ts";
-import { sequenceNumberOf } from "./fifo-messages.ts";
 
 /** What a delivery needs from the broker. */
 export interface DeliveryContext {
@@ -112,15 +114,16 @@ class GrantDelivery implements Delivery {
 }
 
 /**
- * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing or was moved, if a
- * record has more than a body, if a sender wants a result, or if the senders differ.
+ * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing, is a dead letter
+ * or has an envelope, if a record has more than a body, if a sender wants a result, or if the senders differ.
  */
 function packMessages(
   { grant, records, checked }: Granted,
   context: DeliveryContext,
 ): PackedMessages | undefined {
   const { count } = grant;
-  if (count === 0 || grant.replayed || grant.originQueues !== undefined) return undefined;
+  if (count === 0 || grant.replayed || grant.envelopes !== undefined) return undefined;
+  if (grant.sourceQueues?.some((source) => source !== 0) === true) return undefined;
   if (grant.keepsResult !== undefined) return undefined;
   // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
@@ -189,8 +192,10 @@ function valueAt(column: Float64Array | Uint32Array | undefined, at: number): nu
 function messageIds(grant: GrantedOutcome, secret: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(grant.count * MESSAGE_ID_BYTES);
   for (let i = 0; i < grant.count; i++) {
-    const to = { sequence: valueAt(grant.sequences, i), bytes, at: i * MESSAGE_ID_BYTES };
-    writeMessageId(secret, grant.queueId, to);
+    const origin = valueAt(grant.originQueues, i);
+    const sequences = origin === 0 ? grant.sequences : grant.originSequences;
+    const to = { sequence: valueAt(sequences, i), bytes, at: i * MESSAGE_ID_BYTES };
+    writeMessageId(secret, origin || grant.queueId, to);
   }
   return bytes;
 }
@@ -224,12 +229,14 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
   const messages: ReceivedMessage[] = [];
   for (let i = 0; i < grant.count; i++) {
     const bytes = records[i];
-    const record = bytes === undefined ? undefined : read(bytes);
-    if (record === undefined)
+    const stored = bytes === undefined ? undefined : read(bytes);
+    if (stored === undefined)
       throw new KQueueyError(
         "INTERNAL",
         "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
       );
+    const envelope = grant.envelopes?.[i];
+    const record = envelope === undefined ? stored : withEnvelope(stored, envelope, context.secret);
     const source = valueAt(grant.sourceQueues, i);
     const [originQueue, originSequence] = originOf(grant, i);
     const id = messageId(context.secret, originQueue, originSequence);
@@ -279,8 +286,10 @@ function groupingOf(
     readonly isDeadLetter: boolean;
     readonly isFifo: boolean;
   },
-): Pick<ReceivedMessage, "groupId" | "deduplicationId" | "sequenceNumber"> {
-  const { groupId, deduplicationId } = record;
+): Pick<ReceivedMessage, "groupId" | "deduplicationId" | "sequenceNumber" | "isFromFifoTopic"> {
+  const { groupId, deduplicationId, topic } = record;
+  if (topic !== undefined && !of.isFifo && isFifoTopic(topic))
+    return { groupId, isFromFifoTopic: true };
   if (deduplicationId === undefined && !of.isFifo) return { groupId };
   return {
     groupId,

@@ -68,8 +68,3 @@ export function groupedMessage(message: SendMessage): GroupedMessage {
 export function keyOf(text: string): Uint8Array {
   return digestOf(text, KEY_BYTES);
 }
-
-/** Formats a FIFO sequence number as 20 digits with no leading zero. */
-export function sequenceNumberOf(sequence: number): string {
-  return `1${String(sequence).padStart(19, "0")}`;
-}

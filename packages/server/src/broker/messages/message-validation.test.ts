@@ -1,6 +1,7 @@
 /** Tests the validation and keying of messages before a send, and the stored names of move destinations. */
+
 import { encodeUtf8, wallTime } from "@kqueuey/base";
-import { DEFAULT_ATTRIBUTES, queueId } from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, queueId, sequenceNumberOf } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import type { NewMessage } from "../broker.ts";
 import {
@@ -8,13 +9,7 @@ import {
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
 } from "../queues/move-destinations.ts";
-import {
-  fifoMessage,
-  groupedMessage,
-  keyOf,
-  sequenceNumberOf,
-  validateFifoMessages,
-} from "./fifo-messages.ts";
+import { fifoMessage, groupedMessage, keyOf, validateFifoMessages } from "./fifo-messages.ts";
 import { validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 
 const MESSAGE: NewMessage = { body: encodeUtf8("hello"), attributes: [] };

@@ -8,7 +8,14 @@ import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
-import { encodePackedSend, isReplacement, messageId, messageIdRun, sequence } from "@kqueuey/queue";
+import {
+  encodePackedSend,
+  isReplacement,
+  messageId,
+  messageIdRun,
+  sequence,
+  sequenceNumberOf,
+} from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
@@ -32,7 +39,7 @@ import {
   withRetentionFromDue,
 } from "./due-retention.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
-import { sequenceNumberOf, withUniqueKeys } from "./fifo-messages.ts";
+import { withUniqueKeys } from "./fifo-messages.ts";
 import { delayWarning, hasLongDelay } from "./message-limits.ts";
 import { sendCommandOf } from "./message-records.ts";
 

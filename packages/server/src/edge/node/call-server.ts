@@ -6,7 +6,7 @@
 import type { ByteReader, GroupId, MonotonicMs } from "@kqueuey/base";
 import { RecentMap, TransientMap } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import { type QueueId, queueId, requestIdBytes } from "@kqueuey/queue";
+import { type QueueId, queueId, requestIdBytes, storedEnvelopeBytes } from "@kqueuey/queue";
 import {
   type EngineReply,
   encodeReply,
@@ -159,7 +159,7 @@ export class CallServer {
     if (grant.sourceQueues !== undefined) this.#sendSourceQueues(grant.sourceQueues);
     if (grant.count > 0) this.#sendClocks();
     let bytes = 0;
-    for (const record of records) bytes += record.length;
+    for (const record of records) bytes += record.length + storedEnvelopeBytes(record);
     const isHeld = bytes >= LARGE_RESPONSE_BYTES;
     if (isHeld) this.#held.set(serial, records);
     this.#reply(serial, granted, isHeld);
@@ -175,7 +175,7 @@ export class CallServer {
       );
       entries.set(queueId(id), encodeReply({ kind: "found", entry }));
     }
-    this.#deps.rpc.notify("sourceQueues", entries);
+    if (entries.size > 0) this.#deps.rpc.notify("sourceQueues", entries);
   }
 
   /** Sends the time of every group before the first grant of a batch. */

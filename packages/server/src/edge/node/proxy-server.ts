@@ -2,6 +2,7 @@
  * Serves the control calls of one edge: authentication, queue lookups, and the broker calls and HTTP requests that the
  * edge does not serve itself. They run through the same guards and handlers as on a node without edges.
  */
+
 import { EventEmitter } from "node:events";
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -12,6 +13,9 @@ import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext, SendResult } from "../../broker/broker.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../../broker/call-signal.ts";
 import { callOperation } from "../../broker/operation-mapping.ts";
+import { nodeTopicSource } from "../../broker/publish/topic-source.ts";
+import { QueueCalls } from "../../broker/queue-calls.ts";
+import { TopicCatalogue } from "../../broker/topics/topic-catalogue.ts";
 import type { Connection, PlainRequest } from "../../http/exchange.ts";
 import type { RequestCredentials } from "../../http/guard.ts";
 import type {
@@ -68,9 +72,12 @@ export class ProxyServer {
   /** The handlers for the edge's `Rpc`. */
   handlers(): Omit<Handlers<NodeCalls>, "socketReceived" | "socketClosed"> {
     const { adminRoute, backup, broker, callLog, logger, nodeRoutes } = this.#deps.services;
+    const topics = nodeTopicSource(new TopicCatalogue(new QueueCalls(this.#deps.services.engine)));
     return {
       probe: () => undefined,
       lookUp: (name) => this.#lookUp(name),
+      lookUpTopic: ({ name, known }, signal) =>
+        topics.refresh({ principal: ANONYMOUS, signal }, name, known),
       authenticate: ({ request, service }, signal) =>
         this.#authenticate(this.#requestOf(request, signal), service),
       identify: (credentials) => this.#identify(this.#credentialsOf(credentials)),

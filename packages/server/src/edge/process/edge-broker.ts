@@ -3,9 +3,16 @@
  * cross the pipe. All other calls are passed to the node's broker. So are sends to a queue in group 0, whose retries
  * are recognised from state that only a replica has. The node authorizes every call.
  */
+
 import { KQueueyError } from "@kqueuey/contract";
+import { storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { failureBytes, messageBytes, progressBytes } from "../../auth/limits/sent-bytes.ts";
+import {
+  failureBytes,
+  messageBytes,
+  progressBytes,
+  publishedBytes,
+} from "../../auth/limits/sent-bytes.ts";
 import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
 import { callEngine } from "../../broker/engine-call.ts";
 import { ReceiptActions } from "../../broker/messages/receipt-actions.ts";
@@ -13,6 +20,7 @@ import { Receiver, type ReceiverDeps } from "../../broker/messages/receiver.ts";
 import { Sender, type SenderDeps } from "../../broker/messages/sender.ts";
 import { mapControlOperations } from "../../broker/operation-mapping.ts";
 import type { ControlOperation, MessageOperation } from "../../broker/operations.ts";
+import { Publisher, type PublisherDeps } from "../../broker/publish/publisher.ts";
 import { QueueCalls } from "../../broker/queue-calls.ts";
 import type { Ticket } from "../call-frames.ts";
 import type {
@@ -26,9 +34,10 @@ import { fromPlainError, type Rpc } from "../rpc.ts";
 import type { EdgeAuthenticator } from "./edge-authenticator.ts";
 import type { NodeView } from "./node-view.ts";
 import { type RemoteEngine, TicketSignal } from "./remote-engine.ts";
+import { TopicCache } from "./topic-cache.ts";
 
 /** Dependencies of `createEdgeBroker`. */
-export interface EdgeBrokerDeps extends SenderDeps, ReceiverDeps {
+export interface EdgeBrokerDeps extends SenderDeps, ReceiverDeps, PublisherDeps {
   readonly engine: RemoteEngine;
   readonly view: NodeView;
   readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
@@ -53,6 +62,7 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
   const sender = new Sender(calls, deps);
   const receiver = new Receiver(calls, deps);
   const receipts = new ReceiptActions(calls);
+  const publisher = new Publisher(calls, new TopicCache(deps.rpc, deps.view.catalogue), deps);
   const local = new LocalCalls(deps);
   const isInDataGroup = (queue: string): boolean =>
     (calls.directory.findLocal(queue)?.group ?? METADATA_GROUP) !== METADATA_GROUP;
@@ -76,6 +86,11 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
         if (!isInDataGroup(queue)) return node.sendPacked(context, [queue, bodies]);
         const call = { method: "sendPacked", queue, bytes: bodies.bytes.length } as const;
         return local.run(context, call, (own) => sender.sendPacked(own, queue, bodies));
+      }),
+    publish: (context, topic, messages, options) =>
+      loaded(storedTopicName(topic), () => {
+        const call = { method: "publish", queue: topic, bytes: publishedBytes(messages) } as const;
+        return local.run(context, call, (own) => publisher.publish(own, topic, messages, options));
       }),
     receive: (context, queue, options) =>
       run(context, { method: "receive", queue }, (own) => receiver.receive(own, queue, options)),

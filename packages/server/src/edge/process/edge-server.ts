@@ -65,6 +65,11 @@ export class EdgeServer {
     const broker = createEdgeBroker({
       ...{ engine, view, rpc, authenticator, monotonicMs },
       crc32: nodeCrc32,
+      snsIdentity: () => ({
+        region: config.sqsRegion,
+        account: config.sqsAccount,
+        baseUrl: config.sqsUrl ?? view.state.clientUrl,
+      }),
       wallMs: () => nodeClock.nowMs(),
       isStopping: () => this.#stopping.signal.aborted,
     });

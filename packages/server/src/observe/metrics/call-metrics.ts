@@ -73,6 +73,7 @@ export class CallMetrics {
       send: (...args) => run(OPERATIONS.send, args, broker.send(...args), stored),
       sendPacked: (...args) =>
         run(OPERATIONS.sendPacked, args, broker.sendPacked(...args), storedOfPacked),
+      publish: (...args) => run(OPERATIONS.publish, args, broker.publish(...args), stored),
       receive: (...args) =>
         run(OPERATIONS.receive, args, broker.receive(...args), (got: Delivery) => got.count),
       tombstone: (...args) => run(OPERATIONS.tombstone, args, broker.tombstone(...args), settled),

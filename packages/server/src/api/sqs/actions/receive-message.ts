@@ -205,7 +205,7 @@ function writeSystemAttributes(
   add("ApproximateFirstReceiveTimestamp", message.firstReceivedAtMs);
   add("SequenceNumber", message.sequenceNumber);
   add("MessageDeduplicationId", message.deduplicationId);
-  add("MessageGroupId", message.groupId);
+  add("MessageGroupId", message.isFromFifoTopic ? undefined : message.groupId);
   add("AWSTraceHeader", message.traceHeader);
   add(
     "DeadLetterQueueSourceArn",

@@ -1,0 +1,97 @@
+/**
+ * Filters and encodes one *part* of a batch: as many of its messages as fit into one command with all their copies.
+ *
+ * A retry may see other subscriptions, and divide the batch differently. On a standard topic, a part's request id
+ * therefore depends only on where the part starts, and the outcome of the first attempt says where it ended. The
+ * partitions of a FIFO topic each know only their share of a part. There the request id also covers the end, and the
+ * deduplication ids recognise the messages of a batch that was divided differently.
+ */
+import { setImmediate } from "node:timers/promises";
+import { ByteWriter, type MonotonicMs, must } from "@kqueuey/base";
+import { encodePublish, PUBLISH_COPIES_MAX, type Subscription } from "@kqueuey/queue";
+import { digestOf } from "../digests.ts";
+import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
+import { recordOf } from "../messages/message-records.ts";
+import type { SenderDeps } from "../messages/sender.ts";
+import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
+import { filterMessage } from "./message-filter.ts";
+import { topicFieldsOf } from "./published-message.ts";
+import type { TopicRoute } from "./topic-source.ts";
+
+/** The valid messages of one call. */
+export interface Batch {
+  /** It is equal for all attempts of the call. */
+  readonly id: string;
+  readonly messages: readonly PublishedMessage[];
+  readonly sender: string;
+  readonly address: TopicAddress;
+}
+
+/** The checksum and the clocks that a part needs. */
+export interface PartDeps extends SenderDeps {
+  monotonicMs(): MonotonicMs;
+}
+
+type Matches = readonly Subscription[];
+
+/** Filtering yields to the event loop after this time, because the engine may run on the same thread. */
+const FILTER_SLICE_MS = 10;
+const REQUEST_ID_BYTES = 16;
+
+/** Returns the command for the part that starts at the message `from`. */
+export async function encodePart(
+  deps: PartDeps,
+  batch: Batch,
+  { queueId, version, fifo, subscriptions }: TopicRoute,
+  from: number,
+): Promise<Uint8Array> {
+  const matched = await matchPart(deps, batch.messages.slice(from), subscriptions);
+  const sentAtMs = deps.wallMs();
+  const isFifo = fifo !== undefined;
+  let bytes = 64;
+  const messages = matched.map((matches, at) => {
+    const message = must(batch.messages[from + at], "a message for each list of matches");
+    const hasEnvelope = matches.some(({ isRaw }) => !isRaw);
+    let record = recordOf(message, sentAtMs, batch.sender);
+    if (hasEnvelope || isFifo)
+      record = { topic: topicFieldsOf(message, batch.address, sentAtMs, hasEnvelope), ...record };
+    bytes += 80 + 8 * matches.length + (matches.length === 0 ? 0 : message.body.length);
+    if (!isFifo) return { record, matches, groupKey: groupedMessage(record).groupKey };
+    const unique = fifo.contentBasedDeduplication ? undefined : `${batch.id}-${from + at}`;
+    const keyed = fifoMessage({ ...record, deduplicationId: message.deduplicationId ?? unique });
+    return {
+      record: keyed,
+      matches,
+      groupKey: keyed.groupKey,
+      deduplicationKey: keyed.deduplicationKey,
+    };
+  });
+  const part = `${batch.id} ${queueId} ${from} ${isFifo ? messages.length : 0}`;
+  const requestId = { kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) } as const;
+  const writer = new ByteWriter(bytes);
+  encodePublish(writer, { requestId, queueId, isFifo, version, messages }, deps.crc32);
+  return writer.view();
+}
+
+/** Returns the matches of the first messages. A topic has fewer subscriptions than a command has room for copies. */
+async function matchPart(
+  deps: PartDeps,
+  messages: readonly PublishedMessage[],
+  subscriptions: Matches,
+): Promise<readonly Matches[]> {
+  const hasFilters = subscriptions.some(({ filter }) => filter !== "");
+  const matched: Matches[] = [];
+  let copies = 0;
+  let yieldedMs = deps.monotonicMs();
+  for (const message of messages) {
+    const matches = hasFilters ? subscriptions.filter(filterMessage(message)) : subscriptions;
+    copies += matches.length;
+    if (copies > PUBLISH_COPIES_MAX) break;
+    matched.push(matches);
+    if (hasFilters && deps.monotonicMs() - yieldedMs >= FILTER_SLICE_MS) {
+      await setImmediate();
+      yieldedMs = deps.monotonicMs();
+    }
+  }
+  return matched;
+}

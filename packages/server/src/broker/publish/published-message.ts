@@ -1,0 +1,81 @@
+/** Validates a published message, and builds the topic fields of its body record. */
+import type { WallTimeMs } from "@kqueuey/base";
+import { errorWithReason, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { type BodyRecord, measureEnvelope } from "@kqueuey/queue";
+import { hasJobOptions } from "../jobs/job-options.ts";
+import { sizeWithAttributes } from "../messages/message-limits.ts";
+import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
+import type { TopicRoute } from "./topic-source.ts";
+
+/** The settings from which a native publish gets the ARN and the URLs of its envelope. */
+export interface AddressDeps {
+  /** An in-process cluster has none, and uses the defaults of a server. */
+  snsIdentity?(): { readonly region: string; readonly account: string; readonly baseUrl: string };
+}
+
+const DEFAULT_IDENTITY = {
+  region: "us-east-1",
+  account: "000000000000",
+  baseUrl: "http://localhost",
+};
+const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
+
+/** Returns the address of a topic for a call that brings none. */
+export function addressOf(deps: AddressDeps, topic: string): TopicAddress {
+  const { region, account, baseUrl } = deps.snsIdentity?.() ?? DEFAULT_IDENTITY;
+  return { topicArn: `arn:aws:sns:${region}:${account}:${topic}`, baseUrl };
+}
+
+/** Returns why a topic cannot take a message. The result does not depend on any setting that can change. */
+export function validatePublished(
+  message: PublishedMessage,
+  isFifo: boolean,
+): KQueueyError | undefined {
+  const problem = unsupportedOption(message, isFifo);
+  if (problem !== undefined) return new KQueueyError("INVALID_ARGUMENT", problem);
+  const bytes = sizeWithAttributes(message);
+  if (bytes <= MESSAGE_BYTES_MAX) return undefined;
+  return new KQueueyError(
+    "MESSAGE_TOO_LARGE",
+    `the message has ${bytes} bytes including its attributes; the maximum for a topic is ${MESSAGE_BYTES_MAX}`,
+    { details: { bytes, maximum: MESSAGE_BYTES_MAX } },
+  );
+}
+
+/** Returns an error if a message lacks the deduplication id that the topic's current settings require. */
+export function findMissingKey(
+  messages: readonly PublishedMessage[],
+  { fifo }: TopicRoute,
+): KQueueyError | undefined {
+  if (fifo?.contentBasedDeduplication !== false) return undefined;
+  if (messages.every((each) => each.deduplicationId !== undefined || each.isKeyOptional))
+    return undefined;
+  return errorWithReason(
+    "deduplication-id-required",
+    "The topic should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly",
+  );
+}
+
+/** Returns the topic fields of a message's record. It measures the envelope only if a copy may have one. */
+export function topicFieldsOf(
+  { body, attributes, subject = "" }: PublishedMessage,
+  { topicArn: arn, baseUrl }: TopicAddress,
+  sentAtMs: WallTimeMs,
+  hasEnvelope: boolean,
+): BodyRecord["topic"] {
+  if (!hasEnvelope) return { arn, subject: "", baseUrl: "", envelopeBytes: 0 };
+  const topic = { arn, subject, baseUrl };
+  return { envelopeBytes: measureEnvelope({ body, attributes, sentAtMs }, topic), ...topic };
+}
+
+function unsupportedOption(message: PublishedMessage, isFifo: boolean): string | undefined {
+  if (message.delayMs !== undefined)
+    return "a published message cannot have a delay: set the delay on the subscribed queues";
+  if (hasJobOptions(message))
+    return "a published message cannot have a priority, time to live, slot or result: send it to a queue instead";
+  if (isFifo && message.groupId === undefined)
+    return "a message for a FIFO topic must have a group id (MessageGroupId)";
+  if (!isFifo && message.deduplicationId !== undefined)
+    return "a standard topic accepts no deduplication id (MessageDeduplicationId): use a FIFO topic";
+  return undefined;
+}

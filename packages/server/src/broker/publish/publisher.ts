@@ -1,0 +1,171 @@
+/**
+ * Implements publish, in the node or in an edge. It filters the messages with its own view of the topic, and the
+ * command carries the version of that view. If the topic's Raft group knows a later version, it rejects the command, and
+ * the publisher refreshes its view and filters again. See docs/internals/topics/publish.md.
+ */
+import { assert, must, toHex } from "@kqueuey/base";
+import {
+  describeOutOfRange,
+  errorWithReason,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { RejectionReason, SentOutcome } from "@kqueuey/queue";
+import { messageId, sequence, sequenceNumberOf } from "@kqueuey/queue";
+import type { SentMessage } from "@kqueuey/replica";
+import type { CallContext, SendResult } from "../broker.ts";
+import { rejectionError, throwAsPartial, unexpectedReply } from "../engine-call.ts";
+import { markRepeats } from "../messages/duplicates.ts";
+import { sizeWithAttributes } from "../messages/message-limits.ts";
+import type { PublishApi, PublishedMessage, PublishOptions } from "../publish-api.ts";
+import type { MessageCalls } from "../queue-calls.ts";
+import { contentOfMessages, contentOfValues, isFirstTryAt } from "../request-ids.ts";
+import { type Batch, encodePart, type PartDeps } from "./publish-part.ts";
+import {
+  type AddressDeps,
+  addressOf,
+  findMissingKey,
+  validatePublished,
+} from "./published-message.ts";
+import { isSameVersion, type TopicRoute, type TopicSource } from "./topic-source.ts";
+
+/** The checksum, clocks and settings that `Publisher` uses. */
+export interface PublisherDeps extends PartDeps, AddressDeps {}
+
+/** How often one part is filtered. Each repeat means that the topic has changed during the call. */
+const ATTEMPTS_MAX = 100;
+/** The rejections that a later view of the topic can avoid. */
+const OUTDATED: readonly RejectionReason[] = [
+  "not-as-expected",
+  "queue-not-found",
+  "queue-deleted",
+  "moved",
+];
+
+/** Serves the broker's publish call. */
+export class Publisher implements PublishApi {
+  readonly #calls: MessageCalls;
+  readonly #topics: TopicSource;
+  readonly #deps: PublisherDeps;
+
+  constructor(calls: MessageCalls, topics: TopicSource, deps: PublisherDeps) {
+    this.#calls = calls;
+    this.#topics = topics;
+    this.#deps = deps;
+  }
+
+  async publish(
+    context: CallContext,
+    topic: string,
+    given: readonly PublishedMessage[],
+    { address = addressOf(this.#deps, topic), isAllOrNothing }: PublishOptions = {},
+  ): Promise<readonly SendResult[]> {
+    const { bytes: secret } = this.#calls.secret.get();
+    const isFifo = topic.endsWith(".fifo");
+    const errors = given.map((message) => validatePublished(message, isFifo));
+    const messages = given.filter((_, at) => errors[at] === undefined);
+    const refusal =
+      (isFifo || isAllOrNothing ? errors.find(Boolean) : undefined) ?? validateSize(messages);
+    if (refusal !== undefined) throw refusal;
+    const id = this.#idOf(context, topic, messages);
+    const batch = { id, messages, address, sender: context.principal };
+    const published: SentMessage[] = [];
+    while (published.length < messages.length) {
+      const part = this.#publishPart(context, topic, batch, published.length);
+      published.push(...(await (published.length === 0 ? part : part.catch(throwAsPartial))));
+    }
+    let next = 0;
+    const results = errors.map((error): SendResult => {
+      if (error !== undefined) return { ok: false, error };
+      return resultOf(must(published[next++], "a result for each message"), secret, isFifo);
+    });
+    return isFifo ? markRepeats(results) : results;
+  }
+
+  /** The id covers neither the version nor the matches, so that a retry is recognised after the topic has changed. */
+  #idOf(context: CallContext, topic: string, messages: readonly PublishedMessage[]): string {
+    const id = this.#calls.ids.make(context, "publish", topic, (crc) => {
+      const content = contentOfMessages(messages, crc);
+      const subjects = messages.map(({ subject }) => subject);
+      return subjects.some(Boolean) ? contentOfValues(subjects, crc, content) : content;
+    });
+    assert(id.kind === "hash", "the broker gives every publish a hashed request id");
+    return toHex(id.hash);
+  }
+
+  async #publishPart(
+    context: CallContext,
+    topic: string,
+    batch: Batch,
+    from: number,
+  ): Promise<readonly SentMessage[]> {
+    let route =
+      this.#topics.local(topic) ?? (await this.#topics.refresh(context, topic, undefined));
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      const invalid = findMissingKey(batch.messages, route);
+      if (invalid === undefined) {
+        const command = await encodePart(this.#deps, batch, route, from);
+        const result = await this.#propose(context, route, command);
+        if (typeof result !== "string") return result;
+        if (!OUTDATED.includes(result)) throw publishRejection(result, topic);
+      }
+      const known = route;
+      route = await this.#topics.refresh(context, topic, known);
+      if (!isSameVersion(route, known)) continue;
+      if (invalid !== undefined) throw invalid;
+      break;
+    }
+    throw new KQueueyError("UNAVAILABLE", `topic ${topic} is being changed: try again`);
+  }
+
+  async #propose(
+    context: CallContext,
+    { group }: TopicRoute,
+    command: Uint8Array,
+  ): Promise<readonly SentMessage[] | RejectionReason> {
+    const { signal: caller, isRetry } = context;
+    const isFirstTry = isFirstTryAt(group, context);
+    const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
+    const reply = await this.#calls.callMessages(context, group, request);
+    if (reply.kind === "sentEach") return reply.messages;
+    const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
+    if (outcome?.kind === "sent") return messagesOf(outcome);
+    if (outcome?.kind === "rejected") return outcome.reason;
+    throw unexpectedReply(reply);
+  }
+}
+
+function validateSize(messages: readonly PublishedMessage[]): KQueueyError | undefined {
+  const { batchEntries, batchBytes } = RELAXED_LIMITS;
+  const bytes = messages.reduce((sum, message) => sum + sizeWithAttributes(message), 0);
+  const problem =
+    describeOutOfRange("the number of messages", messages.length || 1, batchEntries) ??
+    describeOutOfRange("the size of the messages", bytes || 1, batchBytes);
+  return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
+}
+
+function messagesOf(outcome: SentOutcome): readonly SentMessage[] {
+  const { queueId, count, sequences, firstSequence, replayed, newFrom = 0 } = outcome;
+  return Array.from({ length: count }, (_, at) => {
+    const number = sequence(sequences?.[at] ?? firstSequence + at);
+    return { queueId, sequence: number, isDuplicate: !replayed && number < newFrom };
+  });
+}
+
+function resultOf(sent: SentMessage, secret: Uint8Array, isFifo: boolean): SendResult {
+  const id = messageId(secret, sent.queueId, sent.sequence);
+  const result = { ok: true, messageId: id, sequence: sent.sequence } as const;
+  if (!isFifo) return result;
+  const numbered = { sequenceNumber: sequenceNumberOf(sent.sequence), ...result };
+  return sent.isDuplicate ? { duplicate: true, ...numbered } : numbered;
+}
+
+function publishRejection(reason: RejectionReason, topic: string): KQueueyError {
+  if (reason === "queue-full") {
+    const text = `the backlog of a subscription of topic ${topic} is full: publish again once its queue has caught up, or discard the backlog`;
+    return errorWithReason("backlog-full", text);
+  }
+  if (reason !== "limit-reached") return rejectionError(reason, topic);
+  const text = `topic ${topic} has too many message groups or deduplication ids: try again later, or add partitions`;
+  return new KQueueyError("LIMIT_REACHED", text);
+}
