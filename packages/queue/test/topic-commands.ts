@@ -12,7 +12,6 @@ import {
 } from "../src/index.ts";
 import { keyOf, requestIdOf, sum32 } from "./commands.ts";
 import { encoded } from "./group-commands.ts";
-import { FIFO_QUEUE } from "./job-driver.ts";
 
 export const TOPIC: QueueId = queueId(1);
 /** The Raft group of the topic. The commands of transfer-commands.ts ship to it and from it. */
@@ -42,7 +41,7 @@ export interface TestPublish {
 /** Creates or updates the topic. */
 export function syncTopic(topic: TestTopic): Uint8Array {
   const { version = 1, subscriptions = [], draining = [], scope, limits, isSealed } = topic;
-  const fifo = scope && { ...FIFO_QUEUE.fifo, deduplicationScope: scope };
+  const fifo = scope && { contentBasedDeduplication: false, deduplicationScope: scope };
   const definition = {
     attributes: { ...DEFAULT_ATTRIBUTES, ...(fifo && { fifo }) },
     extra: new Map(limits === undefined ? [] : [["kqueuey.backlogLimits", limits]]),

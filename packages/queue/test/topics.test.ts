@@ -375,6 +375,20 @@ describe("storage and restore", () => {
     expect(bytes).toBeLessThan(2 * (planeBytes + objectBytes));
   });
 
+  test("a packed page keeps the notifications of its messages", () => {
+    const driver = setUp({ 10: deadLettersTo(50, 1) });
+    driver.do(publish(times(17, { to: [10], envelopeBytes: 9 })));
+    driver.flush(10);
+    driver.do({ op: "receive", queue: 10, limit: 16 });
+    const leases = Array.from({ length: 15 }, (_, i) => [i + 1, i + 1] as const);
+    driver.do({ op: "tombstone", queue: 10, leases });
+    driver.do({ op: "release", queue: 10, leases: [[16, 16, 0]] });
+    expect(driver.lane(50, 10)[0]?.envelope.notification).toEqual({
+      subscription: 10,
+      distance: 17,
+    });
+  });
+
   test("a restore forgets a version that only a publish has brought", () => {
     const driver = setUp({});
     driver.do(publish([{ to: [10] }], { version: 2 }));

@@ -1,12 +1,15 @@
 /** Tests the limits on job memory in a cluster of three engines. Every call goes through a follower. */
-import { ByteWriter, must } from "@kqueuey/base";
+import { ByteWriter, must, wallTime } from "@kqueuey/base";
 import {
+  commandSpec,
+  encodePublish,
   encodeReleaseJobs,
   fencingToken,
   NO_REQUEST_ID,
   type QueueMachine,
   queueId,
   sequence,
+  storedTopicName,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import {
@@ -19,7 +22,10 @@ import {
 } from "../../test/engine-cluster.ts";
 import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
+import { creationOf, ManualLog } from "../testing/manual-log.ts";
 import { FEATURES } from "../wire/features.ts";
+import { MemoryGuard } from "./memory-guard.ts";
 
 const BUDGET = 50_000;
 const OTHER = queueId(2);
@@ -145,4 +151,41 @@ test("a queue that grows through failures is capped", () => {
   }
   expect(bench.usedBytes).toBeLessThan(1.05 * BUDGET);
   expect(bench.machine.earlyEvictions.attempt).toBeGreaterThan(0);
+});
+
+test("a topic whose waiting copies exceed its share is throttled, and is never capped", () => {
+  const log = new ManualLog();
+  const record = {
+    sentAtMs: wallTime(1),
+    bodyMd5: new Uint8Array(16),
+    sender: "",
+    traceHeader: undefined,
+    attributes: [],
+    body: Uint8Array.of(1),
+  };
+  const messages = [{ record, matches: [{ id: OTHER, isRaw: true, deadLetterQueue: "" }] }];
+  const writer = new ByteWriter();
+  encodePublish(
+    writer,
+    { requestId: NO_REQUEST_ID, queueId: QUEUE, isFifo: false, version: 1, messages },
+    () => 0,
+  );
+  const command = writer.take();
+  log.write(creationOf(QUEUE, storedTopicName("orders")), command);
+  const monitor = new JobMemoryMonitor(1_000, {
+    measure: () => new Map([[GROUP, log.machine.jobs.memory()]]),
+    otherMembers: () => [],
+    report: () => undefined,
+  });
+  const guard = new MemoryGuard({
+    group: () => GROUP,
+    monitor: () => monitor,
+    machine: () => log.machine,
+    proposedBytes: () => 0,
+    propose: () => undefined,
+  });
+  monitor.tick(0);
+  guard.run();
+  expect(guard.check(commandSpec(command), QUEUE, command)).toMatchObject({ code: "THROTTLED" });
+  expect(monitor.queuesOf(GROUP)).toMatchObject([{ isCapped: undefined }]);
 });
