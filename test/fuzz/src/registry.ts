@@ -18,6 +18,7 @@ import { raftMessagesTarget } from "./targets/raft-messages.ts";
 import { receipts } from "./targets/receipts.ts";
 import { rpcBodies } from "./targets/rpc-bodies.ts";
 import { snapshots } from "./targets/snapshots.ts";
+import { snsBodies } from "./targets/sns-bodies.ts";
 import { sqsBodies } from "./targets/sqs-bodies.ts";
 import { store } from "./targets/store.ts";
 import { streamFrames } from "./targets/stream-frames.ts";
@@ -45,6 +46,7 @@ export const TARGETS: readonly Target[] = [
   streamFrames,
   rpcBodies,
   sqsBodies,
+  snsBodies,
   clientPort,
   peerPort,
 ];

@@ -1,4 +1,4 @@
-/** Connects an SQS client of the AWS SDK for JavaScript to an in-process cluster, without a network. */
+/** Connects an SQS or SNS client of the AWS SDK for JavaScript to an in-process cluster, without a network. */
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
@@ -39,7 +39,7 @@ export interface SdkRequestHandler {
   destroy(): void;
 }
 
-/** The configuration to pass to `new SQSClient(…)` from `@aws-sdk/client-sqs`. */
+/** The configuration to pass to `new SQSClient(…)` or `new SNSClient(…)` of the AWS SDK. */
 export interface SqsClientConfig {
   readonly endpoint: string;
   readonly region: string;
@@ -109,7 +109,7 @@ function bytesOf(body: unknown): Uint8Array {
   if (body instanceof Uint8Array) return body;
   throw new KQueueyError(
     "UNSUPPORTED",
-    "the test cluster supports only SQS requests whose body is a string or bytes",
+    "the test cluster supports only AWS requests whose body is a string or bytes",
   );
 }
 

@@ -1,6 +1,7 @@
 /** Assembles the AWS services that share the client port. */
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { createFrontEnd, type FrontEndDeps } from "./aws/front-end.ts";
+import { createSnsService } from "./sns/sns-service.ts";
 import type { SqsCall, SqsSettings } from "./sqs/call.ts";
 import { SQS_LIMITS } from "./sqs/limits.ts";
 import { isJsonProtocol } from "./sqs/protocol/json-protocol.ts";
@@ -26,5 +27,8 @@ export function isAwsRequest(head: RequestHead): boolean {
 /** Creates the handler for SQS and SNS requests. */
 export function createAwsApi(deps: AwsDeps, overrides: Partial<SqsSettings> = {}): PlainHandler {
   const settings = { ...DEFAULT_SETTINGS, ...overrides };
-  return createFrontEnd(deps, [createSqsService(deps, settings)]);
+  return createFrontEnd(deps, [
+    createSqsService(deps, settings),
+    createSnsService(deps.broker, settings),
+  ]);
 }

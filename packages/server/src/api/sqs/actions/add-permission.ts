@@ -7,7 +7,14 @@ import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { queueArn, queueNameOf } from "../queue-url.ts";
 import { ACTIONS_MAX, checkCount, checkPolicyCounts } from "../validation/queue-policy.ts";
-import { editPolicy, emptyPolicy, hasLabel, mayBeRetry, policyText } from "./policy-edits.ts";
+import {
+  allowStatement,
+  editPolicy,
+  emptyPolicy,
+  hasLabel,
+  mayBeRetry,
+  policyText,
+} from "./policy-edits.ts";
 
 /** The actions that a queue's owner may grant to other accounts. */
 const GRANTABLE: ReadonlySet<string> = new Set([
@@ -93,17 +100,9 @@ function readStatement(
       : "Please refer to the appropriate WSDL for a list of valid actions.";
     throw invalidParameter("ActionName", `SQS:${action}`, reason);
   }
-  return {
-    Sid: target.label,
-    Effect: "Allow",
-    Principal: { AWS: unwrapSingle(accounts.map((account) => `arn:aws:iam::${account}:root`)) },
-    Action: unwrapSingle(actions.map((action) => `SQS:${action}`)),
-    Resource: target.arn,
-  };
-}
-
-/** Amazon SQS writes a single-element list as the element itself. */
-function unwrapSingle(values: readonly string[]): string | readonly string[] {
-  const [first] = values;
-  return values.length === 1 && first !== undefined ? first : values;
+  return allowStatement(
+    target,
+    accounts,
+    actions.map((action) => `SQS:${action}`),
+  );
 }

@@ -22,12 +22,15 @@ function invalid(message: string): AwsError {
 }
 
 /** Reads and validates `MessageAttributes`, keeping the order of the request. */
-export function readMessageAttributes(input: Members): readonly MessageAttribute[] {
+export function readMessageAttributes(
+  input: Members,
+  countMax: number = ATTRIBUTES_MAX,
+): readonly MessageAttribute[] {
   const entries = structureMap(input, "MessageAttributes");
   if (entries.length === 0) return NO_ATTRIBUTES;
-  if (entries.length > ATTRIBUTES_MAX) {
+  if (entries.length > countMax) {
     throw invalid(
-      `Number of message attributes [${entries.length}] exceeds the allowed maximum [${ATTRIBUTES_MAX}].`,
+      `Number of message attributes [${entries.length}] exceeds the allowed maximum [${countMax}].`,
     );
   }
   return entries.map(([name, value]) => {
