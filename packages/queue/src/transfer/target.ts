@@ -31,7 +31,7 @@ export function applyDeliver(core: Core, call: Call): void {
   const { group, number, messages, copies } = readDeliver(call.reader());
   let last = core.transfers.incoming.get(group);
   if (last === undefined || number > last.number) {
-    const results = Uint8Array.from(messages, (message) => store(core, call, message));
+    const results = new Uint8Array(messages.map((message) => store(core, call, message)));
     if (copies !== undefined) storeCopies(core, call.data, copies, results);
     last = { group, number, results };
     core.transfers.incoming.set(group, last);
@@ -42,7 +42,7 @@ export function applyDeliver(core: Core, call: Call): void {
   }
   if (number !== last.number) reject(core, call, "not-as-expected");
   else if (call.needsOutcome) {
-    const originals = originalsOf(core, messages);
+    const originals = messages.some(Boolean) ? originalsOf(core, messages) : [];
     const results = last.results.slice();
     call.outcome = { kind: "delivered", results, ...(originals.length > 0 && { originals }) };
   }
