@@ -213,6 +213,8 @@ export {
   encodeReportRoom,
   encodeSettleShipment,
   encodeShip,
+  type LaneRun,
+  type OutboxItem,
   slotToJoin,
 } from "./commands/transfer-commands.ts";
 export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
@@ -322,7 +324,7 @@ export {
   keyReleaseOf,
   REVOCATIONS_MAX,
 } from "./partitions/key-claim.ts";
-export { keyRouteIn, routeOfKey, routeOfSlot } from "./partitions/key-routes.ts";
+export { keyRouteIn, routeOfKey, routeOfSequence, routeOfSlot } from "./partitions/key-routes.ts";
 export {
   decodePartitions,
   encodePartitions,
@@ -373,6 +375,7 @@ export type {
   SubscriptionsView,
   TopicEntry,
 } from "./subscriptions/subscriptions-view.ts";
+export { countDeliveredCopies, countPublishedCopies } from "./topics/copy-counts.ts";
 export {
   encodeDiscardCopies,
   encodePublish,
@@ -381,6 +384,7 @@ export {
 export type { CopyCounts } from "./topics/topic-view.ts";
 export type { UndeliverableCopies } from "./topics/undeliverable-tally.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
+export type { LaneCursor } from "./transfer/lane-cursor.ts";
 export type {
   Lane,
   OutboxMessage,

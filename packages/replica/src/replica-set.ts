@@ -312,6 +312,7 @@ export class ReplicaSet {
         node.later(recordInput);
       },
       call: node.call,
+      acceptsCopies: ports.acceptsCopies,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),

@@ -49,6 +49,10 @@ export class AdmissionBench {
       {
         group,
         barrier: new DeliveryBarrier({ machine: () => this.log.machine, nowMs: () => 0 }),
+        publishes: {
+          expect: (_topic, _command, pending) => pending,
+          reply: (ticket, reply) => ticket.reply(reply),
+        },
         results: { submit: () => undefined },
         raft: { readIndex: () => this.read },
         reads: {

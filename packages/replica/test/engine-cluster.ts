@@ -25,7 +25,7 @@ import type { StoragePorts } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { NodeConfig } from "../src/api/node-config.ts";
-import type { Calendar, Channel } from "../src/api/ports.ts";
+import type { Calendar, Channel, CopyPermission } from "../src/api/ports.ts";
 import { NodeEngine } from "../src/node.ts";
 import { FEATURES_WITHOUT_GROUPS } from "../src/wire/features.ts";
 
@@ -81,6 +81,7 @@ export class EngineCluster {
   readonly nodes: readonly EngineNode[];
   /** Decides whether a frame is delivered, for tests that lose or delay frames. */
   delivers: (frame: Frame) => boolean = () => true;
+  acceptsCopies: CopyPermission = () => true;
   /** If true, a node runs only when it is woken or due, as in a server. Otherwise it runs at every step. */
   letsNodesSleep = false;
   readonly #config: Partial<NodeConfig>;
@@ -205,6 +206,7 @@ export class EngineCluster {
     const ports = {
       ...storagePortsOf(node.disk, random),
       calendar: EVERY_MINUTE,
+      acceptsCopies: (...args: Parameters<CopyPermission>) => this.acceptsCopies(...args),
       randomBytes: (count: number) => new Uint8Array(count).fill(node.id),
       net: {
         send: (id: NodeId, channel: Channel, chunks: readonly Uint8Array[]): boolean => {

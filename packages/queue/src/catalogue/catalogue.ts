@@ -141,6 +141,8 @@ export class Catalogue {
   readonly remotes: RemoteIndex = new RemoteIndex();
   readonly subscriptions: SubscriptionTable;
   nextQueueId = 1;
+  /** The id of the first topic that was ever reserved. The courier's choice of a partition depends on it. */
+  firstTopicId: number | undefined;
 
   /** `removed` is called for each entry that is removed. */
   constructor(units: UnitTracker, removed?: (id: QueueId) => void) {
@@ -186,6 +188,7 @@ export class Catalogue {
   reserve(fields: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
     const queueId = this.nextQueueId as QueueId;
     this.nextQueueId += 1;
+    if (isTopicName(fields.name)) this.firstTopicId ??= queueId;
     const record = new CatalogueRecord({ ...fields, queueId, placement: 1 });
     record.creation = fields.creation;
     this.#add(record);

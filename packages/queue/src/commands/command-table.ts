@@ -95,6 +95,7 @@ import {
 } from "./schedule-commands.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import {
+  countShipped,
   readDeliver,
   readRecall,
   readResults,
@@ -306,7 +307,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
   ship: {
     version: shipVersion,
     target: "group",
-    walk: (reader) => readShip(reader).items.length,
+    walk: (reader) => countShipped(readShip(reader)),
     bodies: "none",
     replay: "done",
   },

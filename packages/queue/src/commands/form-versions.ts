@@ -27,7 +27,7 @@ import {
   readDeliver,
   readRecall,
   readResults,
-  readShipmentId,
+  readShip,
   usesJobFields,
 } from "./transfer-commands.ts";
 
@@ -147,8 +147,8 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 
 /** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
 export function deliverVersion(command: Uint8Array, fields: number): number {
-  if (shipVersion(command, fields) === 7) return 7;
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (messages.length > SHIPMENT_MESSAGES_MAX) return 7;
   if (copies !== undefined || messages.some((each) => each?.envelope.notification)) return 7;
   if (messages.some((each) => each?.envelope.job?.owner !== undefined)) return 7;
   if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
@@ -163,11 +163,10 @@ export function settleShipmentVersion(command: Uint8Array, fields: number): numb
   return results.includes(DELIVERY.queueFull) ? 6 : 4;
 }
 
-/** Like every command of a shipment, a `ship` needs version 7 if it has more than 500 items. */
+/** A `ship` needs version 7 if it has runs or more than 500 items. */
 export function shipVersion(command: Uint8Array, fields: number): number {
-  const reader = new ByteReader(command, fields);
-  readShipmentId(reader);
-  return reader.u16() > SHIPMENT_MESSAGES_MAX ? 7 : 4;
+  const { items, runs } = readShip(new ByteReader(command, fields));
+  return runs !== undefined || items.length > SHIPMENT_MESSAGES_MAX ? 7 : 4;
 }
 
 /** A `recall` needs version 7 if it has more than 500 items, or a form that only applies to copies. */

@@ -2,13 +2,14 @@
  * The commands that transfer messages between Raft groups. They address no queue and need no request id, because a
  * shipment's number makes them idempotent. See docs/internals/groups/courier.md.
  *
- *     ship            u16 target group · u48 number · u16 count · items
+ *     ship            u16 target group · u48 number · u16 count · items · [u16 count · runs]
  *     deliver         u16 source group · u48 number · u16 count · one message per item · [table of copies]
  *     settleShipment  u16 target group · u48 number · u16 count · one result byte per item of the shipment
  *     recall          u8 reason, plus 128 to dead-letter copies · u16 count · items
  *     reportRoom      u48 source queue · u48 target queue · u32 room
  *
  *     item     u48 source queue · u48 sequence · u48 target queue
+ *     run      u48 topic · u48 lane · u16 number of copies
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
  *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
  *              text failure reason · [job record] · [notification] · body record
@@ -57,9 +58,16 @@ export interface ShipmentId {
   readonly number: number;
 }
 
+/** Selects up to `count` copies at the head of a topic's lane, and none from the first shipped copy on. */
+export interface LaneRun extends Pick<OutboxItem, "queue" | "target"> {
+  readonly count: number;
+}
+
 /** Assigns waiting outbox messages to the next shipment for a target group. */
 export interface ShipCommand extends ShipmentId {
   readonly items: readonly OutboxItem[];
+  /** They follow the items, and need feature level 6. */
+  readonly runs?: readonly LaneRun[] | undefined;
 }
 
 /** What a message takes along to its target queue, apart from its body record. */
@@ -151,6 +159,7 @@ export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
   encode(writer, COMMAND.ship, () => {
     writeShipmentId(writer, command);
     writeItems(writer, command.items);
+    writeRuns(writer, command.runs ?? []);
   });
 }
 
@@ -193,7 +202,15 @@ export function encodeReportRoom(writer: ByteWriter, report: RoomReport): void {
 
 /** Reads the fields of a `ship`. In this and the other readers, invalid fields fail the reader. */
 export function readShip(reader: ByteReader): ShipCommand {
-  return { ...readShipmentId(reader), items: readItems(reader) };
+  const ship = { ...readShipmentId(reader), items: readItems(reader, 0), runs: readRuns(reader) };
+  const count = countShipped(ship);
+  if (count === 0 || count > SHIPMENT_ITEMS_MAX) reader.fail();
+  return ship;
+}
+
+/** Returns the maximum number of messages that a `ship` selects. */
+export function countShipped({ items, runs = [] }: ShipCommand): number {
+  return runs.reduce((sum, { count }) => sum + count, items.length);
 }
 
 /** Reads the fields of a `deliver`, with which the reader must end. The message at a copy's position is undefined. */
@@ -271,8 +288,26 @@ function writeItems(writer: ByteWriter, items: readonly OutboxItem[]): void {
   }
 }
 
-function readItems(reader: ByteReader): OutboxItem[] {
+function writeRuns(writer: ByteWriter, runs: readonly LaneRun[]): void {
+  if (runs.length > 0) writer.u16(runs.length);
+  for (const { queue, target, count } of runs) {
+    writer.u48(queue);
+    writer.u48(target);
+    writer.u16(count);
+  }
+}
+
+function readRuns(reader: ByteReader): LaneRun[] | undefined {
+  if (reader.remaining === 0) return undefined;
   return Array.from({ length: readCount(reader) }, () => ({
+    queue: readPositive(reader),
+    target: readPositive(reader),
+    count: readCount(reader),
+  }));
+}
+
+function readItems(reader: ByteReader, countMin = 1): OutboxItem[] {
+  return Array.from({ length: readCount(reader, countMin) }, () => ({
     queue: readPositive(reader),
     sequence: readPositive(reader),
     target: readPositive(reader),
@@ -333,9 +368,9 @@ function readKey(reader: ByteReader): Key {
   return key;
 }
 
-function readCount(reader: ByteReader): number {
+function readCount(reader: ByteReader, countMin = 1): number {
   const count = reader.u16();
-  if (count >= 1 && count <= SHIPMENT_ITEMS_MAX) return count;
+  if (count >= countMin && count <= SHIPMENT_ITEMS_MAX) return count;
   reader.fail();
   return 0;
 }

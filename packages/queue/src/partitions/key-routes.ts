@@ -24,6 +24,13 @@ export function routeOfKey(key: Uint8Array): number {
   return new ByteReader(key).u32();
 }
 
+/** Returns the route of a sequence number. Numbers at any constant distance spread over all partitions. */
+export function routeOfSequence(sequence: number): number {
+  const first = Math.imul(sequence, 0x9e37_79b1);
+  const second = Math.imul(first ^ (first >>> 15), 0x9e37_79b1);
+  return (second ^ (second >>> 16)) >>> 0;
+}
+
 /** Returns the route of a slot. It is the FNV-1a hash of the name, with the high bits folded into the weak low ones. */
 export function routeOfSlot(slot: string): number {
   let hash = 0x811c_9dc5;

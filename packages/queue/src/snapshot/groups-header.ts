@@ -4,6 +4,7 @@
  *     u32 layout version, or 0 · [u32 length · layout] · u48 created below
  *     transfers (see transfer/transfer-state.ts)
  *     in group 0 from feature level 6: u48 next run · u16 count · u16 for each group that may still have schedules
+ *     in group 0 once it has had a topic: u48 id of the first topic
  *     in a data group from feature level 6: u32 count · for each queue, u48 id · u32 schedules that it has handed over
  */
 
@@ -24,6 +25,8 @@ export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
   transfers.encode(writer);
   if (hasRegistry(core)) core.schedules.encodeHeader(writer);
   else if (core.level >= UNIFORM_LEVEL) encodeHandedOver(core, writer);
+  const { firstTopicId } = core.catalogue;
+  if (hasRegistry(core) && firstTopicId !== undefined) writer.u48(firstTopicId);
 }
 
 /** Reads the fields into `core`. Malformed fields fail the reader. */
@@ -34,6 +37,7 @@ export function decodeGroupsHeader(reader: ByteReader, core: Core): void {
   core.transfers.decode(reader);
   if (hasRegistry(core)) core.schedules.decodeHeader(reader);
   else if (core.level >= UNIFORM_LEVEL) decodeHandedOver(core, reader);
+  if (hasRegistry(core) && reader.remaining > 0) core.catalogue.firstTopicId = reader.u48();
 }
 
 function hasRegistry({ group, level }: Core): boolean {

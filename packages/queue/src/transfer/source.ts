@@ -7,6 +7,7 @@ import { must } from "@kqueuey/base";
 import {
   DELIVERY,
   isOnlyForCopies,
+  type LaneRun,
   readRecall,
   readResults,
   readShip,
@@ -36,7 +37,7 @@ import type { ShippedItem } from "./transfer-state.ts";
 
 /** Applies `ship`. Items that are no longer waiting, for example after a purge, are left out. */
 export function applyShip(core: Core, call: Call): void {
-  const { group, number, items: wanted } = readShip(call.reader());
+  const { group, number, items: wanted, runs = [] } = readShip(call.reader());
   const last = core.transfers.outgoing.get(group)?.number ?? 0;
   if (core.transfers.inFlight.has(group) || number !== last + 1) {
     reject(core, call, "not-as-expected");
@@ -49,11 +50,26 @@ export function applyShip(core: Core, call: Call): void {
     setShipped(core, message, true);
     items.push(describe(message));
   }
+  for (const run of runs) shipRun(core, run, items);
   if (items.length > 0) core.transfers.setOutgoing(group, { number, items });
   core.chain.mix(STEP.ship);
   core.chain.mix(group);
   for (const item of items) core.chain.number(item.sequence);
   finish(call, items.length > 0);
+}
+
+function shipRun(core: Core, { queue, target, count }: LaneRun, items: ShippedItem[]): void {
+  const topic = core.outboxOwner(queue);
+  const lane = topic?.lanes?.get(target);
+  if (topic?.topic === undefined || lane === undefined) return;
+  for (let position = 0; position < Math.min(count, lane.length); position++) {
+    const sequence = lane.at(position);
+    const page = must(topic.find(sequence), "a page for each element of a lane");
+    const copy = { page, slot: sequence - page.firstSequence };
+    if (isShipped(copy)) return;
+    setShipped(core, copy, true);
+    items.push({ queue, sequence, target, purpose: "copy", queuedAt: page.visibleAt(copy.slot) });
+  }
 }
 
 /** Applies `settleShipment`. */

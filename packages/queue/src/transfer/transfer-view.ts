@@ -1,6 +1,6 @@
 /** The read-only view of outboxes and streams, from which the courier builds its commands. */
 
-import { ByteReader, type GroupId, type LogIndex, logIndex } from "@kqueuey/base";
+import { ByteReader, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import { COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import { type Envelope, type OutboxItem, readShipmentId } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
@@ -11,7 +11,9 @@ import { originFor } from "../operations/dead-letter.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { Partition } from "../partitions/partition.ts";
 import { envelopeOfCopy } from "../topics/copy-tag.ts";
+import { LaneCursor } from "./lane-cursor.ts";
 import { findInOutbox, isShipped, messagesOf, purposeOf, type Slot } from "./outbox.ts";
+import type { ShippedItem } from "./transfer-state.ts";
 
 const QUEUE_ID_BYTES = 6;
 
@@ -79,6 +81,32 @@ export class TransferView {
     for (const message of messagesOf(this.#core, lane)) yield this.#view(message);
   }
 
+  /** Returns a lane unless it is empty. It is the same object until the lane has been emptied. */
+  lane(source: number, target: number): Lane | undefined {
+    return this.#core.outboxOwner(source)?.lanes?.get(target);
+  }
+
+  /** Returns a cursor before the first message of a lane. */
+  cursor({ source, target }: Lane): LaneCursor {
+    return new LaneCursor(this.#core.outboxOwner(source), target);
+  }
+
+  /** Returns a message that is known to be in a lane. */
+  message({ source: queue, target }: Lane, sequence: number): OutboxMessage {
+    const message = findInOutbox(this.#core, { queue, sequence, target });
+    return this.#view(must(message, "an outbox message"));
+  }
+
+  /** The id of the first topic that the cluster has had. Raft group 0 only. */
+  get firstTopicId(): number | undefined {
+    return this.#core.catalogue.firstTopicId;
+  }
+
+  /** Returns the items of the shipment in flight to a group. */
+  items(group: GroupId): readonly ShippedItem[] {
+    return this.#core.transfers.outgoing.get(group)?.items ?? [];
+  }
+
   /** Lists the destinations whose room move tasks need to know. */
   roomRequests(): readonly RoomRequest[] {
     return roomRequests(this.#core);
@@ -115,7 +143,7 @@ export class TransferView {
    * because it was purged or its move task has ended.
    */
   shipment(group: GroupId): readonly (OutboxMessage | undefined)[] {
-    return (this.#core.transfers.outgoing.get(group)?.items ?? []).map((item) => {
+    return this.items(group).map((item) => {
       if (item.purpose === "move" && !this.#core.moves.of(item.queue)?.running) return undefined;
       const message = findInOutbox(this.#core, item);
       return message && this.#view(message);

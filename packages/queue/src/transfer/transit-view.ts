@@ -57,12 +57,28 @@ export class TransitView {
     for (const lane of queue.lanes?.values() ?? []) {
       if (scope === "dead-letters" && lane.target !== queue.attributes.deadLetter?.queueId)
         continue;
-      const last = this.#messageAt(lane, lane.length - 1);
-      if (last === undefined) continue;
-      const { page, slot } = last;
-      tails.push({ lane, number: page.token(slot), queuedAt: page.visibleAt(slot) });
+      const tail = this.tail(lane);
+      if (tail !== undefined) tails.push(tail);
     }
     return tails;
+  }
+
+  /** Returns the last message of a lane. */
+  tail(lane: OutboxLane): LaneTail | undefined {
+    const last = this.#messageAt(lane, lane.length - 1);
+    if (last === undefined) return undefined;
+    const { page, slot } = last;
+    return { lane, number: page.token(slot), queuedAt: page.visibleAt(slot) };
+  }
+
+  /** Returns the non-empty lanes of a queue or topic, by their targets. */
+  lanesOf(source: number): ReadonlyMap<number, OutboxLane> {
+    return this.#core.outboxOwner(source)?.lanes ?? new Map<number, OutboxLane>();
+  }
+
+  /** Returns the number of the next message that enters the outbox of a queue or topic. */
+  nextNumber(source: number): number {
+    return this.#core.outboxOwner(source)?.nextOutboxNumber ?? 0;
   }
 
   /** Describes a queue's messages in transit at a cluster time, or returns undefined if it has none. */

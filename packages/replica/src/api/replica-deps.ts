@@ -15,6 +15,7 @@ import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
+import type { CopyPermission } from "./ports.ts";
 
 /** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
 export interface ReplicaLimits {
@@ -62,6 +63,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   /** Returns this node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
+  readonly acceptsCopies?: CopyPermission | undefined;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

@@ -9,8 +9,8 @@
 import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
 import type {
   Lane,
+  OutboxItem,
   OutboxMessage,
-  Partition,
   QueueMachine,
   QueueWhereabouts,
   TransferTarget,
@@ -21,6 +21,7 @@ import {
   encodeSettleShipment,
   encodeShip,
   PARTITIONED,
+  SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
   UNIFORM_LEVEL,
 } from "@kqueuey/queue";
@@ -29,26 +30,36 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
-import { Destinations } from "./destinations.ts";
+import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
+import { Destinations, type Offer } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
+import type { ExpectedCopies } from "./expected-copies.ts";
 import { FullLanes } from "./full-lanes.ts";
 import { KeyedSender } from "./keyed-sender.ts";
+import type { LaneTargetsDeps } from "./lane-targets.ts";
 import { RetryPauses } from "./retry-pauses.ts";
 import { RoomReporter } from "./room-reporter.ts";
-import { encodeDelivery, planKeyedSends, planShipment } from "./shipment-plan.ts";
+import { ShipmentBodies } from "./shipment-bodies.ts";
+import {
+  encodeDelivery,
+  planKeyedSends,
+  planShipment,
+  SHIPMENT_BYTES_MAX,
+} from "./shipment-plan.ts";
+import { type LaneResults, type RoutedLanes, SubscriptionLanes } from "./subscription-lanes.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
 const POLL_EVERY_MS = 100;
+/** A run may have taken other copies than its plan expected. A delivery omits the copies that exceed this size. */
+const DELIVERY_BYTES_MAX = 3 * SHIPMENT_BYTES_MAX;
 
 /** What the courier needs from its node. */
-export interface CourierNode {
+export interface CourierNode extends LaneTargetsDeps {
   readonly readResponseBodies: BudgetedRead;
   released(records: readonly Uint8Array[]): void;
   later(task: () => void): void;
   /** Sends a request to a group's leader. `done` is called once. */
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  /** Returns the node's copy of group 0, which may be stale. */
-  metadata(): Pick<QueueMachine, "transfers"> | undefined;
 }
 
 /** The collaborators of {@link Courier}. */
@@ -56,15 +67,15 @@ export interface CourierDeps {
   readonly group: GroupId;
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
-  machine(): Pick<QueueMachine, "transfers" | "level">;
+  machine(): Pick<QueueMachine, "transfers" | "topics" | "level" | "appliedIndex">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
   failed(failure: StoreFailure): void;
 }
 
-/** The partition that a delivery names for one message, "queue" if the target has none, or "omitted". */
-type Offer = Partition | "queue" | "omitted";
+/** The messages of a shipment in flight. One that is not delivered is undefined. */
+type Shipment = readonly (OutboxMessage | undefined)[];
 
 /** The courier of one period of leadership. */
 export class Courier {
@@ -78,14 +89,22 @@ export class Courier {
   readonly #rooms: RoomReporter;
   readonly #keyed: KeyedSender;
   readonly #fullLanes = new FullLanes();
-  readonly #destinations = new Destinations();
+  readonly #destinations = new Destinations(
+    () => this.#deps.node.metadata()?.transfers.firstTopicId,
+  );
+  readonly #subscriptions: SubscriptionLanes;
+  /** The results of the shipments with copies that are being settled. The next `ship` need not wait for that commit. */
+  readonly #settling = new Map<GroupId, LaneResults>();
+  /** When this leader first sent each shipment that has no results yet. */
+  readonly #unansweredSinceMs = new Map<GroupId, number>();
   /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
   readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
-  /** The number of `ship` commands that are proposed but not applied. */
+  /** The number of `ship` commands that are proposed but not applied, without those that only have copies. */
   #shipsPending = 0;
   #isRecalling = false;
   #isStopped = false;
   #seenChanges = -1;
+  #seenSubscriptionChanges = 0;
   #nextPollMs = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
@@ -106,17 +125,41 @@ export class Courier {
       call: (group, request, done) => this.#call(group, request, done),
       propose: (command, ended) => this.#propose(command, 1, ended),
     });
+    this.#subscriptions = new SubscriptionLanes({
+      node: deps.node,
+      destinations: this.#destinations,
+      machine: () => deps.machine(),
+      nowMs: () => this.#nowMs,
+      isPaused: (laneId) => this.#queuePauses.isPaused(laneId, this.#nowMs),
+      call: (group, request, done) => this.#call(group, request, done),
+      propose: (command, operations, ended) => this.#propose(command, operations, ended),
+    });
+  }
+
+  /** The copies of the publishes in flight, which the leader keeps up to date. */
+  get expected(): ExpectedCopies {
+    return this.#subscriptions.expected;
+  }
+
+  /** Whether the lane of a subscription leads to a group that has stopped answering. */
+  isUnreachable(laneId: number): boolean {
+    const group = this.#subscriptions.groupOf(laneId);
+    const sinceMs = group === undefined ? undefined : this.#unansweredSinceMs.get(group);
+    return sinceMs !== undefined && this.#nowMs - sinceMs >= STALLED_AFTER_MS;
   }
 
   /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */
   run(nowMs: MonotonicMs): void {
     const { transfers } = this.#deps.machine();
     this.#rooms.run(transfers.roomRequests());
-    if (transfers.isIdle) {
+    if (transfers.isIdle && this.expected.bytes === 0) {
       this.#destinations.forget();
       return;
     }
     this.#nowMs = nowMs;
+    const { changes } = this.#subscriptions;
+    if (changes !== this.#seenSubscriptionChanges) this.#nextPollMs = 0;
+    this.#seenSubscriptionChanges = changes;
     if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
     this.#seenChanges = transfers.changes;
     this.#nextPollMs = nowMs + POLL_EVERY_MS;
@@ -125,11 +168,7 @@ export class Courier {
     for (const group of transfers.inFlight) {
       if (!this.#busy.has(group) && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
     }
-    this.#sendKeyed();
-    for (const [where, lanes] of this.#sortLanes()) {
-      if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
-      else if (where !== "unknown") this.#ship(where, lanes);
-    }
+    this.#serveLanes();
   }
 
   /** Ends the courier after a step-down. It ignores the completion of the steps that it has begun. */
@@ -137,11 +176,26 @@ export class Courier {
     this.#isStopped = true;
   }
 
+  #serveLanes(): void {
+    const { transfers, topics } = this.#deps.machine();
+    const ofQueues: Lane[] = [];
+    const ofTopics: Lane[] = [];
+    for (const lane of transfers.lanes) (topics.has(lane.source) ? ofTopics : ofQueues).push(lane);
+    this.#sendKeyed(ofQueues);
+    const sorted = this.#sortLanes(ofQueues);
+    const copies = this.#subscriptions.route(ofTopics, (group) => this.#canShip(group));
+    for (const [where, lanes] of sorted) {
+      if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
+      else if (where !== "unknown") this.#ship(where, lanes, copies.get(where));
+    }
+    for (const [group, lanes] of copies) if (!sorted.has(group)) this.#ship(group, [], lanes);
+  }
+
   /** Starts the sends of the lanes that begin with keyed follow-up messages. */
-  #sendKeyed(): void {
+  #sendKeyed(lanes: readonly Lane[]): void {
     const { transfers } = this.#deps.machine();
     const statusOf = this.#deps.bodyStatuses();
-    for (const lane of transfers.lanes) {
+    for (const lane of lanes) {
       if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
         continue;
       const isByGroup =
@@ -154,10 +208,10 @@ export class Courier {
   }
 
   /** Groups the lanes by where their target queues are. */
-  #sortLanes(): ReadonlyMap<QueueWhereabouts, readonly Lane[]> {
+  #sortLanes(all: readonly Lane[]): ReadonlyMap<QueueWhereabouts, readonly Lane[]> {
     const catalogue = this.#deps.node.metadata()?.transfers;
     const sorted = new Map<QueueWhereabouts, Lane[]>();
-    for (const lane of this.#deps.machine().transfers.lanes) {
+    for (const lane of all) {
       if (
         this.#keyed.isBusy(lane) ||
         this.#queuePauses.isPaused(lane.target, this.#nowMs) ||
@@ -184,6 +238,7 @@ export class Courier {
 
   #offerOf(group: GroupId, message: OutboxMessage | undefined): Offer {
     if (message === undefined) return "omitted";
+    if (message.envelope.copy !== undefined) return this.#subscriptions.offerOf(group, message);
     const partitions = this.#target(message.target)?.partitions;
     if (partitions === undefined) return "queue";
     // A copy of the catalogue that is older than the message cannot tell whether it was sent to a newer generation.
@@ -204,7 +259,7 @@ export class Courier {
     return waiting;
   }
 
-  #recall(reason: "target-gone" | "discarded", messages: readonly OutboxMessage[]): void {
+  #recall(reason: "target-gone" | "discarded", messages: readonly OutboxItem[]): void {
     if (this.#isRecalling || messages.length === 0) return;
     this.#isRecalling = true;
     const items = messages.slice(0, SHIPMENT_MESSAGES_MAX);
@@ -215,31 +270,44 @@ export class Courier {
     });
   }
 
-  #ship(group: GroupId, all: readonly Lane[]): void {
+  #canShip(group: GroupId): boolean {
+    if (this.#busy.has(group)) return this.#settling.has(group);
+    return !this.#deps.machine().transfers.inFlight.has(group);
+  }
+
+  #ship(group: GroupId, all: readonly Lane[], ofTopics: RoutedLanes | undefined): void {
     const { transfers } = this.#deps.machine();
-    if (this.#busy.has(group) || transfers.inFlight.has(group)) return;
+    if (!this.#canShip(group)) return;
     // A pending shipment's messages still appear to wait. If their partition has changed since, a later message of the
     // same FIFO group could be shipped ahead of them.
     const lanes = all.filter(
       ({ target }) => this.#shipsPending === 0 || this.#target(target)?.partitions === undefined,
     );
-    if (lanes.length === 0) return;
+    if (lanes.length === 0 && ofTopics === undefined) return;
+    const statusOf = this.#deps.bodyStatuses();
     const number = transfers.lastNumber(group) + 1;
     const { messages, discarded } = planShipment(transfers, lanes, {
       turn: number,
-      statusOf: this.#deps.bodyStatuses(),
+      statusOf,
       goesElsewhere: (message) => this.#offerOf(group, message) === "omitted",
     });
-    this.#recall("discarded", discarded);
-    if (messages.length === 0) return;
+    const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - messages.length };
+    const copies =
+      ofTopics && this.#subscriptions.plan(group, ofTopics, options, this.#settling.get(group));
+    this.#recall("discarded", [...discarded, ...(copies?.discarded ?? [])]);
+    const count = messages.length + (copies?.count ?? 0);
+    if (count === 0) return;
     this.#busy.add(group);
+    this.#settling.delete(group);
     const writer = new ByteWriter();
-    encodeShip(writer, { group, number, items: messages });
+    const items = [...messages, ...(copies?.items ?? [])];
+    encodeShip(writer, { group, number, items, runs: copies?.runs });
     this.#offers.set(group, { number });
-    this.#shipsPending += 1;
-    this.#propose(writer.take(), messages.length, () => {
-      this.#shipsPending -= 1;
+    if (messages.length > 0) this.#shipsPending += 1;
+    this.#propose(writer.take(), count, () => {
+      if (messages.length > 0) this.#shipsPending -= 1;
       this.#busy.delete(group);
+      if (copies !== undefined) this.#subscriptions.onShipEnded(group);
     });
   }
 
@@ -248,24 +316,28 @@ export class Courier {
     const { node } = this.#deps;
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
-    const shipment = this.#addressed(group, number);
-    const unpurged = (): number => transfers.shipment(group).filter(Boolean).length;
-    const unpurgedBefore = unpurged();
+    const messages = transfers.shipment(group);
+    const bodies = new ShipmentBodies();
+    const shipment = collectBodies(this.#addressed(group, number, messages), bodies);
     this.#busy.add(group);
-    const present = shipment.filter((message) => message !== undefined);
     const send = (records: readonly Uint8Array[]): void => {
       // Encode at once, because the records share memory with the log.
-      const command = encodeDelivery({ group: this.#deps.group, number }, shipment, records);
+      const command = encodeDelivery(
+        { group: this.#deps.group, number },
+        shipment,
+        (message) => records[bodies.positionOf(message) ?? records.length],
+      );
+      if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
       this.#call(group, { kind: "command", command }, (reply) =>
         this.#onReply(group, number, reply),
       );
     };
-    if (present.length === 0) {
+    if (bodies.refs.length === 0) {
       send([]);
       return;
     }
     node.readResponseBodies(
-      present,
+      bodies.refs,
       (result) => {
         if (result.ok) send(result.value);
         node.later(() => {
@@ -275,15 +347,14 @@ export class Courier {
       },
       {
         // A purge releases the bodies, so a read that had to wait must not begin after one.
-        isObsolete: () => this.#isStopped || unpurged() < unpurgedBefore,
+        isObsolete: () => this.#isStopped || countOf(transfers.shipment(group)) < countOf(messages),
         dropped: () => this.#busy.delete(group),
       },
     );
   }
 
   /** Returns the shipment in flight with its partitions filled in, and without the messages that must go elsewhere. */
-  #addressed(group: GroupId, number: number): readonly (OutboxMessage | undefined)[] {
-    const shipment = this.#deps.machine().transfers.shipment(group);
+  #addressed(group: GroupId, number: number, shipment: Shipment): Shipment {
     const own = this.#offers.get(group);
     const isOwn = own?.number === number;
     const offers =
@@ -293,7 +364,8 @@ export class Courier {
       const offer = offers[position] ?? "omitted";
       if (message === undefined || offer === "omitted") return undefined;
       if (offer === "queue") return message;
-      return { ...message, envelope: { ...message.envelope, target: offer.queueId } };
+      const target = typeof offer === "number" ? offer : offer.queueId;
+      return { ...message, envelope: { ...message.envelope, target } };
     });
   }
 
@@ -318,32 +390,48 @@ export class Courier {
 
   #settle(group: GroupId, number: number, reported: Uint8Array): void {
     const results = reported.slice();
-    const own = this.#offers.get(group);
-    // The results of an inherited shipment may belong to a copy that named other partitions.
-    const offers = own?.number === number ? own.partitions : undefined;
-    const shipment = this.#deps.machine().transfers.shipment(group);
+    const { transfers, level } = this.#deps.machine();
+    this.#unansweredSinceMs.delete(group);
     // From feature level 6, a move task takes its refused messages back, and waits for room.
-    if (this.#deps.machine().level < UNIFORM_LEVEL)
-      this.#fullLanes.record(shipment, results, this.#nowMs);
-    for (const [position, message] of shipment.entries()) {
-      if (message === undefined || results[position] === DELIVERY.stored) continue;
-      if (results[position] === DELIVERY.queueFull) continue;
-      if (results[position] === DELIVERY.noQueue) {
-        if (this.#isUndeliverable(message)) continue;
-        results[position] = DELIVERY.omitted;
-        const offer = offers?.[position];
-        const partitions = this.#target(message.target)?.partitions ?? [];
-        if (
-          typeof offer === "object" &&
-          this.#destinations.recordRefusal(partitions, message, offer)
-        )
-          continue;
-      }
-      this.#queuePauses.record(message.target, this.#nowMs);
+    if (level < UNIFORM_LEVEL)
+      this.#fullLanes.record(transfers.shipment(group), results, this.#nowMs);
+    if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
+    const copies = this.#subscriptions.recordResults(group, results);
+    if (copies.size > 0) {
+      this.#settling.set(group, copies);
+      this.#nextPollMs = 0;
     }
     const writer = new ByteWriter();
     encodeSettleShipment(writer, { group, number, results });
-    this.#propose(writer.take(), results.length, () => this.#busy.delete(group));
+    this.#propose(writer.take(), results.length, () => {
+      // If the next `ship` has been proposed meanwhile, the group stays busy.
+      if (copies.size === 0 || this.#settling.delete(group)) this.#busy.delete(group);
+    });
+  }
+
+  /** Pauses the targets that have refused messages, and changes each `noQueue` that is not final to `omitted`. */
+  #recordRefusals(group: GroupId, number: number, results: Uint8Array): void {
+    const own = this.#offers.get(group);
+    // The results of an inherited shipment may belong to a delivery that named other partitions.
+    const offers = own?.number === number ? own.partitions : undefined;
+    for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
+      if (message === undefined || !isRefusal(results[position])) continue;
+      if (results[position] === DELIVERY.noQueue) {
+        if (message.envelope.copy === undefined && this.#isUndeliverable(message)) continue;
+        results[position] = DELIVERY.omitted;
+        if (this.#passesOn(message, offers?.[position])) continue;
+      }
+      this.#queuePauses.record(message.target, this.#nowMs);
+    }
+  }
+
+  /** Records that a partition has turned a message away. Returns true if it can go on to a newer one at once. */
+  #passesOn(message: OutboxMessage, offer: Offer | undefined): boolean {
+    if (typeof offer !== "object") return false;
+    if (message.envelope.copy !== undefined)
+      return this.#subscriptions.recordRefusal(message, offer);
+    const partitions = this.#target(message.target)?.partitions ?? [];
+    return this.#destinations.recordRefusal(partitions, message, offer);
   }
 
   /**
@@ -376,4 +464,21 @@ export class Courier {
       if (!this.#isStopped) task();
     });
   }
+}
+
+/** Adds the bodies of a shipment to `bodies`. The result omits all messages from the first that does not fit. */
+function collectBodies(shipment: Shipment, bodies: ShipmentBodies): Shipment {
+  const end = shipment.findIndex(
+    (message) => message !== undefined && !bodies.include(message, DELIVERY_BYTES_MAX),
+  );
+  return end < 0 ? shipment : shipment.map((message, at) => (at < end ? message : undefined));
+}
+
+function countOf(shipment: Shipment): number {
+  return shipment.filter(Boolean).length;
+}
+
+/** Whether a result makes the courier pause its target. A queue at its maximum length has its own pauses. */
+function isRefusal(result: number | undefined): boolean {
+  return result === DELIVERY.omitted || result === DELIVERY.noQueue || result === DELIVERY.full;
 }

@@ -41,7 +41,7 @@ export type WaitEnd = "delivered" | "undelivered" | "stepped-down";
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
-  machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers" | "topics">;
   /** Returns the monotonic time. */
   nowMs(): number;
 }
@@ -121,7 +121,7 @@ export class DeliveryBarrier {
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    const { transit, appliedIndex } = this.#deps.machine();
+    const { transit, topics, appliedIndex } = this.#deps.machine();
     if (transit.lanes.size === 0 && this.#heads.size === 0) return;
     const nowMs = this.#deps.nowMs();
     const mayHaveEnded = this.#waits.length > 0 && appliedIndex !== this.#seenIndex;
@@ -129,7 +129,9 @@ export class DeliveryBarrier {
     this.#seenIndex = appliedIndex;
     this.#nextCheckMs = nowMs + CHECK_EVERY_MS;
     for (const lane of this.#heads.keys()) if (!transit.lanes.has(lane)) this.#heads.delete(lane);
-    for (const lane of transit.lanes) this.#recordHead(lane, nowMs);
+    // The lanes of a topic are many, and publish-barrier.ts follows them.
+    for (const lane of transit.lanes)
+      if (!topics.has(lane.source) || this.#heads.has(lane)) this.#recordHead(lane, nowMs);
     // A reply can cause a new request, and with it a new wait.
     const waits = this.#waits;
     this.#waits = [];

@@ -8,10 +8,18 @@ import type { GroupId } from "@kqueuey/base";
 import {
   type OutboxMessage,
   type Partition,
+  type QueueId,
+  routeOfSequence,
   routeOfSlot,
   slotToJoin,
   usablePartitions,
 } from "@kqueuey/queue";
+
+/**
+ * Where a delivery sends one message: to a partition, to the queue that its subscription names, to the "queue" that the
+ * message itself names, or nowhere.
+ */
+export type Offer = Partition | QueueId | "queue" | "omitted";
 
 /** A message group or a slot. */
 interface RoutingKey {
@@ -26,6 +34,11 @@ const REMEMBERED_MAX = 100_000;
 export class Destinations {
   /** The routing keys that partitions have turned away. */
   readonly #refusals = new Set<string>();
+  readonly #firstTopicId: () => number | undefined;
+
+  constructor(firstTopicId: () => number | undefined) {
+    this.#firstTopicId = firstTopicId;
+  }
 
   /** Returns the groups to which the next shipment of a lane may go. */
   groupsFor(partitions: readonly Partition[]): readonly GroupId[] {
@@ -58,8 +71,18 @@ export class Destinations {
         return key.route % count === index && !this.#refusals.has(refusalOf(each, key));
       if (!mayStore(each)) return false;
       if (origin !== undefined && generation <= origin.generation) return each === origin;
-      return originSequence % count === index;
+      return this.#routeOfId(originQueue, originSequence) % count === index;
     });
+  }
+
+  /**
+   * With a constant fan-out, the sequence numbers of one subscription's copies can all have the same remainder, so they
+   * are hashed. A redriven copy must take the same route even if its topic is gone, and older messages must keep theirs.
+   * The hash therefore applies to every origin that is at least as new as the cluster's first topic.
+   */
+  #routeOfId(originQueue: number, originSequence: number): number {
+    const isHashed = originQueue >= (this.#firstTopicId() ?? Number.POSITIVE_INFINITY);
+    return isHashed ? routeOfSequence(originSequence) : originSequence;
   }
 
   /** Records that a partition did not take a message. Returns false unless it can go on to a newer one at once. */

@@ -1,6 +1,6 @@
 /**
- * Backs off from target queues that have reached their maximum length. Only move tasks are refused for that reason, so
- * the pause applies to the refused lane. Dead letters and follow-up messages in other lanes still reach the same queue.
+ * Backs off from target queues that have reached their maximum length. Only move tasks and copies are refused for that
+ * reason, so the pause applies to the refused lane. Dead letters and follow-up messages still reach the same queue.
  */
 import { DELIVERY, type Lane, type OutboxMessage } from "@kqueuey/queue";
 
@@ -8,10 +8,19 @@ import { DELIVERY, type Lane, type OutboxMessage } from "@kqueuey/queue";
 const PAUSE_MS_MIN = 100;
 /** The pause doubles up to this limit, because every attempt writes its bodies to the target's log. */
 export const PAUSE_MS_MAX = 3_200;
+/** The number of copies with which a lane tests for room after its queue has stored none. */
+const PROBE_COPIES = 8;
+
+interface Pause {
+  readonly untilMs: number;
+  readonly pauseMs: number;
+  /** The number of messages that the target stored before it refused one. */
+  readonly stored: number;
+}
 
 /** The paused lanes of one period of leadership. */
 export class FullLanes {
-  readonly #pauses = new Map<string, { readonly untilMs: number; readonly pauseMs: number }>();
+  readonly #pauses = new Map<string, Pause>();
 
   isPaused({ source, target }: Lane, nowMs: number): boolean {
     return this.#pauses.size > 0 && nowMs < (this.#pauses.get(keyOf(source, target))?.untilMs ?? 0);
@@ -24,19 +33,37 @@ export class FullLanes {
     nowMs: number,
   ): void {
     if (this.#pauses.size === 0 && !results.includes(DELIVERY.queueFull)) return;
-    const refused = new Set<string>();
+    const refused = new Map<string, Lane>();
     for (const [position, message] of shipment.entries()) {
       if (message === undefined) continue;
-      const key = keyOf(message.queue, message.target);
-      if (results[position] === DELIVERY.stored) this.#pauses.delete(key);
-      else if (results[position] === DELIVERY.queueFull) refused.add(key);
+      const { queue: source, target } = message;
+      if (results[position] === DELIVERY.stored) this.resume({ source, target });
+      else if (results[position] === DELIVERY.queueFull)
+        refused.set(keyOf(source, target), { source, target });
     }
-    for (const key of refused) {
-      const doubled = 2 * (this.#pauses.get(key)?.pauseMs ?? 0);
-      const pauseMs = Math.min(Math.max(doubled, PAUSE_MS_MIN), PAUSE_MS_MAX);
-      this.#pauses.set(key, { untilMs: nowMs + pauseMs, pauseMs });
-    }
-    // A lane that has not been refused again for this long has been closed.
+    for (const lane of refused.values()) this.pause(lane, 0, nowMs);
+    this.prune(nowMs);
+  }
+
+  /** Pauses a lane whose target has refused a message of a shipment, after it had stored `stored` others. */
+  pause({ source, target }: Lane, stored: number, nowMs: number): void {
+    const key = keyOf(source, target);
+    const doubled = stored > 0 ? 0 : 2 * (this.#pauses.get(key)?.pauseMs ?? 0);
+    const pauseMs = Math.min(Math.max(doubled, PAUSE_MS_MIN), PAUSE_MS_MAX);
+    this.#pauses.set(key, { untilMs: nowMs + pauseMs, pauseMs, stored });
+  }
+
+  resume({ source, target }: Lane): void {
+    this.#pauses.delete(keyOf(source, target));
+  }
+
+  /** Returns how many copies a full lane may ship. Each refused copy takes space from the other lanes. */
+  copiesToOffer({ source, target }: Lane): number {
+    return PROBE_COPIES + 2 * (this.#pauses.get(keyOf(source, target))?.stored ?? 0);
+  }
+
+  /** Forgets the lanes that have not been refused again for so long that they must have been closed. */
+  prune(nowMs: number): void {
     for (const [key, { untilMs }] of this.#pauses)
       if (nowMs > untilMs + PAUSE_MS_MAX) this.#pauses.delete(key);
   }

@@ -11,7 +11,7 @@ import type { BodyStatus } from "../repair/lost-bodies.ts";
 /** The maximum size of a shipment's body records. A single larger message is shipped alone. */
 export const SHIPMENT_BYTES_MAX: number = 1024 * 1024;
 /** The maximum number of held-back messages that one plan skips in a lane. */
-const HELD_BACK_MAX = 5_000;
+export const HELD_BACK_MAX = 5_000;
 /** The maximum number of messages for other groups that one plan skips in a lane. */
 const PASSED_OVER_MAX = 1_000;
 
@@ -112,17 +112,16 @@ export function planKeyedSends(
   return messages;
 }
 
-/** Encodes the `deliver` for a shipment. `records` has one element for each message that is not undefined. */
+/** Encodes the `deliver` for a shipment. An undefined message is omitted. */
 export function encodeDelivery(
   from: { readonly group: GroupId; readonly number: number },
   shipment: readonly (OutboxMessage | undefined)[],
-  records: readonly Uint8Array[],
+  recordOf: (message: OutboxMessage) => Uint8Array | undefined,
 ): Uint8Array {
   const heldBack = new HeldBack();
-  let next = 0;
   const messages = shipment.map((message) => {
     if (message === undefined) return undefined;
-    const record = records[next++] ?? LOST_BODY;
+    const record = recordOf(message) ?? LOST_BODY;
     if (heldBack.holds(message, record === LOST_BODY)) return undefined;
     return { envelope: message.envelope, record };
   });
@@ -132,14 +131,15 @@ export function encodeDelivery(
 }
 
 /** Tracks the message groups that a lost body blocks. */
-class HeldBack {
+export class HeldBack {
   count = 0;
   readonly #blocked = new Set<string>();
 
   /** Whether the message must stay behind. The caller passes the messages in outbox order. */
   holds({ orderKey }: OutboxMessage, isLost: boolean): boolean {
     if (isLost && orderKey !== undefined) this.#blocked.add(orderKey);
-    const isHeld = isLost || (orderKey !== undefined && this.#blocked.has(orderKey));
+    const isHeld =
+      isLost || (this.count > 0 && orderKey !== undefined && this.#blocked.has(orderKey));
     if (isHeld) this.count += 1;
     return isHeld;
   }

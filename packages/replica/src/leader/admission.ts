@@ -32,12 +32,14 @@ import type { ReplicaLimits } from "../api/replica-deps.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { scopeOfCommand } from "../courier/awaited-messages.ts";
 import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
+import type { PublishBarrier } from "../courier/publish-barrier.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { ResultWaits } from "../jobs/result-waits.ts";
 import { readSchedules } from "../jobs/schedule-page.ts";
 import { isScheduleCommand, type ScheduleReplies } from "../jobs/schedule-replies.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
 import type { HoldCopier } from "../partitions/hold-copier.ts";
+import { expectDelivery } from "../receives/expected-delivery.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
 import type { MemoryGuard } from "./memory-guard.ts";
@@ -53,6 +55,7 @@ export interface RequestAdmissionDeps {
     InspectorDeps["receives"];
   readonly results: Pick<ResultWaits, "submit">;
   readonly barrier: DeliveryBarrier;
+  readonly publishes: Pick<PublishBarrier, "expect" | "reply">;
   readonly history: InspectorDeps["history"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
@@ -311,14 +314,22 @@ export class RequestAdmission {
         ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
       },
     };
-    const isAwaited = stores && queueId !== 0;
-    this.#deps.propose(
-      command,
-      operations,
-      isAwaited
-        ? this.#deps.receives.expectSend(queueId, command, pending)
-        : this.#deps.holdCopier.watch(command, pending),
-    );
+    this.#deps.propose(command, operations, this.#announce(command, queueId, stores, pending));
+  }
+
+  /** Tells the part that prepares for a command about it. Returns the callbacks to use instead of `pending`. */
+  #announce(
+    command: Uint8Array,
+    queueId: QueueId | 0,
+    stores: boolean,
+    pending: PendingCommand,
+  ): PendingCommand {
+    const { publishes, receives, holdCopier } = this.#deps;
+    const { kind } = commandSpec(command);
+    if (isPublish(kind)) return publishes.expect(queueId, command, pending);
+    if (stores && queueId !== 0) return receives.expectSend(queueId, command, pending);
+    if (kind !== "deliver") return holdCopier.watch(command, pending);
+    return expectDelivery(receives, this.#deps.machine(), command, pending);
   }
 
   #lacksDiskSpace(ticket: Ticket): boolean {
@@ -371,6 +382,8 @@ export class RequestAdmission {
     const reply: EngineReply = { kind: "outcome", outcome };
     if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
+    else if (outcome.kind === "sent" && isPublish(spec.kind))
+      this.#deps.publishes.reply(ticket, reply, queueId);
     else if (scope === "outbox") this.#deps.barrier.replyToCancellation(ticket, reply, queueId);
     else if (scope !== undefined) this.#deps.barrier.reply(ticket, reply, queueId, scope);
     else ticket.reply(reply);
@@ -502,6 +515,10 @@ export class RequestAdmission {
     ticket.reply(failure("THROTTLED", "the leader has too many commands in flight: retry shortly"));
     return true;
   }
+}
+
+function isPublish(kind: CommandKind): boolean {
+  return kind === "publish" || kind === "publishFifo";
 }
 
 /** Below feature level 5 the counts are left out, because an earlier version could not decode them. */

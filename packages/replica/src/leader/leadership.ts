@@ -12,6 +12,7 @@ import type { Applier } from "../apply/applier.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
+import { PublishBarrier } from "../courier/publish-barrier.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
@@ -49,6 +50,7 @@ export interface LeadershipDeps {
     | "later"
     | "call"
     | "metadata"
+    | "acceptsCopies"
     | "randomBytes"
   >;
   readonly raft: Raft;
@@ -119,6 +121,11 @@ export class Leadership {
     propose: (command, operations, pending) => this.propose(command, operations, pending),
   });
   readonly #courier: Courier;
+  readonly #publishes = new PublishBarrier({
+    courier: () => this.#courier,
+    machine: () => this.#deps.applier.machine,
+    nowMs: () => this.#deps.nowMs(),
+  });
   readonly #schedules: ScheduleTasks;
   readonly #usage: LeaderUsage = {
     proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
@@ -176,6 +183,7 @@ export class Leadership {
       receives: this.receives,
       results: this.results,
       barrier: this.#barrier,
+      publishes: this.#publishes,
       history: deps.history,
       reads: this.reads,
       reconciler: this.#reconciler,
@@ -226,6 +234,7 @@ export class Leadership {
     }
     const clusterNow = clock.now(nowMs);
     this.#barrier.run();
+    this.#publishes.run();
     this.receives.wake(nowMs);
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
@@ -260,6 +269,7 @@ export class Leadership {
     this.#courier.stop();
     this.#excerpts.stop();
     this.#barrier.stop();
+    this.#publishes.stop();
     this.#drains.stop();
     this.#schedules.stop(leader);
     this.#deps.node.budgets.remove(this.#usage);

@@ -271,9 +271,9 @@ export class ReceiveHandler {
   /**
    * Announces a send that is about to be proposed. Receives that wait for its messages are added to the same entry, so
    * one write both stores and grants them. Receives that arrive during that write are proposed immediately. Returns the
-   * callbacks to use instead of `pending`.
+   * callbacks to use instead of `pending`. `send` is the command, or the number of messages that it makes available.
    */
-  expectSend(queue: QueueId, send: Uint8Array, pending: PendingCommand): PendingCommand {
+  expectSend(queue: QueueId, send: Uint8Array | number, pending: PendingCommand): PendingCommand {
     const machine = this.#deps.machine();
     // If unreserved messages are already available, no receive will wait for these.
     const isEmpty = machine.receivable(queue) <= this.#waiters.reserved(queue);
@@ -281,7 +281,9 @@ export class ReceiveHandler {
     // A limit may withhold the new messages, and the receives would then go through the log for nothing.
     if (machine.jobs.isLimited(queue)) return pending;
     const attributes = machine.attributes(queue);
-    const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
+    if (attributes === undefined) return pending;
+    const count =
+      typeof send === "number" ? send : countUndelayedMessages(send, attributes.delayMs);
     if (count === 0) return pending;
     this.#waiters.expectSend(queue, count);
     this.#woken.add(queue);

@@ -1,0 +1,39 @@
+/** A cursor over the messages of a lane. A shipment has thousands of copies, so it allocates no object for them. */
+import { type LogIndex, logIndex, must } from "@kqueuey/base";
+import { sizeOfClass } from "../pages/size-class.ts";
+import type { QueueState } from "../queue.ts";
+import { isShipped } from "./outbox.ts";
+import type { OutboxLane } from "./outbox-lane.ts";
+
+/** A position in a lane, which must not change while the cursor is in use. It starts before the first message. */
+export class LaneCursor {
+  sequence = 0;
+  /** With `offset`, the location of the body record in the Raft log. */
+  entry: LogIndex = logIndex(0);
+  offset = 0;
+  /** An upper bound of the size of the body record. */
+  bytes = 0;
+  isShipped = false;
+  readonly #queue: QueueState | undefined;
+  readonly #lane: OutboxLane | undefined;
+  #position = -1;
+
+  constructor(queue: QueueState | undefined, target: number) {
+    this.#queue = queue;
+    this.#lane = queue?.lanes?.get(target);
+  }
+
+  /** Moves to the next message, or returns false at the end of the lane. */
+  next(): boolean {
+    this.#position += 1;
+    if (this.#lane === undefined || this.#position >= this.#lane.length) return false;
+    this.sequence = this.#lane.at(this.#position);
+    const page = must(this.#queue?.find(this.sequence), "a page for each element of a lane");
+    const slot = this.sequence - page.firstSequence;
+    this.entry = logIndex(page.entry(slot));
+    this.offset = page.offset(slot);
+    this.bytes = sizeOfClass(page.sizeClass(slot));
+    this.isShipped = isShipped({ page, slot });
+    return true;
+  }
+}

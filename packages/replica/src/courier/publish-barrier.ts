@@ -1,0 +1,163 @@
+/**
+ * The delivery barrier for publishes. It holds back the reply until the copies have reached their queues, so that the
+ * caller's next receive finds them and its next send does not overtake them. It has the time limits of
+ * delivery-barrier.ts, but waits only for the lanes that the publish has used, and never for a full one.
+ *
+ * A publish can use a thousand lanes, so a reply looks at one lane at a time and never returns to a finished one.
+ */
+import {
+  countPublishedCopies,
+  type LaneTail,
+  type Outcome,
+  type QueueMachine,
+} from "@kqueuey/queue";
+import type { EngineReply } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import type { PendingCommand } from "../leader/proposals.ts";
+import { REPEAT_REQUEST, STALLED_AFTER_MS, WAIT_MS_MAX } from "./delivery-barrier.ts";
+import type { ExpectedCopies } from "./expected-copies.ts";
+
+/** All lanes and waits are checked this often. The waits are also checked after each log entry. */
+const CHECK_EVERY_MS = 50;
+
+/** The collaborators of {@link PublishBarrier}. */
+export interface PublishBarrierDeps {
+  courier(): {
+    readonly expected: ExpectedCopies;
+    /** Whether a lane leads to a group that has not answered for `STALLED_AFTER_MS`. */
+    isUnreachable(laneId: number): boolean;
+  };
+  machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "topics">;
+  /** Returns the monotonic time. */
+  nowMs(): number;
+}
+
+interface Wait {
+  readonly ticket: Pick<Ticket, "reply">;
+  readonly reply: EngineReply;
+  readonly topic: number;
+  /** The ids of the lanes that remain. The reply is waiting for the last. */
+  readonly lanes: number[];
+  /** The copies of the publish have lower outbox numbers. A copy gets a new one when it enters a dead-letter lane. */
+  readonly before: number;
+  /** The last messages of the dead-letter lanes that may have got a copy of the publish. */
+  readonly deadLetters: LaneTail[];
+  readonly untilMs: number;
+}
+
+/** The waiting replies of one period of leadership. The router's limit on calls in flight bounds their number. */
+export class PublishBarrier {
+  readonly #deps: PublishBarrierDeps;
+  /** The outbox number of each lane's first copy, and when this leader first saw it there. */
+  readonly #heads = new WeakMap<LaneTail["lane"], { number: number; sinceMs: number }>();
+  /** The lanes of the publish whose outcome is being reported. */
+  readonly #usedLanes = new Map<Outcome, ReadonlyMap<number, number>>();
+  #waits: Wait[] = [];
+  #isStopped = false;
+  #seenIndex = -1;
+  #nextCheckMs = 0;
+
+  constructor(deps: PublishBarrierDeps) {
+    this.#deps = deps;
+  }
+
+  /** Announces a valid publish that is about to be proposed. Returns the callbacks to use instead of `pending`. */
+  expect(topic: number, command: Uint8Array, pending: PendingCommand): PendingCommand {
+    const { expected } = this.#deps.courier();
+    const publish = { topic, copies: countPublishedCopies(command), bytes: command.length };
+    expected.add(publish);
+    return {
+      settled: (outcome) => {
+        expected.remove(publish);
+        // The original of a retry or a duplicate may have matched other subscriptions.
+        const isNew = outcome.kind === "sent" && !outcome.replayed && outcome.newFrom === undefined;
+        if (isNew) this.#usedLanes.set(outcome, publish.copies);
+        pending.settled(outcome);
+        this.#usedLanes.delete(outcome);
+      },
+      lost: () => {
+        expected.remove(publish);
+        pending.lost();
+      },
+    };
+  }
+
+  /** Sends a reply once its copies have arrived. Any reply but that to a new publish waits for all lanes of the topic. */
+  reply(ticket: Wait["ticket"], reply: EngineReply, topic: number): void {
+    const used = reply.kind === "outcome" ? this.#usedLanes.get(reply.outcome) : undefined;
+    const { transit } = this.#deps.machine();
+    const nowMs = this.#deps.nowMs();
+    const wait: Wait = {
+      ticket,
+      reply,
+      topic,
+      lanes: [...(used ?? transit.lanesOf(topic)).keys()],
+      before: transit.nextNumber(topic),
+      deadLetters: [],
+      untilMs: nowMs + WAIT_MS_MAX,
+    };
+    if (this.#isOver(wait, nowMs)) ticket.reply(reply);
+    else if (this.#isStopped) ticket.reply(REPEAT_REQUEST);
+    else this.#waits.push(wait);
+  }
+
+  /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
+  run(): void {
+    const { transit, topics, appliedIndex } = this.#deps.machine();
+    if (transit.lanes.size === 0 && this.#waits.length === 0) return;
+    const nowMs = this.#deps.nowMs();
+    if (nowMs >= this.#nextCheckMs) {
+      this.#nextCheckMs = nowMs + CHECK_EVERY_MS;
+      for (const lane of transit.lanes)
+        if (topics.has(lane.source)) this.#headSinceMs(lane, transit.headNumber(lane), nowMs);
+    } else if (appliedIndex === this.#seenIndex || this.#waits.length === 0) return;
+    this.#seenIndex = appliedIndex;
+    // A reply can cause a new request, and with it a new wait.
+    const waits = this.#waits;
+    this.#waits = [];
+    for (const wait of waits) {
+      if (this.#isOver(wait, nowMs)) wait.ticket.reply(wait.reply);
+      else this.#waits.push(wait);
+    }
+  }
+
+  /** Redirects the waiting calls after a step-down. They wait again at the next leader. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const { ticket } of this.#waits.splice(0)) ticket.reply(REPEAT_REQUEST);
+  }
+
+  #isOver({ topic, lanes, before, deadLetters, untilMs }: Wait, nowMs: number): boolean {
+    if (nowMs >= untilMs) return true;
+    const { transit } = this.#deps.machine();
+    const open = transit.lanesOf(topic);
+    for (let id = lanes.at(-1); id !== undefined; id = lanes.at(-1)) {
+      const lane = open.get(id);
+      if (lane !== undefined && this.#isAwaited(lane, before, nowMs)) return false;
+      lanes.pop();
+      const deadLetterLane = open.get(id + 1);
+      const tail = deadLetterLane && transit.tail(deadLetterLane);
+      if (tail !== undefined && tail.number >= before) deadLetters.push(tail);
+    }
+    for (let tail = deadLetters.at(-1); tail !== undefined; tail = deadLetters.at(-1)) {
+      if (this.#isAwaited(tail.lane, tail.number + 1, nowMs)) return false;
+      deadLetters.pop();
+    }
+    return true;
+  }
+
+  #isAwaited(lane: LaneTail["lane"], before: number, nowMs: number): boolean {
+    const { transit, topics } = this.#deps.machine();
+    const number = transit.headNumber(lane);
+    if (number >= before || topics.isLaneFull(lane.source, lane.target)) return false;
+    const isStalled = nowMs - this.#headSinceMs(lane, number, nowMs) >= STALLED_AFTER_MS;
+    return !isStalled && !this.#deps.courier().isUnreachable(lane.target);
+  }
+
+  #headSinceMs(lane: LaneTail["lane"], number: number, nowMs: number): number {
+    const head = this.#heads.get(lane);
+    if (head?.number === number) return head.sinceMs;
+    this.#heads.set(lane, { number, sinceMs: nowMs });
+    return nowMs;
+  }
+}
