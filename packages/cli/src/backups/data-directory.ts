@@ -9,7 +9,7 @@ import { EXIT_CODE } from "../errors/exit-code.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { Progress } from "../render/progress.ts";
 import { formatCount, formatMessages } from "../render/table.ts";
-import { pluralize } from "./format.ts";
+import { describeContents } from "./stored-contents.ts";
 
 /** Whether `path` looks like a node's data directory. */
 export function isDataDirectory(path: string): boolean {
@@ -65,17 +65,15 @@ function intactLine(
   path: string,
   { node, queues }: { readonly node: number; readonly queues: readonly VerifiedQueue[] },
 ): string {
-  const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
-  const contents = `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`;
-  return `${path} is intact: node ${node} has ${contents} as of its last log entry`;
+  return `${path} is intact: node ${node} has ${describeContents(queues)} as of its last log entry`;
 }
 
 function corruptionLines(path: string, queues: readonly VerifiedQueue[]): readonly string[] {
   return [
     `${path} has corrupt message bodies:`,
     ...queues.map(
-      ({ name, messages, damaged }) =>
-        `  queue ${name}: ${formatCount(damaged)} of ${formatMessages(messages)}`,
+      ({ name, messages, damaged, isTopic }) =>
+        `  ${isTopic ? "" : "queue "}${name}: ${formatCount(damaged)} of ${formatMessages(messages)}`,
     ),
     "Start the node while the others are running: it repairs the bodies from its peers. `kqueuey cluster lost` then",
     "lists the messages that no node has. Without other nodes, these messages can only be restored from a backup.",

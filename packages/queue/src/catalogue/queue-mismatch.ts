@@ -8,11 +8,13 @@ import { losesSchedules } from "../schedules/handover.ts";
 /** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
 export function findQueueMismatch(metadata: Core, data: Core): string | undefined {
   const { catalogue } = metadata;
-  for (const { id, name, synced } of data.queues.values()) {
+  for (const { id, name, synced, topic } of data.queues.values()) {
     const { record, partition } = catalogue.holder(id) ?? {};
     const remote = record?.remote;
     const version = synced?.version ?? 0;
     if (remote === undefined || version > remote.version) return name;
+    // A publish can show a topic a version before the reconciler does. The topic would reject every older one for ever.
+    if ((topic?.version ?? 0) > remote.version) return name;
     if (version < (partition ?? remote).confirmed) return name;
     if (losesSchedules(metadata, data, id)) return name;
   }

@@ -21,6 +21,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
+import { displayName } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type {
   GroupStore,
@@ -44,6 +45,8 @@ export interface VerifiedQueue {
   readonly messages: number;
   /** The number of those messages whose bodies are corrupt on this disk. */
   readonly damaged: number;
+  /** Set for a topic, whose messages are its waiting copies. */
+  readonly isTopic?: true;
 }
 
 /** The position of a group's last log entry. */
@@ -128,7 +131,7 @@ export class Salvage {
   /** Returns the names of a data group's queues according to group 0. */
   queueNamesOf(group: GroupId): readonly string[] {
     const entries = this.#replica(METADATA_GROUP).machine.remoteQueues.entriesOf(group);
-    return entries.flatMap(({ name, state }) => (state === "active" ? [name] : []));
+    return entries.flatMap(({ name, state }) => (state === "active" ? [displayName(name)] : []));
   }
 
   /** Returns why no cluster can be rebuilt, or undefined if one can. A missing group counts unless accepted. */
@@ -153,7 +156,7 @@ export class Salvage {
       const machine = this.#best.get(group)?.machine;
       const queue = machine && metadata.queueMismatch(machine);
       if (queue !== undefined)
-        return `its replicas of group 0 and data group ${group} disagree on the last change to queue ${queue}`;
+        return `its replicas of group 0 and data group ${group} disagree on the last change to queue ${displayName(queue)}`;
     }
     return undefined;
   }

@@ -5,6 +5,7 @@
  */
 import { logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
+  displayName,
   ENTRY_BYTES_MAX,
   newerEntry,
   type QueueId,
@@ -199,10 +200,15 @@ export class DirectoryVerifier {
     const queues = machine.queueIds().map((id): VerifiedQueue => {
       const queue = must(machine.describe(id), "an existing queue");
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
-      return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
+      const found = { name: displayName(queue.name), messages, damaged: damaged.get(id) ?? 0 };
+      return machine.topics.has(id) ? { ...found, isTopic: true } : found;
     });
     for (const { id, name, messages } of machine.transfers.remnants())
-      queues.push({ name: `${name} (deleted)`, messages, damaged: damaged.get(id) ?? 0 });
+      queues.push({
+        name: `${displayName(name)} (deleted)`,
+        messages,
+        damaged: damaged.get(id) ?? 0,
+      });
     this.#replicas.push({
       directory: {
         storage,

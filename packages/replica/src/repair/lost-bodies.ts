@@ -12,14 +12,13 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { ByteWriter, logIndex, must } from "@kqueuey/base";
 import type { FencingToken, GrantedOutcome, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 import {
+  displayName,
   encodeTombstone,
   encodeUndelivered,
   fencingToken,
-  isTopicName,
   messageId,
   NO_REQUEST_ID,
   sequence,
-  topicNameOf,
 } from "@kqueuey/queue";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { LOST_BODY } from "@kqueuey/storage";
@@ -155,8 +154,7 @@ export class LostBodies {
     return this.#find()
       .slice(0, limit)
       .map(({ entry, offset, ...position }) => {
-        const name = machine.describe(position.queueId)?.name ?? "";
-        const queue = isTopicName(name) ? `${topicNameOf(name)} (topic)` : name;
+        const queue = displayName(machine.describe(position.queueId)?.name ?? "");
         const id = machine.jobs.idAt(position);
         return { entry, offset, queue, messageId: messageId(secret, id.queueId, id.sequence) };
       });

@@ -48,9 +48,14 @@ export async function checkDirectory(
 /** Adds up the partitions of each queue, which have that queue's name. */
 export function sumPartitions(queues: readonly VerifiedQueue[]): readonly VerifiedQueue[] {
   const sums = new Map<string, VerifiedQueue>();
-  for (const { name, messages, damaged } of queues) {
+  for (const { name, messages, damaged, ...kind } of queues) {
     const sum = sums.get(name) ?? { messages: 0, damaged: 0 };
-    sums.set(name, { name, messages: sum.messages + messages, damaged: sum.damaged + damaged });
+    sums.set(name, {
+      name,
+      messages: sum.messages + messages,
+      damaged: sum.damaged + damaged,
+      ...kind,
+    });
   }
   return [...sums.values()];
 }

@@ -1,6 +1,12 @@
 /** Counts the queues and messages in a backup, for its summary. */
 import type { GroupId } from "@kqueuey/base";
-import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
+import {
+  hasQueueCounts,
+  isTopicName,
+  type QueueCounts,
+  readQueueCounts,
+  SETTING_PREFIX,
+} from "@kqueuey/queue";
 import { type SnapshotChunkLocation, UnitExtractor } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 
@@ -18,9 +24,11 @@ export class QueueCounter {
     this.#units.feed(location, bytes, group);
   }
 
-  /** The partitions of a queue have its name, and count as one queue. */
+  /** The partitions of a queue have its name, and count as one queue. Topics do not count, but their copies do. */
   get queueCount(): number {
-    return new Set(this.queues.flatMap(({ name, isRemnant }) => (isRemnant ? [] : name))).size;
+    return new Set(
+      this.queues.flatMap(({ name, isRemnant }) => (isRemnant || isTopicName(name) ? [] : name)),
+    ).size;
   }
 
   get messages(): number {

@@ -11,7 +11,8 @@ import { type Command, Option } from "commander";
 import { countParser } from "../../args/values.ts";
 import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
 import { isDataDirectory, readDataDirectory } from "../../backups/data-directory.ts";
-import { describeHead, pluralize } from "../../backups/format.ts";
+import { describeHead } from "../../backups/format.ts";
+import { describeContents } from "../../backups/stored-contents.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
 import { addClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -104,7 +105,7 @@ async function recover(
       ({ id, queues: names }) =>
         `data group ${id}: no replica, so all its messages are lost in ${describeQueues(names)}`,
     ),
-    `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`,
+    describeContents(queues),
   ];
   if (damaged > 0)
     lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);

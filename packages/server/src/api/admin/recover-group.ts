@@ -1,6 +1,7 @@
 /** Assesses or recovers a data group for `/members`. The result has the form of `RecoverGroupResponse`. */
 import { groupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
+import { displayName } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine, type Recovery } from "@kqueuey/replica";
 
 /** The part of the engine that recovers groups. */
@@ -35,7 +36,9 @@ export async function recoverGroup(
   });
   const entries = engine.replica(METADATA_GROUP)?.machine.remoteQueues.entriesOf(group) ?? [];
   // A group can hold several partitions of one queue.
-  const names = new Set(entries.flatMap(({ name, state }) => (state === "active" ? [name] : [])));
+  const names = new Set(
+    entries.flatMap(({ name, state }) => (state === "active" ? [displayName(name)] : [])),
+  );
   return {
     group,
     recovered: kind === "recovered",
