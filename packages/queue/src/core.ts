@@ -20,6 +20,7 @@ import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import { ChainHash } from "./snapshot/chain-hash.ts";
 import { MARK, type Unit, UnitTracker } from "./snapshot/units.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
+import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
 import { TransferState } from "./transfer/transfer-state.ts";
 
 /** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
@@ -138,6 +139,7 @@ export class Core {
   readonly transfers: TransferState = new TransferState();
   /** The estimated memory of the copies that wait in all topics. Derived from the pages. */
   readonly backlogMemory: BacklogMemory = { all: 0, full: 0 };
+  readonly undeliverable: UndeliverableTally = new UndeliverableTally();
   readonly budget: EntryBudget = new EntryBudget();
   readonly jobs: GroupJobs = new GroupJobs();
   readonly schedules: ScheduleRegistry = new ScheduleRegistry(this, this.jobs.ticks);

@@ -534,6 +534,7 @@ class ServerNode implements RunningServer {
       await drainNode(this.#shutdownSteps(), { noticeMs, drainMs });
     }
     await this.#peers.close();
+    this.#monitor.flush();
     await new Promise<void>((resolve) => this.#engine.stop(resolve));
     this.#driver.stop();
     await this.#releaseLock?.();

@@ -2,15 +2,13 @@
 import { type GroupId, must } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { QueueCalls } from "../src/broker/queue-calls.ts";
 import type {
   SubscribeOptions,
   TopicApi,
   TopicChanges,
   TopicDescription,
 } from "../src/broker/topic-api.ts";
-import { createTopicOperations } from "../src/broker/topics/topic-operations.ts";
-import { context, PartitionBench } from "./partition-bench.ts";
+import { context, message, PartitionBench } from "./partition-bench.ts";
 
 /** Adds the operations on topics to the bench for queues. */
 export class TopicBench extends PartitionBench {
@@ -19,35 +17,25 @@ export class TopicBench extends PartitionBench {
     return must(this.cluster.leader.engine.replica(METADATA_GROUP), "group 0").machine;
   }
 
-  topics<T>(start: (api: TopicApi) => Promise<T>): Promise<T> {
-    return this.run((broker) => {
-      const { engine } = must(
-        this.cluster.nodes.find((node) => node.broker === broker),
-        "a node",
-      );
-      return start(createTopicOperations(new QueueCalls(engine), {}));
-    });
-  }
-
   /** Returns the group of a queue, or of a topic by its stored name. */
   groupOf(name: string): GroupId {
     return must(this.metadata.findQueue(name), "the catalogue entry").group;
   }
 
   createTopic(topic: string, changes: TopicChanges = {}): ReturnType<TopicApi["createTopic"]> {
-    return this.topics((api) => api.createTopic(context(), topic, changes));
+    return this.run((api) => api.createTopic(context(), topic, changes));
   }
 
   setTopic(topic: string, changes: TopicChanges): Promise<void> {
-    return this.topics((api) => api.setTopicAttributes(context(), topic, changes));
+    return this.run((api) => api.setTopicAttributes(context(), topic, changes));
   }
 
   describeTopic(topic: string): Promise<TopicDescription> {
-    return this.topics((api) => api.describeTopic(context(), topic, { withStats: true }));
+    return this.run((api) => api.describeTopic(context(), topic, { withStats: true }));
   }
 
   deleteTopic(topic: string): Promise<void> {
-    return this.topics((api) => api.deleteTopic(context(), topic));
+    return this.run((api) => api.deleteTopic(context(), topic));
   }
 
   subscribe(
@@ -55,13 +43,21 @@ export class TopicBench extends PartitionBench {
     queue: string,
     options: Partial<SubscribeOptions> = {},
   ): ReturnType<TopicApi["subscribe"]> {
-    return this.topics((api) =>
+    return this.run((api) =>
       api.subscribe(context(), topic, { queue, ifDifferent: "update", ...options }),
     );
   }
 
   unsubscribe(topic: string, queue: string): Promise<boolean> {
-    return this.topics((api) => api.unsubscribe(context(), topic, { queue }));
+    return this.run((api) => api.unsubscribe(context(), topic, { queue }));
+  }
+
+  /** Publishes each body in a call of its own. Throws if any fails. */
+  async publishEach(topic: string, bodies: readonly string[]): Promise<void> {
+    for (const body of bodies) {
+      const [result] = await this.run((api) => api.publish(context(), topic, [message(body)]));
+      if (result?.ok === false) throw result.error;
+    }
   }
 
   /** Advances the time until no removed subscription or deleted topic is left. */

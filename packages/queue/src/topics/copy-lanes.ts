@@ -173,6 +173,7 @@ export function topicOf(queue: QueueState): TopicState {
 export function countEnd(core: Core, queue: QueueState, end: CopyEnd): void {
   const { totals, subscriptions } = topicOf(queue);
   addEnd(totals, end, core.wall);
+  core.undeliverable.add(queue.name, end, core.wall);
   // After a disaster recovery, a lane can outlive the record of its subscription.
   const counters = subscriptions.get(end.subscription);
   if (counters !== undefined) addEnd(counters.totals, end, core.wall);

@@ -5,6 +5,7 @@ import type { QueueState } from "../queue.ts";
 import { sortedEntries } from "../snapshot/sorted-entries.ts";
 import { messagesOf } from "../transfer/outbox.ts";
 import type { CopyTotals } from "./topic-state.ts";
+import type { UndeliverableTally } from "./undeliverable-tally.ts";
 
 /** The copies that wait in some lanes, including those that are shipped. */
 interface CopyBacklog {
@@ -45,6 +46,11 @@ export class TopicsView {
   /** Whether the id belongs to a topic or to one of its partitions, or to a removed one that still has copies. */
   has(id: number): boolean {
     return this.#core.outboxOwner(id)?.topic !== undefined;
+  }
+
+  /** The copies that this replica has seen dropped or dead-lettered. */
+  get undeliverable(): Omit<UndeliverableTally, "add"> {
+    return this.#core.undeliverable;
   }
 
   /** Returns the ids of the topics and their partitions, ascending. */

@@ -2,7 +2,7 @@
  * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space, and lost and expired
  * messages. It also ticks the components that need periodic work.
  */
-import type { NodeEngine, Replica } from "@kqueuey/replica";
+import { METADATA_GROUP, type NodeEngine, type Replica } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
@@ -13,6 +13,7 @@ import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import { ExpiryLog } from "../observe/expiry-log.ts";
 import type { Logger } from "../observe/log.ts";
 import { findMessagesInTransit } from "../observe/messages-in-transit.ts";
+import { UndeliverableLog } from "../observe/undeliverable-log.ts";
 import type { Driver } from "./driver.ts";
 import type { NodeTls } from "./node-tls.ts";
 
@@ -48,10 +49,12 @@ export interface NodeMonitorDeps {
 export class NodeMonitor {
   readonly #deps: NodeMonitorDeps;
   readonly #expiryLogs = new WeakMap<Replica, ExpiryLog>();
+  readonly #undeliverable: UndeliverableLog;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
+    this.#undeliverable = new UndeliverableLog(deps.logger);
   }
 
   start(): void {
@@ -63,12 +66,19 @@ export class NodeMonitor {
     clearInterval(this.#timer);
   }
 
+  /** Logs the undeliverable copies that have not been reported yet. A node calls it when it no longer applies entries. */
+  flush(): void {
+    this.#checkCopies();
+    this.#undeliverable.flush();
+  }
+
   #check(): void {
     const { access, conditions, draining, encryption, engine, startReserve, zone } = this.#deps;
     this.#checkLoopDelay();
     this.#checkClock();
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
     this.#checkMessages();
+    this.#checkCopies();
     draining.check();
     zone.check();
     void this.#deps.replacements.check();
@@ -91,6 +101,14 @@ export class NodeMonitor {
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
     const [oldest] = findMessagesInTransit(engine, nodeClock.monotonicMs());
     conditions.set("messages.stuck", (oldest?.oldestAgeMs ?? 0) > STUCK_AFTER_MS, { ...oldest });
+  }
+
+  #checkCopies(): void {
+    const { engine } = this.#deps;
+    const metadata = engine.replica(METADATA_GROUP)?.machine;
+    for (const { machine } of engine.replicas())
+      this.#undeliverable.add(machine.topics.undeliverable.take(), metadata);
+    this.#undeliverable.check(nodeClock.monotonicMs());
   }
 
   #checkLoopDelay(): void {

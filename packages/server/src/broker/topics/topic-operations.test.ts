@@ -13,7 +13,7 @@ describe("topics", () => {
     await bench.create("shared");
     await bench.createTopic("shared", { partitions: 2 });
     await bench.createTopic(longest);
-    const topics = await bench.topics((api) => api.listTopics(context(), ALL));
+    const topics = await bench.run((api) => api.listTopics(context(), ALL));
     expect(topics.map(({ name }) => name)).toEqual(["shared", longest]);
     expect(await bench.run((api) => api.listQueues(context(), ALL))).toEqual(["shared"]);
     const hidden = { ...ALL, prefix: "#" };
@@ -57,10 +57,10 @@ describe("topics", () => {
 
   test("late retries report their first results, and leave a recreated topic alone", async () => {
     const options = { queue: "q", ifDifferent: "update" } as const;
-    const create = () => bench.topics((api) => api.createTopic(context("1"), "retried", {}));
-    const subscribe = () => bench.topics((api) => api.subscribe(context("2"), "retried", options));
-    const remove = () => bench.topics((api) => api.unsubscribe(context("3"), "retried", options));
-    const drop = () => bench.topics((api) => api.deleteTopic(context("4"), "retried"));
+    const create = () => bench.run((api) => api.createTopic(context("1"), "retried", {}));
+    const subscribe = () => bench.run((api) => api.subscribe(context("2"), "retried", options));
+    const remove = () => bench.run((api) => api.unsubscribe(context("3"), "retried", options));
+    const drop = () => bench.run((api) => api.deleteTopic(context("4"), "retried"));
     for (const call of [create, subscribe, remove, drop])
       expect(await call()).toEqual(await call());
     await bench.createTopic("retried");
@@ -83,7 +83,7 @@ describe("topics", () => {
   test("a stored attribute is replaced only if it has the expected value", async () => {
     await bench.createTopic("texts");
     const replace = (from: string, to: string) =>
-      bench.topics((api) => api.replaceTopicText(context(), "texts", { name: "Policy", from, to }));
+      bench.run((api) => api.replaceTopicText(context(), "texts", { name: "Policy", from, to }));
     expect([await replace("", "a"), await replace("", "b"), await replace("a", "")]).toEqual([
       true,
       false,
@@ -110,8 +110,8 @@ describe("topics", () => {
   test("below feature level 6 lists are empty, and creating a topic names the upgrade", async () => {
     const old = new TopicBench({ nodes: 1, groups: false });
     old.cluster.advance(31_000);
-    expect(await old.topics((api) => api.listTopics(context(), ALL))).toEqual([]);
-    expect(await old.topics((api) => api.listSubscriptions(context(), { limit: 9 }))).toEqual([]);
+    expect(await old.run((api) => api.listTopics(context(), ALL))).toEqual([]);
+    expect(await old.run((api) => api.listSubscriptions(context(), { limit: 9 }))).toEqual([]);
     await expect(old.createTopic("t")).rejects.toThrow("kqueuey cluster upgrade");
   });
 });
@@ -172,7 +172,7 @@ describe("subscriptions", () => {
     const list = async (queue?: string) => {
       const isVisible = (topic: string) => topic !== "p2";
       const page = { queue, after: { topic: "p1", queue: "y" }, limit: 2, isVisible };
-      const found = await bench.topics((api) => api.listSubscriptions(context(), page));
+      const found = await bench.run((api) => api.listSubscriptions(context(), page));
       return found.map((each) => `${each.topic} ${each.queue}`);
     };
     expect(await list()).toEqual(["p1 z", "p3 y"]);
