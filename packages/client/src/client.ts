@@ -38,10 +38,21 @@ import type {
 import type { JobQueue } from "./api/job-queue-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
+import type {
+  CreateTopicOptions,
+  ListSubscriptionsOptions,
+  ListTopicsOptions,
+  SubscriptionPage,
+  Topic,
+  TopicDescription,
+  TopicPage,
+  UpdateTopicOptions,
+} from "./api/topic-types.ts";
 import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
 import { JOB_RULES } from "./jobs/job-attributes.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
+import { Producer } from "./producer/producer.ts";
 import { senderConfig } from "./producer/sender.ts";
 import { ClientQueue, type QueueDeps } from "./queue.ts";
 import { checkEndpoints, streamUrls } from "./rpc/endpoint.ts";
@@ -49,6 +60,8 @@ import { Pool } from "./rpc/pool.ts";
 import { RequestIds } from "./rpc/request-ids.ts";
 import { RpcClient } from "./rpc/rpc-client.ts";
 import { transportTrusting, webSocketTransport } from "./rpc/websocket-transport.ts";
+import { ClientTopic } from "./topics/topic.ts";
+import { TopicAdmin } from "./topics/topic-admin.ts";
 import { Tracing } from "./tracing.ts";
 import { TypedQueue } from "./typed-queue.ts";
 import {
@@ -57,6 +70,7 @@ import {
   checkOptions,
   checkQueueName,
   checkRange,
+  checkTopicName,
   checkValues,
   integerInRange,
   invalidValue,
@@ -105,7 +119,7 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
   messagesPerSecond: integerInRange(RELAXED_LIMITS.moveMessagesPerSecond),
 };
 
-/** The maximum number of cached queue handles. Beyond it, each request for a handle creates a new one. */
+/** The maximum number of cached queues, and of cached topics. Beyond it, each handle has its own state. */
 const QUEUES_MAX = 10_000;
 
 /**
@@ -114,7 +128,7 @@ const QUEUES_MAX = 10_000;
  */
 export function createClient(
   options?: Omit<ClientOptions, "endpoints"> & { readonly endpoints?: never },
-): JobClient;
+): Required<JobClient>;
 /**
  * Creates a client for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT` for invalid
  * options. It reads neither endpoints nor an access key from the environment.
@@ -133,8 +147,10 @@ export function createClient(
  * await client.close();
  * ```
  */
+export function createClient(options: ClientOptions): Required<JobClient>;
+/** The same function. `ReturnType` and mocking libraries use this last overload, so a test double needs no topics. */
 export function createClient(options: ClientOptions): JobClient;
-export function createClient(options: Partial<ClientOptions> = {}): JobClient {
+export function createClient(options: Partial<ClientOptions> = {}): Required<JobClient> {
   // JavaScript callers may pass null.
   const given: Partial<ClientOptions> | null = withEnvironment(options);
   return new ClusterClient(
@@ -142,7 +158,7 @@ export function createClient(options: Partial<ClientOptions> = {}): JobClient {
   );
 }
 
-class ClusterClient implements JobClient {
+class ClusterClient implements Required<JobClient> {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -151,6 +167,8 @@ class ClusterClient implements JobClient {
   readonly #renewalThread: RenewalThread | undefined;
   readonly #queueDeps: QueueDeps;
   readonly #queues = new Map<string, ClientQueue>();
+  readonly #topicAdmin: TopicAdmin;
+  readonly #publishers = new Map<string, Producer>();
   #closing: Promise<void> | undefined;
 
   constructor(options: ClientOptions) {
@@ -198,6 +216,7 @@ class ClusterClient implements JobClient {
     this.#ids = new RequestIds(transport);
     this.#admin = new Admin(this.#rpc, this.#ids);
     this.#inspector = new Inspector(this.#admin);
+    this.#topicAdmin = new TopicAdmin(this.#admin, this.#ids);
     this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
       renewalThread: this.#renewalThread,
@@ -344,6 +363,57 @@ class ClusterClient implements JobClient {
     return this.#admin.clusterStatus(options);
   }
 
+  topic<S extends StandardSchema>(
+    name: string,
+    options: { readonly schema: S },
+  ): Topic<InputOf<S>, never>;
+  topic<Data = unknown>(name: string): Topic<Data>;
+  topic(name: string, given: { readonly schema?: unknown } = {}): Topic {
+    const { schema } = checkOptions("topic", given, { schema: checkedLater });
+    const checked = schema === undefined ? undefined : new DataSchema(name, schema, "topic");
+    return new ClientTopic(name, this.#publisher(name), this.#topicAdmin, checked);
+  }
+
+  #publisher(name: string): Producer {
+    const known = this.#publishers.get(name);
+    if (known !== undefined) return known;
+    const { batch, tracing } = this.#queueDeps;
+    const publisher = new Producer(checkTopicName(name), {
+      kind: "topic",
+      rpc: this.#rpc,
+      ids: this.#ids,
+      batch,
+      tracing,
+      readPartitions: () => this.#topicAdmin.partitionsOf(name),
+    });
+    if (this.#publishers.size < QUEUES_MAX) this.#publishers.set(name, publisher);
+    return publisher;
+  }
+
+  createTopic(name: string, options: CreateTopicOptions = {}): Promise<{ created: boolean }> {
+    return this.#topicAdmin.create(name, options);
+  }
+
+  describeTopic(name: string, options: CallOptions = {}): Promise<TopicDescription> {
+    return this.#topicAdmin.describe(name, options);
+  }
+
+  listTopics(options: ListTopicsOptions = {}): Promise<TopicPage> {
+    return this.#topicAdmin.list(options);
+  }
+
+  updateTopic(name: string, options: UpdateTopicOptions): Promise<void> {
+    return this.#topicAdmin.update(name, options);
+  }
+
+  deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
+    return this.#topicAdmin.delete(name, options);
+  }
+
+  listSubscriptions(options: ListSubscriptionsOptions = {}): Promise<SubscriptionPage> {
+    return this.#topicAdmin.listSubscriptions(options);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -358,7 +428,10 @@ class ClusterClient implements JobClient {
     const { workers } = this.#queueDeps;
     // Repeat, because new workers may start while others are stopping.
     while (workers.size > 0) await Promise.all([...workers].map((worker) => worker.stop()));
-    await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
+    await Promise.all([
+      ...[...this.#queues.values()].map((queue) => queue.drain()),
+      ...[...this.#publishers.values()].map((publisher) => publisher.idle()),
+    ]);
     this.#renewalThread?.close();
     this.#rpc.close();
     this.#pool.close();

@@ -131,7 +131,6 @@ export type {
   SubscriptionCounts,
   SubscriptionDescription,
   SubscriptionPage,
-  SubscriptionSettings,
   Topic,
   TopicAttributes,
   TopicCounts,

@@ -1,5 +1,5 @@
 /**
- * The object that `client.queue(name)` returns. It validates each call's options and delegates to the queue's sender,
+ * The object that `client.queue(name)` returns. It validates each call's options and delegates to the queue's producer,
  * receiver, receipt batcher and workers.
  */
 
@@ -40,8 +40,7 @@ import { JobMethods } from "./jobs/job-methods.ts";
 import { Results } from "./jobs/results.ts";
 import { Schedules } from "./jobs/schedules.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
-import { rejectMessageOptions } from "./producer/outgoing-message.ts";
-import { Sender } from "./producer/sender.ts";
+import { Producer } from "./producer/producer.ts";
 import type { RequestIds } from "./rpc/request-ids.ts";
 import type { RpcClient } from "./rpc/rpc-client.ts";
 import { withDeadline } from "./rpc/with-deadline.ts";
@@ -50,7 +49,6 @@ import {
   CALL_RULES,
   checkedLater,
   checkLease,
-  checkMessageCollection,
   checkOptions,
   EXTEND_RULES,
   integerInRange,
@@ -62,7 +60,6 @@ import {
   oneOf,
   RELEASE_RULES,
   type RulesOf,
-  rejectMisplacedOptions,
 } from "./validation/arguments.ts";
 import type { InvalidMessage } from "./validation/data-schema.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
@@ -73,11 +70,6 @@ import { QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 /** How long a worker's acknowledgements (tombstones) may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
-const SEND_BATCH: RulesOf<SendBatchOptions> = {
-  ...CALL_RULES,
-  ids: oneOf(true, false),
-  failures: oneOf("throw", "return"),
-};
 const RECEIVE: RulesOf<ReceiveOptions> = {
   ...CALL_RULES,
   maxMessages: integerInRange({ min: 0, max: receiveMessages.max }),
@@ -104,15 +96,6 @@ const WORK: RulesOf<WorkOptions> = {
   onError: isFunction,
   stopTimeoutMs: checkedLater,
 };
-const DELAY_EXAMPLE = "such as { data: …, delayMs: 5000 }";
-const MESSAGE_OPTIONS = [
-  "delayMs",
-  "groupId",
-  "key",
-  "deduplicationId",
-  "attributes",
-  "traceHeader",
-];
 
 /** What the queue handles of one client share. */
 export interface QueueDeps {
@@ -141,7 +124,7 @@ export type PrepareMessages = (messages: DeliveredMessage[]) => Promise<Delivere
 /** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
 export class ClientQueue extends JobMethods implements JobQueue {
   readonly name: string;
-  readonly #sender: Sender;
+  readonly #producer: Producer;
   readonly #receipts: Receipts;
   readonly #receiver: Receiver;
   readonly #deps: WorkerDeps;
@@ -161,7 +144,14 @@ export class ClientQueue extends JobMethods implements JobQueue {
     this.name = name;
     this.#workers = workers;
     this.#tracing = tracing;
-    this.#sender = new Sender(name, { rpc, ids, describe: others.describe }, batch);
+    this.#producer = new Producer(name, {
+      kind: "queue",
+      rpc,
+      ids,
+      batch,
+      tracing,
+      readPartitions: async () => (await others.describe(name)).attributes.partitions,
+    });
     // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
     // them with a custom transport either, because a test's virtual clock may never advance.
     const isFifo = isFifoQueueName(name);
@@ -193,39 +183,18 @@ export class ClientQueue extends JobMethods implements JobQueue {
   }
 
   send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    if (options === undefined) return this.#send(message, {});
-    try {
-      if (isRecord(options)) {
-        rejectMisplacedOptions(options, MESSAGE_OPTIONS, `it in the message, ${DELAY_EXAMPLE}`);
-        rejectMessageOptions(options);
-        rejectMisplacedOptions(options, ["delay"], `delayMs in the message, ${DELAY_EXAMPLE}`);
-      }
-      return this.#send(message, checkOptions("send", options, CALL_RULES));
-    } catch (error) {
-      return Promise.reject(error);
-    }
+    return this.#producer.send(message, options);
   }
 
   serialise(message: NewMessage): NewMessage {
     return message;
   }
 
-  #send(message: NewMessage, options: CallOptions): Promise<Sent> {
-    if (this.#tracing === undefined) return this.#sender.send(message, options);
-    return this.#tracing.send(this.name, message, (traced) => this.#sender.send(traced, options));
-  }
-
-  async sendBatch(
+  sendBatch(
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
-    given: SendBatchOptions = {},
+    options: SendBatchOptions = {},
   ): Promise<SendBatchResult> {
-    rejectMessageOptions(given);
-    const options = checkOptions("sendBatch", given, SEND_BATCH);
-    checkMessageCollection(messages);
-    if (this.#tracing === undefined) return this.#sender.sendMany(messages, options);
-    return this.#tracing.sendMany(this.name, messages, (traced) =>
-      this.#sender.sendMany(traced, options),
-    );
+    return this.#producer.sendBatch(messages, options);
   }
 
   async receive(given: ReceiveOptions = {}): Promise<DeliveredMessage[]> {
@@ -323,7 +292,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
       // leases expire.
       await withDeadline<void>(timers, { timeoutMs: LAST_POLL_MS }, whenDrained).catch(noop);
     }
-    await Promise.all([this.#sender.idle(), this.#receipts.idle()]);
+    await Promise.all([this.#producer.idle(), this.#receipts.idle()]);
   }
 }
 

@@ -26,6 +26,21 @@ function spansCalled(name: string): ReadableSpan[] {
   return exporter.getFinishedSpans().filter((span) => span.name === name);
 }
 
+test("the handler of each subscribed queue continues the publisher's trace", async () => {
+  await using kq = await startTestCluster();
+  const client = kq.client({ openTelemetry });
+  for (const name of ["billing", "mail"]) {
+    await client.createQueue(name);
+    await client.topic("orders").subscribe(name);
+    client.queue(name).work(() => {});
+  }
+  await client.topic("orders").publish({ data: 7 });
+  const handlers = () => [...spansCalled("process billing"), ...spansCalled("process mail")];
+  await kq.until(() => handlers().length === 2);
+  const published = spansCalled("send orders").map((span) => span.spanContext().spanId);
+  for (const span of handlers()) expect([span.parentSpanContext?.spanId]).toEqual(published);
+});
+
 test("a handler's span continues the sender's trace and is the parent of the handler's own spans", async () => {
   const kq = await startTestCluster();
   const client = kq.client({ openTelemetry });

@@ -1,5 +1,4 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
-import { KQueueyError } from "@kqueuey/contract";
 import type { JobHandler, JobQueue } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
 import type {
@@ -19,10 +18,10 @@ import type {
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { JobMethods } from "./jobs/job-methods.ts";
-import { checkMessageOptions } from "./producer/outgoing-message.ts";
+import { serialiseAll, serialiseMessage } from "./producer/typed-messages.ts";
 import type { ClientQueue } from "./queue.ts";
-import { checkMessageCollection, describeValue } from "./validation/arguments.ts";
-import { type DataSchema, InvalidMessage } from "./validation/data-schema.ts";
+import { checkMessageCollection } from "./validation/arguments.ts";
+import type { DataSchema } from "./validation/data-schema.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
 export class TypedQueue extends JobMethods implements JobQueue {
@@ -46,7 +45,7 @@ export class TypedQueue extends JobMethods implements JobQueue {
     options?: SendBatchOptions,
   ): Promise<SendBatchResult> {
     checkMessageCollection(messages);
-    return this.#queue.sendBatch(this.#serialiseAll(messages), options);
+    return this.#queue.sendBatch(serialiseAll(this.name, this.#schema, messages), options);
   }
 
   async receive(options?: ReceiveOptions): Promise<Message[]> {
@@ -89,25 +88,6 @@ export class TypedQueue extends JobMethods implements JobQueue {
   };
 
   serialise(message: NewMessage): NewMessage | Promise<NewMessage> {
-    const isObject = typeof message === "object" && !(message instanceof Uint8Array);
-    if (!isObject || message === null || message.data === undefined) {
-      const text = `${this.name} has a schema: send { data: … }, not ${describeValue(message)}`;
-      throw new KQueueyError("INVALID_MESSAGE", text, { details: { queue: this.name } });
-    }
-    const { data, ...options } = message;
-    checkMessageOptions(options);
-    const json = this.#schema.write(data);
-    return typeof json === "string"
-      ? { ...options, body: json }
-      : json.then((body) => ({ ...options, body }));
-  }
-
-  async *#serialiseAll(
-    messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
-  ): AsyncGenerator<NewMessage | InvalidMessage> {
-    for await (const message of messages) {
-      const serialise = async (): Promise<NewMessage> => this.serialise(message);
-      yield await serialise().catch((error: unknown) => new InvalidMessage(error));
-    }
+    return serialiseMessage(this.name, this.#schema, message);
   }
 }

@@ -10,7 +10,7 @@ import {
 /** A running cluster with the queue `q` and the empty queue `other`. */
 export interface JobCluster {
   readonly kq: LocalCluster;
-  readonly client: JobClient;
+  readonly client: Required<JobClient>;
   readonly queue: JobQueue;
 }
 

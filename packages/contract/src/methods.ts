@@ -7,17 +7,19 @@ import { ClusterService } from "./gen/kqueuey/v1/cluster_pb.ts";
 import { InspectService } from "./gen/kqueuey/v1/inspect_pb.ts";
 import { JobService } from "./gen/kqueuey/v1/jobs_pb.ts";
 import { QueueService } from "./gen/kqueuey/v1/queue_pb.ts";
+import { TopicService } from "./gen/kqueuey/v1/topics_pb.ts";
 import type { MethodName } from "./stream.ts";
 
 type Descriptors = typeof QueueService.method &
   typeof JobService.method &
+  typeof TopicService.method &
   typeof InspectService.method & {
     readonly clusterStatus: typeof ClusterService.method.status;
     readonly listQueueFigures: typeof InspectService.method.listQueueStats;
   };
 
 /** The methods on the hot path, for which each transport has hand-written code. */
-export type MessageMethod = "send" | "receive" | "tombstone" | "extend" | "release";
+export type MessageMethod = "send" | "receive" | "tombstone" | "extend" | "release" | "publish";
 /** The methods that use only the generated protobuf codecs. */
 export type SchemaMethod = Exclude<MethodName, MessageMethod>;
 
@@ -38,6 +40,7 @@ const { listQueueStats, watchQueueStats: _streaming, ...inspection } = InspectSe
 export const RPC: { readonly [M in MethodName]: Descriptors[M] } = {
   ...QueueService.method,
   ...JobService.method,
+  ...TopicService.method,
   ...inspection,
   clusterStatus: ClusterService.method.status,
   listQueueFigures: listQueueStats,

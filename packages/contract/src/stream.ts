@@ -51,13 +51,14 @@ export const FRAME_KIND: {
 /** The wire value of a frame kind. */
 export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];
 
-/** The method numbers. The first three methods have hand-written codecs (ADR 10). */
+/** The method numbers. The first three methods and `publish` have hand-written codecs (ADR 10). */
 export const METHOD = {
   send: 1,
   receive: 2,
   tombstone: 3,
   extend: 4,
   release: 5,
+  publish: 6,
   createQueue: 16,
   describeQueue: 17,
   listQueues: 18,
@@ -87,6 +88,15 @@ export const METHOD = {
   pauseSchedule: 56,
   resumeSchedule: 57,
   runSchedule: 58,
+  createTopic: 64,
+  describeTopic: 65,
+  listTopics: 66,
+  updateTopic: 67,
+  deleteTopic: 68,
+  subscribe: 69,
+  unsubscribe: 70,
+  listSubscriptions: 71,
+  discardBacklog: 72,
 } as const;
 
 /** The name of a stream method. */

@@ -11,7 +11,6 @@ import {
   DescribeQueueRequestSchema,
   ExtendRequestSchema,
   GetResultRequestSchema,
-  JobService,
   ListMoveTasksRequestSchema,
   ListQueuesRequestSchema,
   ListSchedulesRequestSchema,
@@ -22,6 +21,7 @@ import {
   ReceiveRequestSchema,
   ReleaseRequestSchema,
   RescheduleMessageRequestSchema,
+  RPC,
   SendRequestSchema,
   SetQueueAttributesRequestSchema,
   StartMoveTaskRequestSchema,
@@ -46,6 +46,7 @@ export function rpcSamples(queue: string, receipts: readonly string[]): readonly
     ...messageSamples(queue, receipts),
     ...queueSamples(queue),
     ...jobSamples(queue, receipts),
+    ...topicSamples(queue),
   ];
 }
 
@@ -129,10 +130,22 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
   ];
 }
 
+function topicSamples(queue: string): readonly RpcSample[] {
+  const topic = "events";
+  const filter = '{"total":[{"numeric":[">",5]}]}';
+  const messages = [{ text: '{"total":7}', attributes: [{ name: "colour", text: "green" }] }];
+  return [
+    sample("createTopic", RPC.createTopic.input, { topic, tags: { team: "a" } }),
+    sample("subscribe", RPC.subscribe.input, { topic, queue, filter, envelope: true }),
+    sample("publish", RPC.publish.input, { topic, messages, requestId }),
+    sample("describeTopic", RPC.describeTopic.input, { topic }),
+    sample("listSubscriptions", RPC.listSubscriptions.input, { queue, after: "a/b", limit: 5 }),
+    sample("unsubscribe", RPC.unsubscribe.input, { topic, queue }),
+  ];
+}
+
 function sample(name: keyof typeof METHOD, schema: DescMessage, body: JsonObject): RpcSample {
-  const named = `${name.slice(0, 1).toUpperCase()}${name.slice(1)}`;
-  const service = name in JobService.method ? "JobService" : "QueueService";
-  const path = name === "clusterStatus" ? "ClusterService/Status" : `${service}/${named}`;
+  const path = `${RPC[name].parent.name}/${RPC[name].name}`;
   const binary = toBinary(schema, fromJson(schema, body));
   return { method: METHOD[name], path, schema, body, binary };
 }

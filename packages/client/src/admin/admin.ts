@@ -80,7 +80,7 @@ export class Admin {
     options: CallOptions,
   ): Promise<QueueDescription> {
     const result = await this.exchange("describeQueue", request, options);
-    const { inTransit } = result;
+    const { inTransit, topics } = result;
     return {
       name: result.queue,
       attributes: attributesOf(result.attributes),
@@ -96,6 +96,15 @@ export class Admin {
       ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
       ...(result.partitions.length === 0 ? {} : { partitions: result.partitions.map(partitionOf) }),
       ...(result.jobs === undefined ? {} : { jobs: jobCountsOf(result.jobs) }),
+      ...(topics && {
+        topics: {
+          subscriptions: topics.subscriptions,
+          waiting: {
+            count: topics.waiting?.count ?? 0,
+            oldestAgeMs: Number(topics.waiting?.oldestAgeMs ?? 0),
+          },
+        },
+      }),
       ...(inTransit && {
         inTransit: { count: inTransit.count, oldestAgeMs: Number(inTransit.oldestAgeMs) },
       }),

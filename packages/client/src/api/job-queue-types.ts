@@ -13,6 +13,7 @@ import type {
   ScheduleDefinition,
   SchedulePage,
 } from "./schedule-types.ts";
+import type { Topic } from "./topic-types.ts";
 import type {
   ExtendOptions,
   Message,
@@ -27,6 +28,7 @@ import type {
   Worker,
   WorkOptions,
 } from "./types.ts";
+import type { Uninferred } from "./uninferred.ts";
 
 /**
  * A handle for one queue. Creating a handle sends no request.
@@ -225,10 +227,26 @@ export interface Completion {
   readonly result?: unknown;
   /** Up to 100 messages of at most 4 MiB in total, each with the name of its queue. */
   readonly send?: readonly { readonly queue: string; readonly message: NewMessage }[] | undefined;
+  /** Messages to publish, each with the name of its topic. They count toward the limits of `send`. */
+  readonly publish?:
+    | readonly { readonly topic: string; readonly message: NewMessage }[]
+    | undefined;
 }
 
-/** Like `NoInfer`, which TypeScript has only from version 5.4. */
-type Uninferred<T> = [T][T extends unknown ? 0 : never];
+/** The compiler compares the parameters of an overloaded method loosely, so a test double may accept only queues. */
+interface FollowUpMethod {
+  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
+    this: void,
+    target: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | Topic<Data, Raw> | string,
+    message: Uninferred<NewMessage<Data, Raw>>,
+  ): void;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
+    this: void,
+    queue: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | string,
+    message: Uninferred<NewMessage<Data, Raw>>,
+  ): void;
+}
 
 /** The second argument of a {@link JobHandler}. */
 export interface JobContext {
@@ -243,14 +261,11 @@ export interface JobContext {
    */
   readonly signal: AbortSignal;
   /**
-   * Adds a follow-up message for a queue, given by its handle or its name. The message is sent in one step with the
-   * acknowledgement after the handler has returned, and not at all if the handler throws or the lease has ended. A
-   * handler may add up to 100 messages of 4 MiB in total.
+   * Adds a follow-up message for a queue, given by its handle or its name, or for a topic, given by its handle. The
+   * message is sent in one step with the acknowledgement after the handler has returned, and not at all if the handler
+   * throws or the lease has ended. A handler may add up to 100 messages of 4 MiB in total.
    */
-  readonly send: <Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
-    queue: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | string,
-    message: Uninferred<NewMessage<Data, Raw>>,
-  ) => void;
+  readonly send: FollowUpMethod["send"];
   /**
    * Reports progress, in up to 256 bytes. The latest text is sent with the next lease renewal, and is shown by
    * {@link JobQueue.result} and `peekMessages`.

@@ -3,6 +3,7 @@ import type { CallOptions } from "./call-options.ts";
 import type { Filter } from "./filter-types.ts";
 import type { NewMessage, RawMessage } from "./new-message.ts";
 import type { SendBatchOptions, SendBatchResult, Sent } from "./types.ts";
+import type { Uninferred } from "./uninferred.ts";
 
 /**
  * A handle for one topic. A topic stores one copy of each published message in every subscribed queue whose filter
@@ -25,14 +26,19 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
     messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
     options?: SendBatchOptions,
   ): Promise<SendBatchResult>;
+  /** Subscribes a queue with a filter on the message attributes, which the data type does not describe. */
+  subscribe(
+    queue: string | { readonly name: string },
+    options: SubscribeOptions & { readonly filterScope: "attributes" },
+  ): Promise<{ readonly outcome: "created" | "updated" | "unchanged" }>;
   /**
    * Subscribes a queue, given by its handle or its name, and creates the topic if it is missing. If the queue is already
    * subscribed, the options replace its settings, so every process may make this call at startup. Rejects with
-   * `QUEUE_NOT_FOUND` if the queue does not exist.
+   * `QUEUE_NOT_FOUND` if the queue does not exist. `subscribe<unknown>` accepts a filter on any properties.
    */
-  subscribe(
+  subscribe<Filtered = Data>(
     queue: string | { readonly name: string },
-    options?: SubscribeOptions<Data>,
+    options?: SubscribeOptions<Uninferred<Filtered>>,
   ): Promise<{ readonly outcome: "created" | "updated" | "unchanged" }>;
   /**
    * Ends a subscription. The messages that were already published are still delivered. Resolves to `changed: false` if
@@ -49,13 +55,8 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
   ): Promise<{ readonly discarded: number }>;
 }
 
-/** Options of {@link Topic.subscribe}. A filter on the attributes is not checked against the data type. */
-export type SubscribeOptions<Data = unknown> =
-  | SubscriptionSettings<Data>
-  | (SubscriptionSettings & { readonly filterScope: "attributes" });
-
-/** The settings of a subscription. */
-export interface SubscriptionSettings<Data = unknown> extends CallOptions {
+/** Options of {@link Topic.subscribe}. */
+export interface SubscribeOptions<Data = unknown> extends CallOptions {
   /** Selects the messages that the queue receives. It may also be given as JSON text. Default: all messages. */
   readonly filter?: Filter<Data> | string | undefined;
   /** Whether the filter is applied to the message's JSON body or to its attributes. Default: `"body"`. */
@@ -69,7 +70,7 @@ export interface SubscriptionSettings<Data = unknown> extends CallOptions {
   readonly envelope?: boolean | undefined;
 }
 
-/** The subscription of a queue to a topic. {@link SubscriptionSettings} describes the settings. */
+/** The subscription of a queue to a topic. {@link SubscribeOptions} describes the settings. */
 export interface Subscription {
   readonly topic: string;
   readonly queue: string;

@@ -5,14 +5,16 @@ import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
-import { checkQueueName } from "../validation/arguments.ts";
+import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
 import { jsonOf } from "../validation/data-schema.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
 import { textOrData, toProtobufMessage } from "./protobuf-message.ts";
+import { TOPICS_FEATURE } from "./required-level.ts";
 
-/** A validated message and the name of its queue. */
+/** A validated message and the name of its queue or topic. */
 interface FollowUp {
-  readonly queue: string;
+  readonly kind: "queue" | "topic";
+  readonly name: string;
   readonly message: OutgoingMessage;
   /** For a message with `at`, that time on the monotonic clock. */
   readonly dueMs: number | undefined;
@@ -47,9 +49,9 @@ export class FollowUps {
    * Adds a message. It throws if the message is invalid. If the message is a promise, because its schema is
    * asynchronous, `all` rejects instead.
    */
-  add(name: string, message: NewMessage | Promise<NewMessage>): void {
+  add(kind: FollowUp["kind"], given: string, message: NewMessage | Promise<NewMessage>): void {
     if (message instanceof Promise) message.catch(noop);
-    const queue = checkQueueName(name);
+    const name = kind === "topic" ? checkTopicName(given) : checkQueueName(given);
     const { max } = JOB_LIMITS.followUpMessages;
     if (this.#all.length === max) {
       const text = `an acknowledgement can have at most ${max} follow-up messages: send the others with sendBatch`;
@@ -57,8 +59,8 @@ export class FollowUps {
     }
     const followUp =
       message instanceof Promise
-        ? message.then((validated) => this.#convert(queue, validated))
-        : Promise.resolve(this.#convert(queue, message));
+        ? message.then((validated) => this.#convert(kind, name, validated))
+        : Promise.resolve(this.#convert(kind, name, message));
     // Nothing reads the promise if the handler throws.
     followUp.catch(noop);
     this.#all.push(followUp);
@@ -73,9 +75,9 @@ export class FollowUps {
     });
   }
 
-  #convert(queue: string, input: NewMessage): FollowUp {
-    const isFifo = isFifoQueueName(queue);
-    const message = toOutgoingMessage(input, { name: queue, isFifo, timers: this.#timers });
+  #convert(kind: FollowUp["kind"], name: string, input: NewMessage): FollowUp {
+    const isFifo = isFifoQueueName(name);
+    const message = toOutgoingMessage(input, { name, kind, isFifo, timers: this.#timers });
     const bytes = this.#bytes + message.bytes;
     const { max } = RELAXED_LIMITS.batchBytes;
     if (bytes > max) {
@@ -93,7 +95,7 @@ export class FollowUps {
     const hasOwnDelay =
       typeof input === "object" && "delayMs" in input && input.delayMs !== undefined;
     const dueMs = delayMs === undefined || hasOwnDelay ? undefined : this.#timers.nowMs() + delayMs;
-    return { queue, dueMs, message: { ...message, body, attributes } };
+    return { kind, name, dueMs, message: { ...message, body, attributes } };
   }
 }
 
@@ -104,12 +106,15 @@ export async function complete(
   options: CallOptions,
 ): Promise<CompletionOutcome> {
   const stored = result === undefined ? {} : { result: textOrData(encodeResult(result)) };
-  const messages = ((await followUps?.all()) ?? []).map(({ queue, message }) => ({
-    queue,
+  const all = (await followUps?.all()) ?? [];
+  const messages = all.map(({ kind, name, message }) => ({
+    queue: kind === "queue" ? name : "",
+    topic: kind === "topic" ? name : "",
     message: toProtobufMessage(message),
   }));
   const request = { receiptHandle, messages, ...stored, ...calls.head() };
-  const { outcome } = await calls.execute("complete", request, options);
+  const feature = all.some(({ kind }) => kind === "topic") ? TOPICS_FEATURE : undefined;
+  const { outcome } = await calls.execute("complete", request, options, feature);
   return knownOutcome(outcome, ["effective", "gone", "stale"]);
 }
 

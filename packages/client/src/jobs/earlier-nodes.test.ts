@@ -41,6 +41,19 @@ const UNSUPPORTED = {
   message: expect.stringContaining("kqueuey cluster upgrade"),
 };
 
+test("calls about topics fail with UNSUPPORTED on an earlier node", async () => {
+  const { client, queue } = await startEarlierCluster();
+  const calls = [
+    client.topic("t").publish("a"),
+    client.topic("t").publishBatch(["a"]),
+    client.topic("t").subscribe(queue),
+    client.listTopics(),
+    queue.complete("handle", { publish: [{ topic: "t", message: "a" }] }),
+  ];
+  const reason = { ...UNSUPPORTED, details: { feature: "topics" } };
+  expect(await Promise.allSettled(calls)).toMatchObject(calls.map(() => ({ reason })));
+});
+
 test("job control calls fail with UNSUPPORTED on an earlier node, and other sends of their batch succeed", async () => {
   const { client, queue } = await startEarlierCluster();
   const plain = queue.send("plain");

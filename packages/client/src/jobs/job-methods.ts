@@ -29,6 +29,7 @@ import {
   checkedLater,
   checkOptions,
   invalidValue,
+  type Rule,
   type RulesOf,
 } from "../validation/arguments.ts";
 import { complete, FollowUps } from "./completion.ts";
@@ -39,10 +40,8 @@ import { checkIsDefinition, type Schedules } from "./schedules.ts";
 
 const COMPLETION: RulesOf<Completion> = {
   result: checkedLater,
-  send: (list) =>
-    Array.isArray(list) && list.every(isRecord)
-      ? undefined
-      : 'an array, such as [{ queue: "emails", message: { data: … } }]',
+  send: isListFor("queue"),
+  publish: isListFor("topic"),
 };
 
 /** The objects that execute the job control calls of one queue. */
@@ -101,11 +100,19 @@ export abstract class JobMethods {
     given: CallOptions = {},
   ): Promise<boolean> {
     const options = checkOptions("complete", given, CALL_RULES);
-    const { result, send = [] } = checkOptions("a completion", completion, COMPLETION);
+    const {
+      result,
+      send = [],
+      publish = [],
+    } = checkOptions("a completion", completion, COMPLETION);
     const followUps = new FollowUps(this.#jobs.calls.timers);
     for (const entry of send) {
       rejectMessageOptions(entry);
-      followUps.add(entry.queue, entry.message);
+      followUps.add("queue", entry.queue, entry.message);
+    }
+    for (const entry of publish) {
+      rejectMessageOptions(entry);
+      followUps.add("topic", entry.topic, entry.message);
     }
     const request = { receiptHandle: handleOf(receipt), result, followUps };
     const run = async (): Promise<boolean> =>
@@ -146,6 +153,13 @@ export abstract class JobMethods {
   runSchedule(name: string, options: CallOptions = {}): Promise<{ readonly messageId: string }> {
     return this.#jobs.schedules.run(name, options);
   }
+}
+
+function isListFor(kind: "queue" | "topic"): Rule {
+  return (list) =>
+    Array.isArray(list) && list.every(isRecord)
+      ? undefined
+      : `an array, such as [{ ${kind}: "emails", message: { data: … } }]`;
 }
 
 function handleOf(receipt: Receipt): string {

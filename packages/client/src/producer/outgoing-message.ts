@@ -47,9 +47,11 @@ export interface OutgoingMessage {
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
-/** The properties of a queue that affect message validation. */
+/** The properties of a queue or topic that affect message validation. */
 export interface QueueTraits {
   readonly name: string;
+  /** Defaults to "queue". */
+  readonly kind?: "queue" | "topic";
   readonly isFifo: boolean;
   /** The clock against which `at` is measured. */
   readonly timers: Timers;
@@ -192,13 +194,13 @@ function checkIsObject(input: unknown): void {
 function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
   if (groupId === undefined) throw missingGroupError(queue);
   if (delayMs === 0) return;
-  const text = `a message to the FIFO queue ${queue.name} cannot have its own delay, because it would hold up its whole group: set the queue's delayMs, or use a standard queue`;
+  const text = `a message to the FIFO ${queue.kind ?? "queue"} ${queue.name} cannot have its own delay, because it would hold up its whole group: set the queue's delayMs, or use a standard queue`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-function missingGroupError({ name }: QueueTraits): KQueueyError {
+function missingGroupError({ name, kind = "queue" }: QueueTraits): KQueueyError {
   const text =
-    `a message to the FIFO queue ${name} needs a groupId, such as { data: …, groupId: "customer-7" }: ` +
+    `a message to the FIFO ${kind} ${name} needs a groupId, such as { data: …, groupId: "customer-7" }: ` +
     "messages of one group are received in order";
   return new KQueueyError("INVALID_ARGUMENT", text);
 }

@@ -1,5 +1,6 @@
 /**
- * Sends messages to one queue. Single sends are combined into batches, and large collections are split into batches.
+ * Sends messages to one queue or topic. Single sends are combined into batches, and large collections are split into
+ * batches. A publish has the same request and response as a send, and differs only in its method.
  */
 
 import {
@@ -14,7 +15,7 @@ import {
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
-import type { BatchOptions, QueueDescription } from "../api/client-types.ts";
+import type { BatchOptions } from "../api/client-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
   CallOptions,
@@ -25,6 +26,7 @@ import type {
 } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { TOPICS_FEATURE } from "../jobs/required-level.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
@@ -67,26 +69,30 @@ interface SendEntry {
 export interface SenderDeps {
   readonly rpc: RpcClient;
   readonly ids: RequestIds;
-  /** Reads the queue's attributes. It succeeds while a partition is unavailable. */
-  describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
+  readonly kind: "queue" | "topic";
+  /** Reads the number of partitions. It succeeds while a partition is unavailable. */
+  readPartitions(): Promise<number | undefined>;
 }
 
-/** Implements `send` and `sendBatch` for one queue. */
+/** Implements `send` and `sendBatch` for one queue or topic. */
 export class Sender {
-  readonly #queue: string;
+  readonly #name: string;
+  /** The key under which the pool remembers leaders and partitions. A topic never shares it with a queue. */
+  readonly #route: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
   readonly #lanes: SendLanes<SendEntry>;
   readonly #traits: QueueTraits;
-  readonly #describe: SenderDeps["describe"];
+  readonly #readPartitions: SenderDeps["readPartitions"];
   #hasWarned = false;
   #isDescribing = false;
 
-  constructor(queue: string, { rpc, ids, describe }: SenderDeps, config: BatcherConfig) {
-    this.#describe = describe;
-    this.#queue = queue;
-    this.#traits = { name: queue, isFifo: isFifoQueueName(queue), timers: rpc.timers };
+  constructor(name: string, { rpc, ids, kind, readPartitions }: SenderDeps, config: BatcherConfig) {
+    this.#readPartitions = readPartitions;
+    this.#name = name;
+    this.#route = kind === "topic" ? `#${name}` : name;
+    this.#traits = { name, kind, isFifo: isFifoQueueName(name), timers: rpc.timers };
     this.#rpc = rpc;
     this.#ids = ids;
     this.#config = config;
@@ -94,7 +100,7 @@ export class Sender {
       timers: rpc.timers,
       config,
       isFifo: this.#traits.isFifo,
-      partitionCount: () => rpc.partitionCountOf(queue),
+      partitionCount: () => rpc.partitionCountOf(this.#route),
       start: (entries, done, partition) => this.#runBatches([entries], done, partition),
     });
   }
@@ -112,7 +118,7 @@ export class Sender {
         entry = { message, resolve, reject, endsMs, hasOwnTimeout, isAbandoned: false };
         if (!this.#lanes.add(entry, message.bytes, message.groupId)) {
           const { maxPendingBytes } = this.#config;
-          const text = `the send buffer for ${this.#queue} is full (${maxPendingBytes} bytes); await some sends`;
+          const text = `the send buffer for ${this.#name} is full (${maxPendingBytes} bytes); await some sends`;
           reject(new KQueueyError("THROTTLED", text));
         }
       },
@@ -291,7 +297,7 @@ export class Sender {
     const reason = "deduplication-id-required";
     if (!hasReason(thrown, reason)) return thrown;
     const text =
-      `a message to ${this.#queue} needs a deduplicationId, unless the queue derives one from the ` +
+      `a message to ${this.#name} needs a deduplicationId, unless the queue derives one from the ` +
       "body: ensureQueue with fifo.contentBasedDeduplication";
     return new KQueueyError("INVALID_ARGUMENT", text, { details: { reason }, cause: thrown });
   }
@@ -302,7 +308,7 @@ export class Sender {
     options: CallOptions,
     partition?: PartitionChoice,
   ): Promise<HotSendResponse> {
-    const count = this.#rpc.partitionCountOf(this.#queue);
+    const count = this.#rpc.partitionCountOf(this.#route);
     if (partition === undefined && count > 1) {
       return this.#lanes.onLeastBusy(count, (chosen) =>
         this.#call(messages, omitSuccesses, options, chosen),
@@ -312,16 +318,17 @@ export class Sender {
       partition === undefined
         ? this.#ids.next()
         : this.#ids.nextFor(partition.index, partition.count);
-    const head = { queue: this.#queue, omitSuccesses, requestId };
+    const head = { queue: this.#name, omitSuccesses, requestId };
     const isPacked = messages.every(isPlain);
     const hasJobs = !isPacked && messages.some(({ job }) => job !== undefined);
     const write = isPacked
       ? packedWriter(head, messages)
       : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
+    const isTopic = this.#traits.kind === "topic";
     return this.#rpc.call(
       {
-        method: METHOD.send,
-        queue: this.#queue,
+        method: isTopic ? METHOD.publish : METHOD.send,
+        queue: this.#route,
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
@@ -329,6 +336,7 @@ export class Sender {
         write,
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
+        ...(isTopic && TOPICS_FEATURE),
       },
       options,
     );
@@ -341,21 +349,21 @@ export class Sender {
   readonly #checkPartitions = (error: KQueueyError): void => {
     if (this.#isDescribing || !hasReason(error, "partition-unavailable")) return;
     this.#isDescribing = true;
-    void this.#describe(this.#queue)
-      .then(
-        ({ attributes }) => this.#rpc.learnPartitionCount(this.#queue, attributes.partitions ?? 1),
-        noop,
-      )
+    void this.#readPartitions()
+      .then((count) => this.#rpc.learnPartitionCount(this.#route, count ?? 1), noop)
       .finally(() => {
         this.#isDescribing = false;
       });
   };
 
-  /** Emits the server's first warning about this queue as a process warning. */
+  /** Emits the server's first warning about these messages as a process warning. */
   #reportWarning(response: HotSendResponse): HotSendResponse {
     if (response.warning !== undefined && !this.#hasWarned) {
       this.#hasWarned = true;
-      process.emitWarning(`queue ${this.#queue}: ${response.warning}`, "KQueueySendWarning");
+      process.emitWarning(
+        `${this.#traits.kind} ${this.#name}: ${response.warning}`,
+        "KQueueySendWarning",
+      );
     }
     return response;
   }

@@ -45,6 +45,15 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   pauseSchedule: { mutates: true },
   resumeSchedule: { mutates: true },
   runSchedule: { mutates: true },
+  createTopic: { mutates: true },
+  describeTopic: { mutates: false },
+  listTopics: { mutates: false },
+  updateTopic: { mutates: true },
+  deleteTopic: { mutates: true },
+  subscribe: { mutates: true },
+  unsubscribe: { mutates: true },
+  listSubscriptions: { mutates: false },
+  discardBacklog: { mutates: true },
 };
 
 /** Encodes the request, and returns the call that sends it and decodes the response. */

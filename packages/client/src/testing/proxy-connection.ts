@@ -251,13 +251,17 @@ function payloadOf(frame: Frame): Uint8Array {
   return frame.bytes.subarray(frame.payloadStart);
 }
 
-/** Reads the queue name and the request id from a request. */
-function namesOf(frame: Frame, method: MethodName): Pick<TestRequest, "queue" | "requestId"> {
+/** Reads the queue name, the topic name and the request id from a request. */
+function namesOf(
+  frame: Frame,
+  method: MethodName,
+): Pick<TestRequest, "queue" | "topic" | "requestId"> {
   // The client does not route a request for the history by its queue, so the request counts as naming none.
   const request: object =
     method === "getQueueHistory" ? {} : fromBinary(RPC[method].input, payloadOf(frame));
   return {
     queue: "queue" in request ? String(request.queue) : "",
+    ...("topic" in request && request.topic !== "" && { topic: String(request.topic) }),
     requestId: "requestId" in request ? String(request.requestId) : "",
   };
 }

@@ -45,12 +45,12 @@ export interface TestFaults {
 /** A cluster of real nodes that runs in this process, from {@link startTestCluster}. */
 export interface LocalCluster extends AsyncDisposable {
   /** Creates a client that uses this cluster and its clock. `stop` closes it. */
-  client(options?: Omit<ClientOptions, "endpoints" | "transport">): JobClient;
+  client(options?: Omit<ClientOptions, "endpoints" | "transport">): Required<JobClient>;
   /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
   /** The transport to pass to your own `createClient({ endpoints, transport })`. */
   readonly transport: Transport;
-  /** The configuration for an AWS SDK client that needs no network: `new SQSClient(kq.sqs)`. */
+  /** The configuration for an AWS SDK client that needs no network: `new SQSClient(kq.sqs)`, or an `SNSClient`. */
   readonly sqs: SqsClientConfig;
   /** Returns the time on the cluster's clock. */
   now(): Date;
@@ -167,7 +167,7 @@ class RunningCluster implements LocalCluster {
     );
   }
 
-  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): JobClient {
+  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): Required<JobClient> {
     const { endpoints, transport } = this;
     const client = createClient({ ...options, endpoints, transport });
     this.#clients.add(client);

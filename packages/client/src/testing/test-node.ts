@@ -9,6 +9,8 @@ export interface TestRequest {
   readonly method: MethodName;
   /** The queue name, or `""` if the request does not concern a queue. */
   readonly queue: string;
+  /** The topic name, if the request concerns a topic. */
+  readonly topic?: string;
   /** The id that makes retries idempotent, or `""` if the request has none. */
   readonly requestId: string;
 }

@@ -9,6 +9,7 @@ import {
   JOB_LIMITS,
   KQueueyError,
   parseQueueName,
+  parseTopicName,
   RELAXED_LIMITS,
   TEXT_ID_FORM,
 } from "@kqueuey/contract";
@@ -221,12 +222,12 @@ export const EXTEND_RULES: RulesOf<ExtendOptions> = { ...CALL_RULES, progress: c
  * Validates the argument of `sendBatch`. A string or byte array is iterable, but it is rejected because the caller must
  * have meant a single message.
  */
-export function checkMessageCollection(messages: unknown): void {
+export function checkMessageCollection(messages: unknown, verb = "send"): void {
   const isIterable =
     isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
   if (Array.isArray(messages) || (isIterable && !(messages instanceof Uint8Array))) return;
-  const expected = "an array or iterable of messages; use send for a single message";
-  throw invalidValue("the argument of sendBatch", messages, expected);
+  const expected = `an array or iterable of messages; use ${verb} for a single message`;
+  throw invalidValue(`the argument of ${verb}Batch`, messages, expected);
 }
 
 /** Validates and returns the new visibility timeout of `extend`. */
@@ -250,6 +251,15 @@ export function checkQueueName(name: unknown): string {
   const parsed = parseQueueName(name);
   if (parsed.ok) return parsed.value;
   throw new KQueueyError("INVALID_QUEUE_NAME", parsed.reason, { details: { queue: name } });
+}
+
+/** Validates and returns a topic name. Throws INVALID_ARGUMENT. */
+export function checkTopicName(name: unknown): string {
+  if (typeof name !== "string")
+    throw invalidValue("the topic name", name, 'a string, such as "orders"');
+  const parsed = parseTopicName(name);
+  if (parsed.ok) return parsed.value;
+  throw new KQueueyError("INVALID_ARGUMENT", parsed.reason, { details: { topic: name } });
 }
 
 /** Validates and returns a numeric option. Throws INVALID_ARGUMENT with the option's name. */

@@ -16,7 +16,7 @@ export interface DataIssue {
   readonly message: string;
 }
 
-/** The error for data that does not match the queue's schema. Its `code` is `INVALID_MESSAGE`. */
+/** The error for data that does not match the schema of a queue or topic. Its `code` is `INVALID_MESSAGE`. */
 export class InvalidDataError extends KQueueyError {
   /** All problems that the schema reported. */
   readonly issues: readonly DataIssue[];
@@ -60,19 +60,22 @@ export function jsonOf(data: unknown, name = "data"): string {
   throw invalidValue(name, data, "a JSON-serialisable value", "INVALID_MESSAGE");
 }
 
-/** Applies a Standard Schema to the messages of one queue. */
+/** Applies a Standard Schema to the messages of one queue or topic. */
 export class DataSchema {
-  readonly #queue: string;
+  /** Names the queue or topic in the details of an error. */
+  readonly owner: KQueueyError["details"];
+  readonly #name: string;
   readonly #schema: StandardSchema;
 
   /** Throws INVALID_ARGUMENT if `schema` is not a Standard Schema. */
-  constructor(queue: string, schema: unknown) {
+  constructor(name: string, schema: unknown, kind: "queue" | "topic" = "queue") {
     if (!isSchema(schema)) {
       const expected =
         "a Standard Schema, such as one from Zod 3.24, Valibot 1, ArkType 2 or later";
       throw invalidValue("schema", schema, expected);
     }
-    this.#queue = queue;
+    this.owner = { [kind]: name };
+    this.#name = name;
     this.#schema = schema;
   }
 
@@ -81,8 +84,8 @@ export class DataSchema {
     const text = jsonOf(data);
     const textIfValid = (result: SchemaResult<unknown>): string => {
       if (result.issues === undefined) return text;
-      const what = `the data does not match the schema of ${this.#queue}`;
-      throw new InvalidDataError(what, result.issues.map(issueOf), { queue: this.#queue });
+      const what = `the data does not match the schema of ${this.#name}`;
+      throw new InvalidDataError(what, result.issues.map(issueOf), this.owner);
     };
     const result = this.#schema["~standard"].validate(JSON.parse(text));
     return isPromiseLike(result) ? Promise.resolve(result).then(textIfValid) : textIfValid(result);
@@ -93,8 +96,8 @@ export class DataSchema {
     try {
       const result = await this.#schema["~standard"].validate(message.json());
       if (result.issues === undefined) return { value: result.value };
-      const what = `message ${message.id} does not match the schema of ${this.#queue}`;
-      const details = { queue: this.#queue, messageId: message.id };
+      const what = `message ${message.id} does not match the schema of ${this.#name}`;
+      const details = { ...this.owner, messageId: message.id };
       return { dataError: new InvalidDataError(what, result.issues.map(issueOf), details) };
     } catch (error) {
       return { dataError: KQueueyError.from(error) };

@@ -9,6 +9,7 @@ import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.
 import type { JobCalls } from "../jobs/job-calls.ts";
 import { JobMethods } from "../jobs/job-methods.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
+import { ClientTopic } from "../topics/topic.ts";
 import type { Tracing } from "../tracing.ts";
 import { invalidValue } from "../validation/arguments.ts";
 
@@ -52,7 +53,7 @@ export class HandlerOutputs {
     this.#leases = leases;
   }
 
-  /** Adds a follow-up message for a queue handle or a queue name. */
+  /** Adds a follow-up message for a queue handle, a queue name or a topic handle. */
   send(run: HandlerRun, queue: string | { readonly name: string }, message: NewMessage): void {
     if (run.hasEnded) {
       const text =
@@ -65,8 +66,12 @@ export class HandlerOutputs {
     const traced = this.#deps.tracing?.inActiveTrace(message) ?? message;
     run.followUps ??= new FollowUps(this.#deps.timers);
     run.followUps.add(
+      // A handle may come from another copy of this package, so its class does not identify a topic.
+      typeof queue !== "string" && "publishBatch" in queue ? "topic" : "queue",
       typeof queue === "string" ? queue : queue.name,
-      queue instanceof JobMethods ? queue.serialise(traced) : traced,
+      queue instanceof JobMethods || queue instanceof ClientTopic
+        ? queue.serialise(traced)
+        : traced,
     );
   }
 

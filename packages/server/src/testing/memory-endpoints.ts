@@ -3,6 +3,7 @@
  * with optional fault injection.
  */
 import { randomUUID } from "node:crypto";
+import { storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { createAwsApi } from "../api/aws-api.ts";
 import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
@@ -162,8 +163,9 @@ export class MemoryEndpoints {
         return async (...args: unknown[]): Promise<unknown> => {
           calls.count += 1;
           this.#options.onCall(String(name));
-          const [, queue] = args;
-          this.#maybeCrashLeader(typeof queue === "string" ? queue : undefined);
+          const [, target] = args;
+          if (typeof target !== "string") this.#maybeCrashLeader(undefined);
+          else this.#maybeCrashLeader(name === "publish" ? storedTopicName(target) : target);
           try {
             return await Reflect.apply(member, target, args);
           } finally {

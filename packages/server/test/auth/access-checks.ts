@@ -27,7 +27,13 @@ import {
 } from "./api-calls.ts";
 import { type GuardedNode, startGuardedNode, type Topology } from "./guarded-node.ts";
 import { JOB_CHECKS } from "./job-checks.ts";
-import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./permission-table.ts";
+import {
+  ACTIONS,
+  type ExpectedPermission,
+  NATIVE,
+  RIGHTS,
+  TOPIC_KEYS,
+} from "./permission-table.ts";
 
 /** A node with a key for every combination of rights, and the queues that the calls use. */
 export class AccessFixture implements AsyncDisposable {
@@ -88,12 +94,7 @@ export class AccessFixture implements AsyncDisposable {
   /** Asserts that the call has the right outcome for each kind of credential. */
   async check(call: ApiCall, required: ExpectedPermission): Promise<void> {
     const { url } = this.node;
-    const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
-    const unrelatedKeys =
-      required === "send or receive" ? ["may_manage", "may_watch"] : ["another"];
-    const lackingKeys =
-      actions.length === 0 ? unrelatedKeys : actions.map((each) => `all_but_${each}`);
-    const rightKey = actions.length === 0 ? "may_send" : `may_${required.replaceAll(" ", "_")}`;
+    const [rightKey = "", ...lackingKeys] = TOPIC_KEYS[required] ?? keysFor(required);
     const outcomes = {
       none: await call(url, undefined),
       wrong: await call(url, { id: "owner", secret: "guessed" }),
@@ -320,3 +321,13 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     await assert.rejects(invitations.redeem(guessed, "d"), { code: "ACCESS_DENIED" });
   },
 };
+
+/** Returns a key that has a permission on queues, followed by keys that lack it. */
+function keysFor(required: ExpectedPermission): string[] {
+  const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
+  const unrelatedKeys = required === "send or receive" ? ["may_manage", "may_watch"] : ["another"];
+  const lackingKeys =
+    actions.length === 0 ? unrelatedKeys : actions.map((each) => `all_but_${each}`);
+  const rightKey = actions.length === 0 ? "may_send" : `may_${required.replaceAll(" ", "_")}`;
+  return [rightKey, ...lackingKeys];
+}

@@ -20,6 +20,7 @@ import {
   RPC,
   STREAM_PATH,
   StreamHelloSchema,
+  TopicService,
   WireWriter,
 } from "@kqueuey/contract";
 import { WebSocket } from "ws";
@@ -140,6 +141,7 @@ export function look(name: keyof typeof LookService.method, body: JsonObject): A
 const SCHEMA_METHODS = [
   QueueService,
   JobService,
+  TopicService,
   InspectService,
   ClusterService,
   LookService,

@@ -15,6 +15,11 @@ export type ExpectedPermission =
   | "manage and send"
   | "watch"
   | "admin"
+  | "publish"
+  | "subscribe and send"
+  | "manage-topics"
+  | "any topic right"
+  | "manage or manage-topics"
   | "any right"
   | "any key"
   | "nothing";
@@ -95,6 +100,17 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   resumeSchedule: ["manage and send", { queue, name: "s" }],
   runSchedule: ["manage and send", { queue, name: "s" }],
   deleteSchedule: ["manage", { queue, name: "s" }],
+  // The topic has the name of the queue, so that the rights to the queue must not apply to it.
+  publish: ["publish", { topic: queue, messages: [{ text: "x" }] }],
+  createTopic: ["manage-topics", { topic: "q-new" }],
+  describeTopic: ["any topic right", { topic: queue }],
+  listTopics: ["any key", {}],
+  updateTopic: ["manage-topics", { topic: queue, tags: { a: "b" } }],
+  deleteTopic: ["manage-topics", { topic: "q-new" }],
+  subscribe: ["subscribe and send", { topic: queue, queue }],
+  unsubscribe: ["manage or manage-topics", { topic: queue, queue }],
+  listSubscriptions: ["any key", {}],
+  discardBacklog: ["manage or manage-topics", { topic: queue, queue }],
   deleteQueue: ["manage", { queue }],
 };
 
@@ -140,5 +156,17 @@ export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
   ),
   may_manage_and_send: ["manage:q", "send:q"],
   another: ["send:other-*", "receive:other-*", "manage:other-*", "watch:other-*", "watch:source"],
+  publisher: ["publish:q*"],
+  topic_manager: ["manage-topics:q*", "subscribe:q*"],
+  subscriber: ["manage-topics:q*", "subscribe:q*", "send:q"],
   owner: ["all"],
+};
+
+/** For each permission on topics, a key that has it, followed by keys that lack it. */
+export const TOPIC_KEYS: Partial<Readonly<Record<ExpectedPermission, readonly string[]>>> = {
+  publish: ["publisher", "subscriber", "all_but_admin"],
+  "subscribe and send": ["subscriber", "topic_manager", "all_but_admin"],
+  "manage-topics": ["topic_manager", "publisher", "all_but_admin"],
+  "any topic right": ["publisher", "all_but_admin"],
+  "manage or manage-topics": ["topic_manager", "all_but_manage"],
 };

@@ -23,6 +23,7 @@ import {
   KQueueyError,
   PARTITIONS_ATTRIBUTE,
   parseQueueName,
+  parseTopicName,
   protoNameOf,
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_PART_BYTES,
@@ -73,6 +74,22 @@ export function checkQueueName(queue: string): void {
 /** Validates the queue name and the request id, and builds the call's context. */
 export function contextFor(caller: Caller, queue: string, requestId: string): CallContext {
   checkQueueName(queue);
+  return withRequestId(caller, requestId);
+}
+
+/** Throws INVALID_ARGUMENT unless `topic` is a valid topic name. */
+export function checkTopicName(topic: string): void {
+  const parsed = parseTopicName(topic);
+  if (!parsed.ok) throw new KQueueyError("INVALID_ARGUMENT", parsed.reason);
+}
+
+/** Like `contextFor`, for a call about a topic. */
+export function topicContextFor(caller: Caller, topic: string, requestId: string): CallContext {
+  checkTopicName(topic);
+  return withRequestId(caller, requestId);
+}
+
+function withRequestId(caller: Caller, requestId: string): CallContext {
   const { principal, currentPrincipal, from, isEncrypted, signal } = caller;
   if (requestId === "") return { principal, currentPrincipal, from, isEncrypted, signal };
   // The UTF-8 length is at most three times the UTF-16 length, so short ids need no counting.
@@ -136,6 +153,27 @@ export async function send(
 ): Promise<readonly SendResult[]> {
   const { queue, messages } = request;
   const context = contextFor(caller, queue, request.requestId);
+  return storeValidMessages(queue, messages, (valid) => broker.send(context, queue, valid));
+}
+
+/** Publishes a batch of messages. The request was decoded as a send, so its `queue` is the name of the topic. */
+export async function publish(
+  broker: Broker,
+  caller: Caller,
+  { queue: topic, messages, packed, requestId }: HotSendRequest,
+): Promise<readonly SendResult[]> {
+  const context = topicContextFor(caller, topic, requestId);
+  if (packed !== undefined) checkBatchCount(packed.lengths.length);
+  const all = packed === undefined ? messages : unpackBodies(packed);
+  return storeValidMessages(topic, all, (valid) => broker.publish(context, topic, valid));
+}
+
+/** Validates a batch for the queue or topic `name`, and passes its valid messages to `store`. */
+function storeValidMessages(
+  name: string,
+  messages: readonly NewMessage[],
+  store: (valid: readonly NewMessage[]) => Promise<readonly SendResult[]>,
+): Promise<readonly SendResult[]> {
   checkBatchCount(messages.length);
   const bytes = totalBytes(messages);
   if (bytes > LIMITS.batchBytes.max) {
@@ -148,8 +186,7 @@ export async function send(
   return executeValidEntries(
     messages,
     (message) => validateMessage(message, LIMITS),
-    (valid) =>
-      broker.send(context, queue, isFifoQueueName(queue) ? valid.map(withOptionalKey) : valid),
+    (valid) => store(isFifoQueueName(name) ? valid.map(withOptionalKey) : valid),
   );
 }
 

@@ -10,8 +10,8 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import {
   checkMessage,
   KQueueyError,
-  QueueService,
   REQUEST_OBJECTS_MAX,
+  RPC,
   requestTooComplex,
 } from "@kqueuey/contract";
 import type { Upload } from "../../http/body-budget.ts";
@@ -32,8 +32,8 @@ const ENVELOPE_BYTES = 5;
 const ENVELOPED_TYPE = /^application\/(?:grpc|connect\+)/i;
 const COMPRESSED_FLAG = 1;
 
-const { send, tombstone, extend, release } = QueueService.method;
-const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([send, tombstone, extend, release]);
+const { send, publish, tombstone, extend, release } = RPC;
+const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([send, publish, tombstone, extend, release]);
 /**
  * The maximum size of a JSON request that is not a batch. Such requests can have 64-bit integers, and the time to parse
  * one grows faster than the number of its digits.

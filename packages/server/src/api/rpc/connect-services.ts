@@ -13,7 +13,7 @@ import { ClusterService, InspectService, LookService, RPC, summarizeSend } from 
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Caller } from "./calls.ts";
-import { extend, receive, release, send, tombstone } from "./calls.ts";
+import { extend, publish, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
 import { listQueueStats } from "./inspection.ts";
@@ -63,7 +63,7 @@ export interface ServiceOptions {
 /** Registers a service that does not call the broker. */
 export type RegisterService = (router: ConnectRouter, run: Run) => void;
 
-/** Registers the queue, job, inspection and cluster services on `router`. */
+/** Registers the queue, job, topic, inspection and cluster services on `router`. */
 export function registerServices(
   router: ConnectRouter,
   broker: Broker,
@@ -131,6 +131,13 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
         results: toSendResults(results, request.omitSuccesses),
         ...summarizeSend(results),
       };
+    }),
+  );
+  router.rpc(RPC.publish, (request, context) =>
+    run(context, async (caller) => {
+      const batch = fromSendRequest({ queue: request.topic, ...request });
+      const results = await publish(broker, caller, batch);
+      return { results: toSendResults(results, request.omitSuccesses), ...summarizeSend(results) };
     }),
   );
   router.rpc(RPC.receive, (request, context) =>

@@ -7,6 +7,7 @@ import type { Caller } from "./calls.ts";
 import type { Handlers } from "./handler-types.ts";
 import { INSPECTION_HANDLERS } from "./inspection.ts";
 import { JOB_HANDLERS } from "./job-control.ts";
+import { TOPIC_HANDLERS } from "./topics.ts";
 
 /** A handler as a transport sees it. The transport must decode `request` with the descriptor of the handler's method. */
 export type UntypedHandler = (
@@ -20,6 +21,7 @@ export const HANDLERS: Handlers<SchemaMethod> = {
   ...ADMINISTRATION_HANDLERS,
   ...INSPECTION_HANDLERS,
   ...JOB_HANDLERS,
+  ...TOPIC_HANDLERS,
 };
 
 /** Calls `bind` with the descriptor and the handler of each method, and returns the results by method name. */

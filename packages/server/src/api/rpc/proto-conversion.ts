@@ -57,7 +57,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
 
 /** Converts a SendRequest to the plain type. Throws MALFORMED_REQUEST. */
-export function fromSendRequest(request: SendRequest): HotSendRequest {
+export function fromSendRequest(request: Omit<SendRequest, "$typeName">): HotSendRequest {
   const { queue, omitSuccesses, requestId } = request;
   const packed = packedOf(request.bodies, Uint32Array.from(request.bodyLengths));
   if (packed !== undefined && request.messages.length > 0) {
@@ -292,7 +292,7 @@ export function toDescribeQueueResponse(
   description: QueueDescription,
 ): MessageInitShape<typeof DescribeQueueResponseSchema> {
   const { name, tags, available, inFlight, delayed, noisyGroups, availableQuiet } = description;
-  const { pausedAtMs, jobs, inTransit } = description;
+  const { pausedAtMs, jobs, inTransit, topics } = description;
   return {
     queue: name,
     attributes: toAttributes(description.attributes),
@@ -308,6 +308,10 @@ export function toDescribeQueueResponse(
     modifiedAtMs: BigInt(description.modifiedAtMs),
     pausedAtMs: optionalBigInt(pausedAtMs),
     jobs,
+    topics: topics && {
+      subscriptions: topics.subscriptions,
+      waiting: { count: topics.waiting.count, oldestAgeMs: BigInt(topics.waiting.oldestAgeMs) },
+    },
     inTransit: inTransit && { count: inTransit.count, oldestAgeMs: BigInt(inTransit.oldestAgeMs) },
   };
 }

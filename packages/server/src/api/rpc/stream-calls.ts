@@ -21,9 +21,10 @@ import {
   groupOfReceipt,
   ReleaseRequestSchema,
 } from "@kqueuey/contract";
+import { storedTopicName } from "@kqueuey/queue";
 import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
 import type { Caller } from "./calls.ts";
-import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
+import { extend, publish, receive, release, send, sendPacked, tombstone } from "./calls.ts";
 import { bindHandlers, type UntypedHandler } from "./handlers.ts";
 
 /** The result of a stream call. */
@@ -78,6 +79,7 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
         encodeSendResponse(writer, results, omitSuccesses),
       );
     },
+    publish: publishCall(broker),
     async receive(caller, frame) {
       const request = decodeReceiveRequest(frame.bytes, frame.payloadStart);
       const { queue, requestId: key } = request;
@@ -118,6 +120,17 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
   };
 }
 
+/** A publish has the request and the response of a send. Its leader hint names the leader of the topic. */
+function publishCall(broker: Broker): StreamCall {
+  return async (caller, frame) => {
+    const request = decodeSendRequest(frame.bytes, frame.payloadStart);
+    const results = await publish(broker, caller, request);
+    return respondWith(storedTopicName(request.queue), request.requestId, (writer) =>
+      encodeSendResponse(writer, results, request.omitSuccesses),
+    );
+  };
+}
+
 function encodeEmpty(): void {}
 
 function encodePacked(writer: WireWriter, packed: PackedMessages): void {
@@ -147,6 +160,8 @@ function schemaCall(
 
 /** Returns the queue that a request names. The queue administration calls it `name`, and all other calls `queue`. */
 function queueOf(request: object): string | undefined {
+  // Group 0 serves a call about a subscription, whichever queue it names.
+  if ("topic" in request) return undefined;
   if ("queue" in request && typeof request.queue === "string") return request.queue;
   return "name" in request && typeof request.name === "string" ? request.name : undefined;
 }

@@ -1,0 +1,118 @@
+/** The sending side of a queue handle or a topic handle. It validates each call's options and traces the call. */
+import { isRecord } from "@kqueuey/contract";
+import type { NewMessage } from "../api/new-message.ts";
+import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../api/types.ts";
+import type { BatcherConfig } from "../async/batcher.ts";
+import { noop } from "../async/noop.ts";
+import type { Tracing } from "../tracing.ts";
+import {
+  CALL_RULES,
+  checkMessageCollection,
+  checkOptions,
+  oneOf,
+  type RulesOf,
+  rejectMisplacedOptions,
+} from "../validation/arguments.ts";
+import type { DataSchema, InvalidMessage } from "../validation/data-schema.ts";
+import { rejectMessageOptions } from "./outgoing-message.ts";
+import { Sender, type SenderDeps } from "./sender.ts";
+import { serialiseMessage } from "./typed-messages.ts";
+
+const SEND_BATCH: RulesOf<SendBatchOptions> = {
+  ...CALL_RULES,
+  ids: oneOf(true, false),
+  failures: oneOf("throw", "return"),
+};
+const DELAY_EXAMPLE = "such as { data: …, delayMs: 5000 }";
+const MESSAGE_OPTIONS = [
+  "delayMs",
+  "groupId",
+  "key",
+  "deduplicationId",
+  "attributes",
+  "traceHeader",
+];
+
+/** The collaborators of `Producer`. */
+export interface ProducerDeps extends SenderDeps {
+  readonly batch: BatcherConfig;
+  /** Undefined if tracing is off. */
+  readonly tracing: Tracing | undefined;
+}
+
+/** Sends to one queue, or publishes to one topic. */
+export class Producer {
+  readonly #name: string;
+  /** The name of the public method, for error messages. */
+  readonly #verb: "send" | "publish";
+  readonly #sender: Sender;
+  readonly #tracing: Tracing | undefined;
+  /** Resolves when the messages that an asynchronous schema is validating have reached the sender, if there are any. */
+  #validating: Promise<void> | undefined;
+
+  constructor(name: string, deps: ProducerDeps) {
+    this.#name = name;
+    this.#verb = deps.kind === "topic" ? "publish" : "send";
+    this.#sender = new Sender(name, deps, deps.batch);
+    this.#tracing = deps.tracing;
+  }
+
+  send(message: NewMessage, options: CallOptions | undefined): Promise<Sent> {
+    if (options === undefined) return this.#send(message, {});
+    try {
+      if (isRecord(options)) {
+        rejectMisplacedOptions(options, MESSAGE_OPTIONS, `it in the message, ${DELAY_EXAMPLE}`);
+        rejectMessageOptions(options);
+        rejectMisplacedOptions(options, ["delay"], `delayMs in the message, ${DELAY_EXAMPLE}`);
+      }
+      return this.#send(message, checkOptions(this.#verb, options, CALL_RULES));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Validates a message and sends it. Messages keep the order of the calls, however long each validation takes. */
+  async sendTyped(
+    schema: DataSchema,
+    message: NewMessage,
+    options: CallOptions | undefined,
+  ): Promise<Sent> {
+    const serialised = serialiseMessage(this.#name, schema, message);
+    if (serialised instanceof Promise) serialised.catch(noop);
+    else if (this.#validating === undefined) return this.send(serialised, options);
+    // The object keeps the next message from waiting for the response to this one.
+    const started = Promise.resolve(this.#validating).then(async () => ({
+      sent: this.send(await serialised, options),
+    }));
+    const end = (): void => {
+      if (this.#validating === validating) this.#validating = undefined;
+    };
+    const validating = started.then(end, end);
+    this.#validating = validating;
+    return (await started).sent;
+  }
+
+  async sendBatch(
+    messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
+    given: SendBatchOptions,
+  ): Promise<SendBatchResult> {
+    rejectMessageOptions(given);
+    const options = checkOptions(`${this.#verb}Batch`, given, SEND_BATCH);
+    checkMessageCollection(messages, this.#verb);
+    if (this.#tracing === undefined) return this.#sender.sendMany(messages, options);
+    return this.#tracing.sendMany(this.#name, messages, (traced) =>
+      this.#sender.sendMany(traced, options),
+    );
+  }
+
+  /** Flushes, and resolves when no single message is being validated, waiting or in flight. */
+  async idle(): Promise<void> {
+    if (this.#validating !== undefined) await this.#validating;
+    await this.#sender.idle();
+  }
+
+  #send(message: NewMessage, options: CallOptions): Promise<Sent> {
+    if (this.#tracing === undefined) return this.#sender.send(message, options);
+    return this.#tracing.send(this.#name, message, (traced) => this.#sender.send(traced, options));
+  }
+}

@@ -1,0 +1,37 @@
+/** Validates new messages against the schema of their queue or topic, and replaces their data with a JSON body. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { NewMessage } from "../api/new-message.ts";
+import { describeValue } from "../validation/arguments.ts";
+import { type DataSchema, InvalidMessage } from "../validation/data-schema.ts";
+import { checkMessageOptions } from "./outgoing-message.ts";
+
+/** Converts one message. Throws INVALID_MESSAGE, or rejects with it if the schema is asynchronous. */
+export function serialiseMessage(
+  name: string,
+  schema: DataSchema,
+  message: NewMessage,
+): NewMessage | Promise<NewMessage> {
+  const isObject = typeof message === "object" && !(message instanceof Uint8Array);
+  if (!isObject || message === null || message.data === undefined) {
+    const text = `${name} has a schema: send { data: … }, not ${describeValue(message)}`;
+    throw new KQueueyError("INVALID_MESSAGE", text, { details: schema.owner });
+  }
+  const { data, ...options } = message;
+  checkMessageOptions(options);
+  const json = schema.write(data);
+  return typeof json === "string"
+    ? { ...options, body: json }
+    : json.then((body) => ({ ...options, body }));
+}
+
+/** Converts the messages of a batch. A placeholder keeps the position of each invalid message. */
+export async function* serialiseAll(
+  name: string,
+  schema: DataSchema,
+  messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
+): AsyncGenerator<NewMessage | InvalidMessage> {
+  for await (const message of messages) {
+    const serialise = async (): Promise<NewMessage> => serialiseMessage(name, schema, message);
+    yield await serialise().catch((error: unknown) => new InvalidMessage(error));
+  }
+}
