@@ -206,6 +206,7 @@ export {
   scheduleNameOf,
 } from "./commands/schedule-commands.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
+export type { DeliveredMessage } from "./commands/transfer-commands.ts";
 export {
   DELIVERY,
   encodeDeliver,
@@ -381,6 +382,7 @@ export {
   encodePublish,
   type PublishCommand,
 } from "./topics/publish-commands.ts";
+export { followUpTargets } from "./topics/publish-follow-up.ts";
 export type { CopyCounts } from "./topics/topic-view.ts";
 export type { UndeliverableCopies } from "./topics/undeliverable-tally.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";

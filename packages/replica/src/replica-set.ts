@@ -313,6 +313,8 @@ export class ReplicaSet {
       },
       call: node.call,
       acceptsCopies: ports.acceptsCopies,
+      filterMessage: ports.filterMessage,
+      crc32: ports.crc32,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),

@@ -18,6 +18,7 @@ import { createCopyPermission } from "./auth/copy-permission.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { UNREADY } from "./broker/group-health.ts";
+import { filterMessage } from "./broker/publish/message-filter.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
@@ -288,6 +289,7 @@ class ServerNode implements RunningServer {
         digest: (bytes) => createHash("sha256").update(bytes).digest(),
         random: nodeRandom,
         calendar: nodeCalendar,
+        filterMessage,
         acceptsCopies: createCopyPermission(this.#config),
         randomBytes,
         net: {

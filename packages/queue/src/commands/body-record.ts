@@ -12,6 +12,7 @@
  *     the body, up to the end of the record
  *
  *     topic: u16 length of the rest · varint size of the envelope · text topic ARN · text subject · text base URL
+ *            [u48 queue · u48 sequence of a follow-up message]
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteReader, ByteWriter, wallTime } from "@kqueuey/base";
@@ -44,6 +45,8 @@ export interface TopicFields {
   readonly baseUrl: string;
   /** The size of the rendered envelope, or 0 if no copy has one. */
   readonly envelopeBytes: number;
+  /** A follow-up message keeps the id that it had in the outbox of its source queue. */
+  readonly followUp?: { readonly queue: number; readonly sequence: number };
 }
 
 /** A decoded body record. */
@@ -243,6 +246,10 @@ function writeTopic(writer: ByteWriter, topic: TopicFields): void {
   writer.text(topic.arn);
   writer.text(topic.subject);
   writer.text(topic.baseUrl);
+  if (topic.followUp !== undefined) {
+    writer.u48(topic.followUp.queue);
+    writer.u48(topic.followUp.sequence);
+  }
   assert(writer.length - start <= 0xffff, "topic fields too large");
   writer.setU16(start, writer.length - start - 2);
 }
@@ -256,6 +263,8 @@ function readTopic(reader: ByteReader): TopicFields {
     subject: reader.text(),
     baseUrl: reader.text(),
   };
-  if (reader.position !== end) reader.fail();
-  return topic;
+  if (reader.position === end) return topic;
+  const followUp = { queue: reader.u48(), sequence: reader.u48() };
+  if (reader.position !== end || followUp.queue === 0 || followUp.sequence === 0) reader.fail();
+  return { followUp, ...topic };
 }

@@ -96,11 +96,11 @@ import {
 import { decodeSyncQueue } from "./sync-commands.ts";
 import {
   countShipped,
-  readDeliver,
   readRecall,
   readResults,
   readRoomReport,
   readShip,
+  walkDeliver,
 } from "./transfer-commands.ts";
 
 /** A data group admits job control before it has followed group 0 to level 5, because the caller checks group 0. */
@@ -314,7 +314,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
   deliver: {
     version: deliverVersion,
     target: "group",
-    walk: (reader) => readDeliver(reader).messages.length,
+    walk: walkDeliver,
     bodies: DELIVERED_BODIES,
     replay: "none",
     admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,

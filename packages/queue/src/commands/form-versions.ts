@@ -149,7 +149,8 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
   if (messages.length > SHIPMENT_MESSAGES_MAX) return 7;
-  if (copies !== undefined || messages.some((each) => each?.envelope.notification)) return 7;
+  if (copies !== undefined || messages.some((each) => each?.envelope.notification ?? each?.publish))
+    return 7;
   if (messages.some((each) => each?.envelope.job?.owner !== undefined)) return 7;
   if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
   if (messages.some((each) => each?.envelope.job?.movedSlot !== undefined)) return 7;

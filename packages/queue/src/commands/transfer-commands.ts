@@ -12,7 +12,7 @@
  *     run      u48 topic · u48 lane · u16 number of copies
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
  *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
- *              text failure reason · [job record] · [notification] · body record
+ *              text failure reason · [job record] · [notification] · [u48 topic version · matches] · body record
  *
  * A copy of a published message has the flags 0, and a row in the table of copy-table.ts.
  */
@@ -21,8 +21,20 @@ import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { decodeJob, encodeJob, type Job } from "../jobs/job.ts";
-import { FAILURE_BYTES_MAX, SHIPMENT_ITEMS_MAX } from "../limits.ts";
+import {
+  ENTRY_OPERATIONS_MAX,
+  FAILURE_BYTES_MAX,
+  PUBLISH_COPIES_MAX,
+  SHIPMENT_ITEMS_MAX,
+} from "../limits.ts";
 import { readNotification, writeNotification } from "../pages/notifications.ts";
+import {
+  countMatches,
+  type LocatedPublish,
+  type MatchedSubscription,
+  readMatches,
+  writeMatches,
+} from "../topics/publish-commands.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "./command.ts";
 import { type CopyFields, type CopyTable, readCopyTable, writeCopyTable } from "./copy-table.ts";
@@ -90,6 +102,8 @@ export interface DeliveredMessage {
   readonly envelope: Envelope;
   /** The whole body record. */
   readonly record: Uint8Array;
+  /** For a follow-up message to a topic, the subscriptions that it matches in one version of the topic. */
+  readonly publish?: { readonly version: number; readonly matches: readonly MatchedSubscription[] };
 }
 
 /** Stores the messages of a shipment in the target group. An undefined element omits the item at that position. */
@@ -102,6 +116,7 @@ export interface LocatedMessage {
   readonly envelope: Envelope;
   readonly offset: number;
   readonly length: number;
+  readonly publish?: Pick<LocatedPublish, "version" | "matches">;
 }
 
 /** Ends a shipment in the source group with the target's results, one `DELIVERY` value per item. */
@@ -138,6 +153,7 @@ const GROUPED = 4;
 const HAS_JOB = 8;
 const RETRY = 16;
 const HAS_NOTIFICATION = 32;
+const PUBLISHES = 64;
 
 /** Whether a recall leaves all messages but copies where they are. */
 export function isOnlyForCopies({ reason, deadLetters }: RecallCommand): boolean {
@@ -227,6 +243,16 @@ export function readDeliver(
   };
 }
 
+/** Validates a `deliver` and returns its operations, which include the copies that it publishes. */
+export function walkDeliver(reader: ByteReader): number {
+  const { messages } = readDeliver(reader);
+  let copies = 0;
+  for (const message of messages)
+    if (message?.publish !== undefined) copies += countMatches([message.publish]);
+  if (copies > PUBLISH_COPIES_MAX) reader.fail();
+  return Math.min(ENTRY_OPERATIONS_MAX, messages.length + copies);
+}
+
 /** Writes the fields of a `settleShipment`. */
 export function writeResults(writer: ByteWriter, command: SettleShipmentCommand): void {
   writeShipmentId(writer, command);
@@ -314,11 +340,11 @@ function readItems(reader: ByteReader, countMin = 1): OutboxItem[] {
   }));
 }
 
-function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage): void {
+function writeMessage(writer: ByteWriter, { envelope, record, publish }: DeliveredMessage): void {
   const { groupKey, job, notification } = envelope;
   const kind = (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED);
   const parts = (job === undefined ? 0 : HAS_JOB) | (notification ? HAS_NOTIFICATION : 0);
-  writer.u8(PRESENT | kind | parts | (envelope.isRetry ? RETRY : 0));
+  writer.u8(PRESENT | kind | parts | (envelope.isRetry ? RETRY : 0) | (publish ? PUBLISHES : 0));
   writer.u48(envelope.target);
   writer.u48(envelope.originQueue);
   writer.u48(envelope.originSequence);
@@ -330,13 +356,18 @@ function writeMessage(writer: ByteWriter, { envelope, record }: DeliveredMessage
   writer.text(envelope.failure);
   if (job !== undefined) encodeJob(writer, job);
   if (notification !== undefined) writeNotification(writer, notification);
+  if (publish !== undefined) {
+    writer.u48(publish.version);
+    writeMatches(writer, publish.matches);
+  }
   writer.raw(record);
 }
 
 function readMessage(reader: ByteReader): LocatedMessage | undefined {
   const flags = reader.u8();
   if (flags === 0) return undefined;
-  if ((flags & ~(FIFO | GROUPED | HAS_JOB | RETRY | HAS_NOTIFICATION)) !== PRESENT) reader.fail();
+  if ((flags & ~(FIFO | GROUPED | HAS_JOB | RETRY | HAS_NOTIFICATION | PUBLISHES)) !== PRESENT)
+    reader.fail();
   let envelope: Envelope = {
     isFifo: (flags & FIFO) !== 0,
     target: readPositive(reader),
@@ -357,9 +388,20 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
   }
   const { failure } = envelope;
   if (failure !== "" && encodeUtf8(failure).length > FAILURE_BYTES_MAX) reader.fail();
+  const publish = (flags & PUBLISHES) === 0 ? undefined : readPublishPart(reader, envelope);
   const offset = reader.position;
   walkBodyRecord(reader);
-  return { envelope, offset, length: reader.position - offset };
+  return { envelope, offset, length: reader.position - offset, ...(publish && { publish }) };
+}
+
+/** Only a follow-up message can be published, and its keys must suit the type of the topic. */
+function readPublishPart(reader: ByteReader, { job, isFifo }: Envelope): LocatedMessage["publish"] {
+  const options = job?.followUp?.options;
+  const hasKeys = isFifo
+    ? options?.groupKey !== undefined
+    : options?.deduplicationKey === undefined;
+  if (options === undefined || !hasKeys) reader.fail();
+  return { version: readPositive(reader), matches: readMatches(reader) };
 }
 
 function readKey(reader: ByteReader): Key {

@@ -22,7 +22,12 @@ export function withEnvelope(
   secret: Uint8Array,
 ): BodyRecord {
   if (record.topic === undefined) return record;
-  const id = messageId(secret, queueId(origin.topic), sequence(origin.sequence));
+  const { followUp } = record.topic;
+  const id = messageId(
+    secret,
+    queueId(followUp?.queue ?? origin.topic),
+    sequence((followUp ?? origin).sequence),
+  );
   const body = renderEnvelope(record, record.topic, { messageId: id, ...origin });
   return { ...record, body, bodyMd5: NO_MD5, attributes: [] };
 }

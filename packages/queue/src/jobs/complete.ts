@@ -94,6 +94,8 @@ function localTarget(
 ): QueueState | undefined {
   const queue = core.queues.get(id);
   if (queue === undefined || queue.sealedAtMs !== undefined) return undefined;
+  // Only the courier can evaluate the filters of a topic.
+  if (queue.topic !== undefined) return undefined;
   const own = messages.filter(({ target }) => target === id);
   if (own.some(isKeyedFollowUp)) return undefined;
   if (core.level < UNIFORM_LEVEL) return queue;

@@ -25,7 +25,7 @@ export const MATCH_BYTES = 7;
 export const MATCH = { hasEnvelope: 1, hasDeadLetterQueue: 2 } as const;
 
 /** What a publish says about a subscription that a message matches. */
-type MatchedSubscription = Pick<Subscription, "id" | "isRaw" | "deadLetterQueue">;
+export type MatchedSubscription = Pick<Subscription, "id" | "isRaw" | "deadLetterQueue">;
 
 /** Publishes 1 to 1,000 messages, which together have at most 10,000 matches. */
 export interface PublishCommand extends QueueCommand {
@@ -47,6 +47,9 @@ export interface LocatedPublish extends LocatedJob {
   readonly version: number;
   /** The encoded matches, which share memory with the command. */
   readonly matches: Uint8Array;
+  /** For a follow-up message, its id and its time in transit. */
+  readonly origin?: { readonly queue: number; readonly sequence: number };
+  readonly ageMs?: number;
 }
 
 /** Selects the copies that `discardCopies` drops. */
@@ -125,7 +128,7 @@ export function readMatches(reader: ByteReader): Uint8Array {
 }
 
 /** Returns the number of matches that these messages have together. */
-export function countMatches(messages: readonly LocatedPublish[]): number {
+export function countMatches(messages: readonly Pick<LocatedPublish, "matches">[]): number {
   return messages.reduce((sum, { matches }) => sum + matches.length, 0) / MATCH_BYTES;
 }
 

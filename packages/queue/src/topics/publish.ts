@@ -5,10 +5,11 @@
  * The messages take their sequence numbers before any copy does. Their numbers are therefore consecutive, and the
  * retry record of a batch is as small as that of a send.
  */
+import type { Original } from "../commands/outcome.ts";
 import { type Core, STEP } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { sequence as asSequence } from "../ids.ts";
-import { exceedsHardLimits, findDuplicate } from "../jobs/store-message.ts";
+import { exceedsHardLimits, findDuplicate, findOriginalId } from "../jobs/store-message.ts";
 import { type Call, reject } from "../operations/call.ts";
 import { completeSend, lookUpDuplicate, recordDeduplication } from "../operations/send-fifo.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -31,7 +32,7 @@ import {
 } from "./publish-commands.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
-const keys = { group: groupKey, deduplication: new Uint32Array(KEY_WORDS) };
+const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
 
 /** Applies `publish` or `publishFifo`. */
 export function applyPublish(core: Core, call: Call): void {
@@ -48,8 +49,24 @@ export function applyPublish(core: Core, call: Call): void {
     const newFrom = asSequence(queue.nextSequence);
     const sequences = publishMessages(core, queue, messages);
     const areAllNew = sequences.at(-1) === newFrom + messages.length - 1;
-    completeSend(call, queue, sequences, areAllNew ? undefined : { newFrom });
+    const duplicates = areAllNew
+      ? undefined
+      : { newFrom, originals: originalsOf(core, queue, messages) };
+    completeSend(call, queue, sequences, duplicates);
   }
+}
+
+/** The id of a follow-up message is not derived from its sequence number in the topic, so its duplicates need it. */
+function originalsOf(
+  core: Core,
+  queue: QueueState,
+  messages: readonly LocatedPublish[],
+): Original[] {
+  if (!queue.isFollowUpTarget) return [];
+  return messages.flatMap(({ options }, position) => {
+    const id = findOriginalId(core, queue, options);
+    return id === undefined ? [] : { position, ...id };
+  });
 }
 
 /** Whether the subscriptions of a topic may have changed since this version. */
@@ -110,18 +127,20 @@ export function publishMessages(
 function numberMessage(
   core: Core,
   queue: QueueState,
-  { options }: LocatedPublish,
+  { options, origin, ageMs = 0 }: LocatedPublish,
   expected: number,
 ): number {
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
-  if (options.deduplicationKey !== undefined) {
-    readKey(options.deduplicationKey, 0, keys.deduplication);
+  const key = options.deduplicationKey;
+  const keys = key && { group: groupKey, deduplication: deduplicationKey, origin, ageMs };
+  if (key !== undefined && keys !== undefined) {
+    readKey(key, 0, deduplicationKey);
     const original = lookUpDuplicate(core, queue, keys);
     if (original !== undefined) return original;
   }
   if (turnsMessageAway(core, queue, options)) return MOVED_SEQUENCE;
   const sequence = skipPosition(core, queue, expected);
-  if (options.deduplicationKey !== undefined) recordDeduplication(core, queue, keys, sequence);
+  if (keys !== undefined) recordDeduplication(core, queue, keys, sequence);
   return sequence;
 }
 

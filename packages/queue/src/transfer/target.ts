@@ -24,6 +24,7 @@ import { appendMovedMessage, NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 import type { QueueState } from "../queue.ts";
+import { publishFollowUp } from "../topics/publish-follow-up.ts";
 import { storeCopies } from "../topics/store-copies.ts";
 
 /** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
@@ -71,7 +72,7 @@ function store(
   const queue = core.queues.get(envelope.target);
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
-  if (queue.topic !== undefined) return DELIVERY.noQueue;
+  if ((queue.topic === undefined) !== (message.publish === undefined)) return DELIVERY.noQueue;
   const followUp = envelope.job?.followUp;
   if (envelope.job?.movedSlot !== undefined || envelope.notification)
     raiseLevel(core, UNIFORM_LEVEL);
@@ -80,6 +81,7 @@ function store(
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
+  if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
   // The level of this group follows that of group 0, and may not have done so yet.

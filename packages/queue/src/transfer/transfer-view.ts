@@ -1,6 +1,7 @@
 /** The read-only view of outboxes and streams, from which the courier builds its commands. */
 
 import { ByteReader, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
+import { isDeletedTopicName } from "../catalogue/topic-names.ts";
 import { COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import { type Envelope, type OutboxItem, readShipmentId } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
@@ -150,6 +151,15 @@ export class TransferView {
     });
   }
 
+  /** Lists the follow-up messages of the shipment in flight to a group. */
+  shippedFollowUps(group: GroupId): readonly (OutboxItem & { readonly position: number })[] {
+    const found: (OutboxItem & { readonly position: number })[] = [];
+    this.#core.transfers.outgoing.get(group)?.items.forEach((item, position) => {
+      if (item.purpose === "follow-up") found.push({ position, ...item });
+    });
+    return found;
+  }
+
   /** Returns the results of a validated `deliver` if its shipment is the last one that was applied from its source. */
   resultsOf(deliver: Uint8Array): Uint8Array | undefined {
     const fields = COMMAND_HEADER_BYTES + (requestIdBytes(deliver)?.length ?? 1) + QUEUE_ID_BYTES;
@@ -167,7 +177,7 @@ export class TransferView {
     const entry = catalogue.byId(queueId(queue));
     if (entry === undefined) return queue < catalogue.nextQueueId ? "gone" : "unknown";
     if (entry.state === "reserved") return "unknown";
-    return entry.state === "deleting" ? "gone" : entry.group;
+    return entry.state === "deleting" || isDeletedTopicName(entry.name) ? "gone" : entry.group;
   }
 
   /** Returns the partitions of a queue and whether it is a FIFO queue. Raft group 0 only. */

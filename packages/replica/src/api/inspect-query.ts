@@ -59,6 +59,8 @@ export type InspectQuery =
   | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
   /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. Needs feature level 6. */
   | { readonly kind: "appliedIndex" }
+  /** Like `appliedIndex`, but the reply waits until the copies that a topic has now have arrived. */
+  | { readonly kind: "awaitCopies"; readonly queueId: QueueId }
   | {
       readonly kind: "explain";
       readonly queueId: QueueId;

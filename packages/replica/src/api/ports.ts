@@ -1,6 +1,7 @@
 /** The I/O interfaces of the node engine. The server and the simulator implement them. */
+
 import type { NodeId, Random } from "@kqueuey/base";
-import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import type { BodyRecord, QueueId, QueueMachine, Subscription } from "@kqueuey/queue";
 import type { StoragePorts } from "@kqueuey/storage";
 
 /** The connection that carries a frame. Large transfers such as snapshots use `bulk`, so they do not delay `main`. */
@@ -58,8 +59,13 @@ export interface EnginePorts extends StoragePorts {
   readonly calendar: Calendar;
   /** If it is absent, every queue accepts copies. */
   readonly acceptsCopies?: CopyPermission | undefined;
+  /** Filters the follow-up messages for topics. If it is absent, every subscription matches. */
+  readonly filterMessage?: MessageFilter | undefined;
   /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
   /** Asks the host to call `run` soon, because input is queued. It may be called many times. */
   wake(): void;
 }
+
+/** Returns a predicate for the subscriptions that get a message. */
+export type MessageFilter = (record: BodyRecord) => (subscription: Subscription) => boolean;

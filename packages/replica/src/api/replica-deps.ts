@@ -2,7 +2,7 @@
  * The limits of a replica (one node's copy of a Raft group), and the callbacks through which it sends messages, reads
  * bodies and notifies the node engine.
  */
-import type { ClusterTimeMs, GroupId, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
+import type { ClusterTimeMs, Crc32, GroupId, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
@@ -15,7 +15,7 @@ import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
-import type { CopyPermission } from "./ports.ts";
+import type { CopyPermission, MessageFilter } from "./ports.ts";
 
 /** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
 export interface ReplicaLimits {
@@ -64,6 +64,8 @@ export interface ReplicaDeps extends DedupSyncDeps {
   /** Returns this node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
   readonly acceptsCopies?: CopyPermission | undefined;
+  readonly filterMessage?: MessageFilter | undefined;
+  readonly crc32: Crc32;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

@@ -47,6 +47,7 @@ import {
   SHIPMENT_BYTES_MAX,
 } from "./shipment-plan.ts";
 import { type LaneResults, type RoutedLanes, SubscriptionLanes } from "./subscription-lanes.ts";
+import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
 const POLL_EVERY_MS = 100;
@@ -67,6 +68,7 @@ export interface CourierDeps {
   readonly group: GroupId;
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
+  readonly followUps?: TopicFollowUps | undefined;
   machine(): Pick<QueueMachine, "transfers" | "topics" | "level" | "appliedIndex">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns a function that tells which bodies are lost now. */
@@ -286,11 +288,12 @@ export class Courier {
     if (lanes.length === 0 && ofTopics === undefined) return;
     const statusOf = this.#deps.bodyStatuses();
     const number = transfers.lastNumber(group) + 1;
-    const { messages, discarded } = planShipment(transfers, lanes, {
+    const { messages: planned, discarded } = planShipment(transfers, lanes, {
       turn: number,
       statusOf,
       goesElsewhere: (message) => this.#offerOf(group, message) === "omitted",
     });
+    const messages = this.#deps.followUps?.limit(planned) ?? planned;
     const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - messages.length };
     const copies =
       ofTopics && this.#subscriptions.plan(group, ofTopics, options, this.#settling.get(group));
@@ -326,6 +329,7 @@ export class Courier {
         { group: this.#deps.group, number },
         shipment,
         (message) => records[bodies.positionOf(message) ?? records.length],
+        this.#deps.followUps?.prepareDelivery(),
       );
       if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
       this.#call(group, { kind: "command", command }, (reply) =>
@@ -396,6 +400,7 @@ export class Courier {
     if (level < UNIFORM_LEVEL)
       this.#fullLanes.record(transfers.shipment(group), results, this.#nowMs);
     if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
+    this.#deps.followUps?.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);
     if (copies.size > 0) {
       this.#settling.set(group, copies);

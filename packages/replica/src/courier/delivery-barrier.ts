@@ -7,10 +7,12 @@
  * its first message has been the same for `STALLED_AFTER_MS`. No reply waits for a stalled lane, so an unavailable
  * target delays its source once, and not in every call.
  */
+
 import type { LaneScope, LaneTail, QueueMachine } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { DroppedDuplicates } from "./dropped-duplicates.ts";
+import type { CopyWatch, TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** Longer than an election in the target's group, so that a failover there does not change the order of messages. */
 export const STALLED_AFTER_MS = 2_000;
@@ -41,6 +43,7 @@ export type WaitEnd = "delivered" | "undelivered" | "stepped-down";
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
+  readonly followUps?: TopicFollowUps;
   machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers" | "topics">;
   /** Returns the monotonic time. */
   nowMs(): number;
@@ -52,6 +55,9 @@ const UNSETTLED_MOVES = failure(
 );
 
 interface Wait {
+  readonly queue: number;
+  /** The copies of the follow-up messages for topics. They are known once the wait for the lanes has ended. */
+  watches: readonly CopyWatch[] | undefined;
   readonly tails: readonly LaneTail[];
   readonly untilMs: number;
   readonly bytes: number;
@@ -71,15 +77,23 @@ export class DeliveryBarrier {
   #bytes = 0;
   #isStopped = false;
   #seenIndex = -1;
+  #seenWatches = 0;
   #nextCheckMs = 0;
 
   constructor(deps: DeliveryBarrierDeps) {
     this.#deps = deps;
   }
 
+  get followUps(): TopicFollowUps | undefined {
+    return this.#deps.followUps;
+  }
+
   /** Returns true if no reply about a queue has anything to wait for. Hot paths check this first. */
   isClear(queue: number): boolean {
-    return !this.#deps.machine().transit.hasOutbox(queue);
+    return (
+      !this.#deps.machine().transit.hasOutbox(queue) &&
+      this.followUps?.watchesOf(queue) === undefined
+    );
   }
 
   /** Sends a reply once the selected messages of a queue have been delivered. */
@@ -108,7 +122,8 @@ export class DeliveryBarrier {
     const nowMs = this.#deps.nowMs();
     for (const { lane } of tails) this.#recordHead(lane, nowMs);
     const waitMs = this.#bytes + bytes > WAITING_BYTES_MAX ? 0 : Math.min(waitMsMax, WAIT_MS_MAX);
-    const wait: Wait = { tails, untilMs: nowMs + waitMs, bytes, done };
+    const watches = scope === "in-transit" ? undefined : [];
+    const wait: Wait = { queue, watches, tails, untilMs: nowMs + waitMs, bytes, done };
     const end = this.#endOf(wait, nowMs) ?? (this.#isStopped ? "stepped-down" : undefined);
     if (end !== undefined) {
       done(end);
@@ -122,7 +137,10 @@ export class DeliveryBarrier {
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
     const { transit, topics, appliedIndex } = this.#deps.machine();
-    if (transit.lanes.size === 0 && this.#heads.size === 0) return;
+    if (transit.lanes.size === 0 && this.#heads.size === 0 && this.#waits.length === 0) return;
+    const endedWatches = this.followUps?.changes ?? 0;
+    if (endedWatches !== this.#seenWatches) this.#nextCheckMs = 0;
+    this.#seenWatches = endedWatches;
     const nowMs = this.#deps.nowMs();
     const mayHaveEnded = this.#waits.length > 0 && appliedIndex !== this.#seenIndex;
     if (!mayHaveEnded && nowMs < this.#nextCheckMs) return;
@@ -156,7 +174,8 @@ export class DeliveryBarrier {
     if (this.#heads.get(lane)?.number !== number) this.#heads.set(lane, { number, sinceMs: nowMs });
   }
 
-  #endOf({ tails, untilMs }: Wait, nowMs: number): WaitEnd | undefined {
+  #endOf(wait: Wait, nowMs: number): WaitEnd | undefined {
+    const { queue, tails, untilMs } = wait;
     let end: WaitEnd = "delivered";
     for (const { lane, number } of tails) {
       const head = this.#heads.get(lane);
@@ -164,6 +183,9 @@ export class DeliveryBarrier {
       if (nowMs < Math.min(untilMs, head.sinceMs + STALLED_AFTER_MS)) return undefined;
       end = "undelivered";
     }
+    wait.watches ??= [...(this.followUps?.watchesOf(queue) ?? [])];
+    for (const { isOpen, sinceMs } of wait.watches)
+      if (isOpen && nowMs < Math.min(untilMs, sinceMs + WAIT_MS_MAX)) return undefined;
     return end;
   }
 }

@@ -2,11 +2,13 @@
  * Decides which outbox messages go into a shipment, and encodes its delivery. Both steps hold back a message whose body
  * is lost, together with the later messages of its FIFO message group, which must not overtake it.
  */
+
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxMessage, TransferView } from "@kqueuey/queue";
 import { encodeDeliver, isKeyedFollowUp, SHIPMENT_MESSAGES_MAX } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
+import type { PrepareMessage } from "./topic-follow-ups.ts";
 
 /** The maximum size of a shipment's body records. A single larger message is shipped alone. */
 export const SHIPMENT_BYTES_MAX: number = 1024 * 1024;
@@ -117,13 +119,14 @@ export function encodeDelivery(
   from: { readonly group: GroupId; readonly number: number },
   shipment: readonly (OutboxMessage | undefined)[],
   recordOf: (message: OutboxMessage) => Uint8Array | undefined,
+  prepare: PrepareMessage = ({ envelope }, record) => ({ envelope, record }),
 ): Uint8Array {
   const heldBack = new HeldBack();
   const messages = shipment.map((message) => {
     if (message === undefined) return undefined;
     const record = recordOf(message) ?? LOST_BODY;
     if (heldBack.holds(message, record === LOST_BODY)) return undefined;
-    return { envelope: message.envelope, record };
+    return prepare(message, record);
   });
   const writer = new ByteWriter();
   encodeDeliver(writer, { messages, ...from });

@@ -91,6 +91,7 @@ export class Inspector {
       case "topics":
         respond({ kind: "topics", reports: this.#topics.report(query.selections) });
         return;
+      case "awaitCopies":
       case "appliedIndex":
         reply({ kind: "applied", index: this.#deps.machine().appliedIndex });
         return;

@@ -92,6 +92,7 @@ const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDO
 
 /** What the reply to a command depends on. */
 interface AdmittedCommand {
+  readonly command: Uint8Array;
   readonly spec: CommandSpec;
   readonly queueId: QueueId | 0;
   /** The lanes of the queue's outbox for which the reply waits. */
@@ -205,6 +206,12 @@ export class RequestAdmission {
 
   /** Peeks and explanations show outbox messages, so they first let the messages in transit arrive. */
   #inspect(ticket: Ticket, query: InspectQuery): void {
+    if (query.kind === "awaitCopies") {
+      this.#inspector.execute(query, (reply) =>
+        this.#deps.publishes.reply(ticket, reply, query.queueId),
+      );
+      return;
+    }
     const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
     if (query.kind !== "peek" && query.kind !== "explain" && query.kind !== "finished") {
       execute();
@@ -285,7 +292,7 @@ export class RequestAdmission {
     const scope = scopeOfCommand(spec.kind, command);
     const earlierOutcome = this.#outcomeWithoutLog(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
-      this.#replyWithOutcome(ticket, { spec, queueId, scope }, earlierOutcome);
+      this.#replyWithOutcome(ticket, { command, spec, queueId, scope }, earlierOutcome);
       return;
     }
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
@@ -306,7 +313,7 @@ export class RequestAdmission {
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
         if (isScheduleCommand(spec.kind))
           this.#deps.schedules.reply(ticket, command, { kind: "outcome", outcome });
-        else this.#replyWithOutcome(ticket, { spec, queueId, scope }, outcome);
+        else this.#replyWithOutcome(ticket, { command, spec, queueId, scope }, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
@@ -376,10 +383,12 @@ export class RequestAdmission {
   /** The reply to a change of a queue waits until the queue's data group has that change. */
   #replyWithOutcome(
     ticket: Ticket,
-    { spec, queueId, scope }: AdmittedCommand,
+    { command, spec, queueId, scope }: AdmittedCommand,
     outcome: Extract<EngineReply, { kind: "outcome" }>["outcome"],
   ): void {
     const reply: EngineReply = { kind: "outcome", outcome };
+    if (spec.kind === "complete" && outcome.kind === "job" && outcome.replayed)
+      this.#deps.barrier.followUps?.recordRetry(queueId, command);
     if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
     else if (outcome.kind === "sent" && isPublish(spec.kind))

@@ -13,6 +13,7 @@ import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
+import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
@@ -51,6 +52,8 @@ export interface LeadershipDeps {
     | "call"
     | "metadata"
     | "acceptsCopies"
+    | "filterMessage"
+    | "crc32"
     | "randomBytes"
   >;
   readonly raft: Raft;
@@ -82,6 +85,11 @@ export class Leadership {
   readonly heldLeases: HeldLeases = new Map();
   readonly receives: ReceiveHandler;
   readonly #barrier = new DeliveryBarrier({
+    followUps: new TopicFollowUps({
+      node: () => this.#deps.node,
+      machine: () => this.#deps.applier.machine,
+      nowMs: () => this.#deps.nowMs(),
+    }),
     machine: () => this.#deps.applier.machine,
     nowMs: () => this.#deps.nowMs(),
   });
@@ -165,6 +173,7 @@ export class Leadership {
     this.#drains = new DrainMonitor(metadataDeps);
     this.#courier = new Courier({
       duplicates: this.#barrier.duplicates,
+      followUps: this.#barrier.followUps,
       machine,
       propose,
       node,

@@ -92,6 +92,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   keyed: [41, { queueId: QUEUE_ID, keyHash: REQUEST_HASH }],
   topics: [50, { selections: TOPIC_SELECTIONS }],
   appliedIndex: [51, {}],
+  awaitCopies: [55, { queueId: QUEUE_ID }],
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */

@@ -26,6 +26,8 @@ interface CallEffects<Rest extends unknown[]> {
   readonly movesTo?: (...rest: Rest) => readonly (string | undefined)[];
   /** The queues to which the call sends new messages, now or later. It gets the call's own queue first. */
   readonly sendsTo?: (queue: string, ...rest: Rest) => Iterable<string>;
+  /** The topics to which the call publishes. */
+  readonly publishesTo?: (...rest: Rest) => Iterable<string>;
   /** Whether the right `send` is enough, because the wrapped call then checks who has sent the message. */
   readonly checksSender?: (...rest: Rest) => boolean;
   /** Set if the wrapped call decides about a caller who lacks the operation's right. A policy's Deny still applies. */
@@ -60,7 +62,7 @@ const AUDITED: readonly Permission[] = ["manage", "manage-topics", "subscribe"];
 /** Creates the function that wraps broker methods with the checks of `authorizer`. */
 export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
   return (name, call, effects = {}) => {
-    const { movesTo, sendsTo, sizeOf, chargesItself, partOf } = effects;
+    const { movesTo, sendsTo, publishesTo, sizeOf, chargesItself, partOf } = effects;
     const required = OPERATIONS[name].needs;
     const isCharged = required !== "see" && chargesItself !== true;
     const isAudited = AUDITED.includes(required);
@@ -83,6 +85,10 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         for (const other of sendsTo(queue, ...rest)) {
           rejection ??= authorizer.authorize(context, "send", other);
         }
+      }
+      if (publishesTo !== undefined) {
+        for (const topic of publishesTo(...rest))
+          rejection ??= authorizer.authorize(context, "publish", topic);
       }
       const on =
         partOf === undefined

@@ -46,7 +46,10 @@ function guardMessageCalls(
       "complete",
       (...args: Parameters<JobApi["complete"]>) => broker.complete(...args),
       {
-        sendsTo: (_source, { messages }) => new Set(messages.map(({ queue }) => queue)),
+        sendsTo: (_source, { messages }) =>
+          new Set(messages.flatMap((each) => (each.isTopic ? [] : each.queue))),
+        publishesTo: ({ messages }) =>
+          new Set(messages.flatMap((each) => (each.isTopic ? each.queue : []))),
         sizeOf: completionBytes,
       },
     ),

@@ -34,6 +34,8 @@ export type SenderCheck = (sender: string | undefined) => void;
 /** A message that is sent together with an acknowledgement. */
 export interface FollowUpMessage {
   readonly queue: string;
+  /** If true, `queue` names a topic, to which the message is published. */
+  readonly isTopic?: boolean | undefined;
   readonly message: NewMessage;
 }
 

@@ -249,3 +249,18 @@ test.each(NAMES)("a policy denies %s by exactly its AWS actions", (name) => {
   const text = `The access key holder is denied ${actions[0]} by the policy of ${resourceOf(name)}`;
   expect(denials).toEqual(actions.toSorted().map((action) => `${text} denies-${action}.`));
 });
+
+test("a follow-up needs the right publish for a topic, and the right send for a queue of that name", async () => {
+  await keys.create("sender", ["receive", "send"], "test");
+  await keys.create("publisher", ["receive", "publish"], "test");
+  await unguarded.createQueue(contextOf("test"), "q", DEFAULTS);
+  for (const principal of ["sender", "publisher"]) {
+    for (const isTopic of [false, true]) {
+      const completion = { receiptHandle: "x", messages: [{ queue: "t", isTopic, message }] };
+      const code = isTopic === (principal === "publisher") ? "RECEIPT_INVALID" : "ACCESS_DENIED";
+      await expect(broker.complete(contextOf(principal), "q", completion)).rejects.toMatchObject({
+        code,
+      });
+    }
+  }
+});

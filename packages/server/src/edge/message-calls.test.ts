@@ -2,6 +2,7 @@
  * Tests both ends of the pipe between an edge's broker and an in-memory node. A test can stop the edge from reading,
  * which makes the races between the two processes deterministic.
  */
+
 import { Duplex } from "node:stream";
 import { monotonic } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -13,6 +14,7 @@ import {
   PartitionBench,
   message as textMessage,
 } from "../../test/partition-bench.ts";
+import { A, B, envelopeOf, ONLY_A } from "../../test/publish-bench.ts";
 import { until } from "../../test/until.ts";
 import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
@@ -351,4 +353,27 @@ test("an edge names the same leader of a partition as its node", async () => {
   const expected = keys.map((key) => String(leaderOfQueue(cluster.node.engine, "q", key)));
   expect(new Set(expected).size).toBeGreaterThan(1);
   expect(keys.map((key) => view.leaderUrl("q", key))).toEqual(expected);
+});
+
+test("an edge publishes with the current subscriptions and partitions, and renders envelopes", async () => {
+  const fixture = await Fixture.open();
+  const { bench, edge } = fixture;
+  const publish = () =>
+    bench.finish(edge.publish(context(), "t", [textMessage(A), textMessage(B)]));
+  await expect(publish()).rejects.toMatchObject({ code: "TOPIC_NOT_FOUND" });
+  await bench.run((broker) => broker.createTopic(context(), "t", {}));
+  await publish();
+  const options = { queue: "q", ifDifferent: "fail", ...ONLY_A } as const;
+  await bench.run((broker) => broker.subscribe(context(), "t", options));
+  const results = await Promise.all([publish(), publish()]);
+  await bench.run((broker) => broker.setTopicAttributes(context(), "t", { partitions: 2 }));
+  results.push(await publish());
+  const envelopes = (await fixture.receiveAll("q")).map(envelopeOf);
+  expect(envelopes).toHaveLength(3);
+  for (const [first] of results)
+    expect(envelopes).toContainEqual(
+      expect.objectContaining({ Message: A, MessageId: first?.ok && first.messageId }),
+    );
+  await bench.run((broker) => broker.deleteTopic(context(), "t"));
+  await expect(publish()).rejects.toMatchObject({ code: "TOPIC_NOT_FOUND" });
 });

@@ -13,6 +13,7 @@ import {
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
 import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
+import { filterMessage } from "../broker/publish/message-filter.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
 import { nodeCalendar } from "../host/calendar.ts";
@@ -143,6 +144,7 @@ export class MemoryNode {
       {
         disk: this.disk,
         crc32: nodeCrc32,
+        filterMessage,
         digest: sha256,
         random,
         calendar: nodeCalendar,

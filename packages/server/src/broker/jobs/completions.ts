@@ -14,7 +14,7 @@ import type {
   QueueId,
   RequestId,
 } from "@kqueuey/queue";
-import { encodeComplete, messageId, requestIdAtPartition } from "@kqueuey/queue";
+import { encodeComplete, messageId, requestIdAtPartition, storedTopicName } from "@kqueuey/queue";
 import type { CallContext, NewMessage } from "../broker.ts";
 import { queueNotFound, rejectionError } from "../engine-call.ts";
 import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
@@ -25,15 +25,22 @@ import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts"
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "../messages/receipt-holders.ts";
 import type { SenderDeps } from "../messages/sender.ts";
 import type { Holder } from "../partitions.ts";
+import {
+  type AddressDeps,
+  addressOf,
+  topicFieldsOf,
+  validatePublished,
+} from "../publish/published-message.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfMessages, contentOfValues, deduplicationRequestId } from "../request-ids.ts";
+import { TopicCatalogue } from "../topics/topic-catalogue.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
 import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 
-/** The queue of a follow-up message. */
+/** The queue or topic of a follow-up message. */
 interface Target {
   readonly target: QueueId;
   readonly isFifo: boolean;
@@ -56,9 +63,9 @@ const GONE: Completed = { outcome: "gone", messageIds: [] };
 /** Serves the broker's `complete` call. */
 export class Completions {
   readonly #calls: QueueCalls;
-  readonly #deps: SenderDeps;
+  readonly #deps: SenderDeps & AddressDeps;
 
-  constructor(calls: QueueCalls, deps: SenderDeps) {
+  constructor(calls: QueueCalls, deps: SenderDeps & AddressDeps) {
     this.#calls = calls;
     this.#deps = deps;
   }
@@ -86,7 +93,7 @@ export class Completions {
           crc,
         );
         return contentOfValues(
-          messages.map((each) => each.queue),
+          messages.map((each) => (each.isTopic ? storedTopicName(each.queue) : each.queue)),
           crc,
           crc(result, content),
         );
@@ -107,17 +114,36 @@ export class Completions {
   /** Validates the follow-up messages and converts them for the command. */
   async #prepare(call: QueueCall, given: readonly FollowUpMessage[]): Promise<readonly FollowUp[]> {
     const messages = hasRetentionFromDue(this.#calls.engine)
-      ? given.map(({ queue, message }) => ({ queue, message: withRetentionFromDue(message) }))
+      ? given.map((each) => ({ ...each, message: withRetentionFromDue(each.message) }))
       : given;
     const targets = new Map<string, Promise<Target>>();
+    const topics = new Map<string, Promise<Target>>();
     const sentAtMs = this.#deps.wallMs();
     return Promise.all(
-      messages.map(async ({ queue, message }) => {
+      messages.map(async ({ queue, isTopic, message }) => {
+        if (isTopic === true) {
+          const error = validatePublished(message, queue.endsWith(".fifo"));
+          if (error !== undefined) throw error;
+          const found = topics.get(queue) ?? this.#findTopic(call.context, queue);
+          topics.set(queue, found);
+          // The subscriptions are matched later, so any copy may get an envelope.
+          const topic = topicFieldsOf(message, addressOf(this.#deps, queue), sentAtMs, true);
+          return {
+            topic,
+            ...(await found),
+            ...toJobMessage(message, sentAtMs, call.context.principal),
+          };
+        }
         const target = targets.get(queue) ?? this.#checkTarget(call, queue, messages);
         targets.set(queue, target);
         return addressed(toJobMessage(message, sentAtMs, call.context.principal), await target);
       }),
     );
+  }
+
+  async #findTopic(context: CallContext, name: string): Promise<Target> {
+    const { entry, definition } = await new TopicCatalogue(this.#calls).find(context, name);
+    return { target: entry.queueId, isFifo: definition.attributes.fifo !== undefined };
   }
 
   /** Looks up one target, and validates the messages for it. */
@@ -131,7 +157,9 @@ export class Completions {
     // A message for a queue that was deleted would be dropped, so a stale replica must not resolve the name.
     const location =
       queue === call.queue ? call.location : await directory.findAtLeader(queue, signal);
-    const messages = all.flatMap((each) => (each.queue === queue ? [each.message] : []));
+    const messages = all.flatMap((each) =>
+      each.queue === queue && !each.isTopic ? [each.message] : [],
+    );
     const level = featureLevelOf(this.#calls.engine);
     const errorOf = (attributes: QueueAttributes): KQueueyError | undefined =>
       messages

@@ -148,12 +148,15 @@ function messagesOf(outcome: SentOutcome): readonly SentMessage[] {
   const { queueId, count, sequences, firstSequence, replayed, newFrom = 0 } = outcome;
   return Array.from({ length: count }, (_, at) => {
     const number = sequence(sequences?.[at] ?? firstSequence + at);
-    return { queueId, sequence: number, isDuplicate: !replayed && number < newFrom };
+    const sent = { queueId, sequence: number, isDuplicate: !replayed && number < newFrom };
+    const original = outcome.originals?.find(({ position }) => position === at);
+    return original === undefined ? sent : { original, ...sent };
   });
 }
 
 function resultOf(sent: SentMessage, secret: Uint8Array, isFifo: boolean): SendResult {
-  const id = messageId(secret, sent.queueId, sent.sequence);
+  const { original = sent } = sent;
+  const id = messageId(secret, original.queueId, original.sequence);
   const result = { ok: true, messageId: id, sequence: sent.sequence } as const;
   if (!isFifo) return result;
   const numbered = { sequenceNumber: sequenceNumberOf(sent.sequence), ...result };

@@ -1,0 +1,167 @@
+/**
+ * The courier's part in follow-up messages whose target is a topic. See docs/internals/topics/publish.md.
+ *
+ * Such a message is filtered whenever a delivery is encoded, with this node's replica of group 0. The topic omits it if
+ * that replica was stale. Once the topic has stored it, its copies are still on their way, so the leader keeps a
+ * *watch* open at the topic's barrier, and replies about the source queue wait for that too.
+ */
+import { ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
+import type {
+  BodyRecord,
+  DeliveredMessage,
+  OutboxMessage,
+  QueueMachine,
+  TopicEntry,
+} from "@kqueuey/queue";
+import {
+  DELIVERY,
+  encodeBodyRecord,
+  followUpTargets,
+  PUBLISH_COPIES_MAX,
+  queueId,
+  readBodyRecord,
+  usablePartitions,
+} from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { MessageFilter } from "../api/ports.ts";
+
+/** The collaborators of {@link TopicFollowUps}. */
+export interface TopicFollowUpsDeps {
+  node(): {
+    readonly crc32: Crc32;
+    readonly filterMessage?: MessageFilter | undefined;
+    metadata(): Pick<QueueMachine, "subscriptions" | "transfers"> | undefined;
+    later(task: () => void): void;
+    call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
+  };
+  machine(): Pick<QueueMachine, "transfers" | "transit">;
+  /** Returns the monotonic time. */
+  nowMs(): number;
+}
+
+/** A request that ends when the copies that a topic has now have arrived. */
+export interface CopyWatch {
+  readonly sinceMs: number;
+  isOpen: boolean;
+}
+
+/** Completes a message of a delivery, or returns undefined to omit it. It gets the messages in order. */
+export type PrepareMessage = (
+  message: OutboxMessage,
+  record: Uint8Array,
+) => DeliveredMessage | undefined;
+
+/** The follow-up publishes of one period of leadership. */
+export class TopicFollowUps {
+  /** The number of watches that have ended. */
+  changes = 0;
+  readonly #deps: TopicFollowUpsDeps;
+  /** The open watches by source queue. Each is a request, so the router limits their number and their duration. */
+  readonly #watches = new Map<number, Set<CopyWatch>>();
+
+  constructor(deps: TopicFollowUpsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the first messages of a plan, as many as one delivery can publish if every subscription matches. */
+  limit(messages: readonly OutboxMessage[]): readonly OutboxMessage[] {
+    let copies = 0;
+    const end = messages.findIndex((message) => {
+      copies += this.#topicOf(message)?.subscriptions.length ?? 0;
+      return copies > PUBLISH_COPIES_MAX;
+    });
+    return end < 0 ? messages : messages.slice(0, end);
+  }
+
+  /** Returns the function that adds the matches to one delivery. The subscriptions may have changed since its plan. */
+  prepareDelivery(): PrepareMessage {
+    const { filterMessage, crc32 } = this.#deps.node();
+    let copies = 0;
+    return (message, record) => {
+      const { envelope } = message;
+      const topic = this.#topicOf(message);
+      if (topic === undefined) return { envelope, record };
+      const { version, subscriptions, isDeleted } = topic;
+      const decoded = readBodyRecord(record);
+      copies += subscriptions.length;
+      if (isDeleted || decoded === undefined || copies > PUBLISH_COPIES_MAX) return undefined;
+      const matches = filterMessage ? subscriptions.filter(filterMessage(decoded)) : subscriptions;
+      const named = matches.every(({ isRaw }) => isRaw)
+        ? undefined
+        : withId(decoded, message, crc32);
+      return { envelope, record: named ?? record, publish: { version, matches } };
+    };
+  }
+
+  /** Watches the topics that have stored messages of the shipment in flight to a group. */
+  recordResults(group: GroupId, results: Uint8Array): void {
+    if (this.#deps.node().metadata()?.transfers.firstTopicId === undefined) return;
+    const seen = new Set<string>();
+    for (const { position, queue, target } of this.#deps
+      .machine()
+      .transfers.shippedFollowUps(group)) {
+      if (results[position] !== DELIVERY.stored || this.#topic(target) === undefined) continue;
+      const lane = `${queue} ${target}`;
+      if (!seen.has(lane)) this.#watch(queue, target, group);
+      seen.add(lane);
+    }
+  }
+
+  /**
+   * Watches the topics of a repeated `complete`, whose messages an earlier leader may have delivered. A lane that still
+   * has messages gets its watch when they are delivered.
+   */
+  recordRetry(source: number, complete: Uint8Array): void {
+    const lanes = this.#deps.machine().transit.lanesOf(source);
+    for (const target of followUpTargets(complete))
+      if (!lanes.has(target)) this.#watch(source, target);
+  }
+
+  /** Returns the open watches of a queue, or undefined if it has none. It is cheap enough for every request. */
+  watchesOf(source: number): ReadonlySet<CopyWatch> | undefined {
+    return this.#watches.size === 0 ? undefined : this.#watches.get(source);
+  }
+
+  #topicOf({ envelope, target }: OutboxMessage): TopicEntry | undefined {
+    return envelope.job?.followUp === undefined ? undefined : this.#topic(target);
+  }
+
+  #topic(id: number): TopicEntry | undefined {
+    return this.#deps.node().metadata()?.subscriptions.topicById(queueId(id));
+  }
+
+  #watch(source: number, topic: number, onlyIn?: GroupId): void {
+    const entry = this.#topic(topic)?.entry;
+    if (entry === undefined) return;
+    const node = this.#deps.node();
+    for (const holder of entry.partitions === undefined
+      ? [entry]
+      : usablePartitions(entry.partitions)) {
+      if (onlyIn !== undefined && holder.group !== onlyIn) continue;
+      const watch: CopyWatch = { sinceMs: this.#deps.nowMs(), isOpen: true };
+      const watches = this.#watches.get(source) ?? new Set();
+      this.#watches.set(source, watches.add(watch));
+      const end = (): void => {
+        watch.isOpen = false;
+        watches.delete(watch);
+        if (watches.size === 0) this.#watches.delete(source);
+        this.changes += 1;
+      };
+      const query = { kind: "awaitCopies", queueId: holder.queueId } as const;
+      node.later(() => node.call(holder.group, { kind: "inspect", query }, () => node.later(end)));
+    }
+  }
+}
+
+/** An envelope must show the id that the acknowledgement has returned, which was assigned after the record was made. */
+function withId(
+  record: BodyRecord,
+  { envelope }: OutboxMessage,
+  crc32: Crc32,
+): Uint8Array | undefined {
+  if (record.topic === undefined) return undefined;
+  const followUp = { queue: envelope.originQueue, sequence: envelope.originSequence };
+  const writer = new ByteWriter(record.body.length + 256);
+  encodeBodyRecord(writer, { ...record, topic: { followUp, ...record.topic } }, crc32);
+  return writer.view();
+}
