@@ -1,5 +1,7 @@
 /** Tests the memory budget for the message bodies in responses. */
-import { logIndex, monotonic } from "@kqueuey/base";
+
+import { ByteWriter, logIndex, monotonic, wallTime } from "@kqueuey/base";
+import { encodeBodyRecord } from "@kqueuey/queue";
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { ResponseBudget } from "./response-budget.ts";
@@ -181,4 +183,20 @@ test("thousands of waiting cached reads all complete once the budget is released
   expect(got).toHaveLength(1);
   budget.release(got[0] ?? []);
   expect(got).toHaveLength(5_001);
+});
+
+test("a small record counts against the budget if its envelope is large", () => {
+  const writer = new ByteWriter();
+  const topic = { arn: "arn", subject: "", baseUrl: "", envelopeBytes: 96_000 };
+  const fields = { sentAtMs: wallTime(1), sender: "", traceHeader: undefined, attributes: [] };
+  encodeBodyRecord(
+    writer,
+    { topic, bodyMd5: new Uint8Array(16), body: new Uint8Array(16_000), ...fields },
+    () => 0,
+  );
+  const value = [writer.take()];
+  const budget = new ResponseBudget();
+  const read = budget.reader({ readBodies: (_refs, done) => done({ ok: true, value }) });
+  read([], () => undefined, { isObsolete: () => false, dropped: () => undefined });
+  expect(budget.holds(value)).toBe(true);
 });

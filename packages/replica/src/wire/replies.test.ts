@@ -317,6 +317,10 @@ const REPLIES: Pinned<EngineReply> = [
   ["02010000000000000a00000000000100", grantOf(0, {})],
   ["02010000000000010a00000000000300", grantOf(2, { replayed: true })],
   ["02010000000000020a00000000000300", grantOf(2, ORIGINS)],
+  [
+    "02010000000000820a00000000000300",
+    grantOf(2, { envelopes: [{ topic: 3, sequence: 2, subscription: 7 }, undefined], ...ORIGINS }),
+  ],
   ["02010000000000040a00000000000300", grantOf(2, { failures: ["", "no such customer"] })],
   ["0300", { ...EARLIER, view: undefined }],
   ["0301010000000000066f726465727302", { ...EARLIER, view: VIEW }],

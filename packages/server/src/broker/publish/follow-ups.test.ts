@@ -119,6 +119,22 @@ test("the acknowledgement returns only after slow copies have arrived", async ()
   expect(bodiesOf(await bench.receive("q"))).toEqual([A]);
 });
 
+test("an acknowledgement that is repeated at a new leader still waits for the copies", async () => {
+  const { bench, complete, replicaAt } = await open();
+  const { cluster } = bench;
+  const leader = cluster.leaderOf(bench.groupOf("jobs"));
+  expect(leader).not.toBe(cluster.leaderOf(bench.groupOf("#t")));
+  const spy = vi.spyOn(replicaAt("#t").transfers, "isIdle", "get").mockReturnValue(true);
+  // The first attempt returns without waiting, as a caller does whose connection breaks.
+  const hurried = vi.spyOn(replicaAt("jobs").transfers, "shippedFollowUps").mockReturnValue([]);
+  await complete([message(A)]);
+  hurried.mockRestore();
+  cluster.crash(leader);
+  cluster.time.after(1_000, () => spy.mockRestore());
+  await complete([message(A)]);
+  expect(bodiesOf(await bench.drain("q"))).toEqual([A]);
+});
+
 test("follow-ups exceed the backlog limit and the copies of one delivery", async () => {
   const { bench, complete } = await open("t", 1, { extra: { "kqueuey.backlogLimits": "2,2" } });
   await Promise.all(numbered("other", 100).map((queue) => bench.subscribe("t", queue)));
