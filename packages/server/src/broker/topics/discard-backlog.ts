@@ -3,7 +3,7 @@
  * partition. Copies that are published meanwhile stay, and so do those of a shipment that may already have arrived.
  */
 import { ByteWriter } from "@kqueuey/base";
-import { encodeDiscardCopies, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encodeDiscardCopies } from "@kqueuey/queue";
 import type { NodeEngine, TopicRow } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
@@ -43,9 +43,9 @@ export async function discardBacklog(
   let discarded = 0;
   for (const lanes of all) {
     const before = await readLanes(catalogue.engine, context, lanes);
-    if (before === undefined || before.waiting === 0) continue;
-    isFound = true;
-    await discardUpTo(catalogue.engine, context, lanes, before.nextOutboxNumber);
+    if (before === undefined) continue;
+    isFound ||= before.waiting > 0;
+    await discardUpTo(catalogue, context, lanes, before.nextOutboxNumber);
     // A draining subscription is removed, together with its counters, as soon as it has no copies.
     const after = await readLanes(catalogue.engine, context, lanes);
     discarded += after === undefined ? before.waiting : after.discarded - before.discarded;
@@ -68,19 +68,20 @@ async function readLanes(
   return report && row && { nextOutboxNumber: report.nextOutboxNumber, ...row };
 }
 
-/** The command needs no request id, because a repeat can only drop copies that were waiting when the call began. */
+/** Each step has its own request id, so a late retry of a finished call ends at the same step and drops nothing. */
 async function discardUpTo(
-  engine: NodeEngine,
-  { signal: caller }: CallContext,
+  { engine, ids }: TopicCatalogue,
+  context: CallContext,
   { group, queueId, subscription }: Lanes,
   before: number,
 ): Promise<void> {
-  const writer = new ByteWriter();
-  encodeDiscardCopies(writer, { requestId: NO_REQUEST_ID, queueId, subscription, before });
-  const command = writer.take();
-  for (let hasMore = true; hasMore; ) {
-    const reply = await callEngine(engine, group, { kind: "command", command, caller });
+  for (let step = 0; ; step++) {
+    const writer = new ByteWriter();
+    const requestId = ids.make(context, "discardBacklog", `${queueId} ${subscription} ${step}`);
+    encodeDiscardCopies(writer, { requestId, queueId, subscription, before });
+    const request = { kind: "command", command: writer.take(), caller: context.signal } as const;
+    const reply = await callEngine(engine, group, request);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
-    hasMore = reply.outcome.kind === "done" && reply.outcome.changed;
+    if (reply.outcome.kind !== "done" || !reply.outcome.changed) return;
   }
 }
