@@ -166,6 +166,19 @@ groups:
         annotations:
           summary: "Messages from queue {{ $labels.queue }} have waited for their target queue for {{ $value | humanizeDuration }}."
           description: "They are stored safely, and arrive when the target is available again. Run `kqueuey doctor` to find the cause."
+      - alert: KQueueySubscriptionBacklog
+        expr: max by (job, cluster, namespace, service, topic, queue) (kqueuey_subscription_oldest_seconds) > 60
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Copies from topic {{ $labels.topic }} have waited for queue {{ $labels.queue }} for {{ $value | humanizeDuration }}."
+          description: "The queue is full or unavailable, as `kqueuey topic show` reports. At the backlog limit, a full queue misses new copies, and an unavailable one makes publishes fail."
+      - alert: KQueueyCopiesDropped
+        expr: time() - max by (job, cluster, namespace, service, topic) (kqueuey_topic_last_drop_timestamp_seconds) < 1800
+        labels: { severity: warning }
+        annotations:
+          summary: "Topic {{ $labels.topic }} dropped copies that a subscribed queue could not take."
+          description: "The log event `copies.dropped` names the queue and the reason. Fix or unsubscribe the queue, or give the subscription a dead-letter queue."
       - alert: KQueueyMessagesExpired
         expr: max by (job, cluster, namespace, service) (increase(kqueuey_messages_expired_total[30m])) > 0
         labels: { severity: warning }

@@ -65,6 +65,21 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyMessagesInTransit"],
   ],
   [
+    "a copy that waits for its queue",
+    [{ ...LEADER, 'kqueuey_subscription_oldest_seconds topic="t",queue="q"': "90x30" }],
+    ["KQueueySubscriptionBacklog"],
+  ],
+  [
+    "the first dropped copy of a topic",
+    [{ ...LEADER, 'kqueuey_topic_last_drop_timestamp_seconds topic="t"': "_x10 600x20" }],
+    ["KQueueyCopiesDropped"],
+  ],
+  [
+    "a copy that was dropped an hour ago",
+    [{ ...LEADER, 'kqueuey_topic_last_drop_timestamp_seconds topic="t"': "-3600x30" }],
+    [],
+  ],
+  [
     "an expired message",
     [{ ...LEADER, kqueuey_messages_expired_total: "0x10 1x20" }],
     ["KQueueyMessagesExpired"],
@@ -176,6 +191,7 @@ test("every dashboard query has data at a one-minute scrape interval, and keeps 
 }) => {
   const dashboard: unknown = JSON.parse(readFileSync(join(DEPLOY, "grafana/kqueuey.json"), "utf8"));
   const queries = listAt(dashboard, "panels")
+    .flatMap((panel) => (textAt(panel, "type") === "row" ? listAt(panel, "panels") : [panel]))
     .flatMap((panel) => listAt(panel, "targets"))
     .map((target) => textAt(target, "expr").replaceAll("$__rate_interval", "4m"));
   const metrics: Record<string, string> = {};

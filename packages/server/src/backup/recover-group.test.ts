@@ -2,6 +2,7 @@
 import { encodeUtf8, type GroupId, must, nodeId } from "@kqueuey/base";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
+import { TopicBench } from "../../test/topic-bench.ts";
 import { type RecoverCommand, recoverGroup } from "../api/admin/recover-group.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
@@ -269,6 +270,29 @@ describe("recovering a data group", () => {
     expect(await user.texts("jobs")).toEqual(["new"]);
   });
 
+  test("a recovered group has each of its topics at the current version", async () => {
+    const scene = await Scene.start();
+    const bench = new TopicBench(scene.cluster);
+    // Each group gets one topic.
+    const topics = ["a", "b", "c", "d", "e"];
+    for (const topic of topics) await bench.createTopic(topic);
+    const topic = must(
+      topics.find((each) => bench.groupOf(`#${each}`) === scene.group),
+      "a topic",
+    );
+    await bench.subscribe(topic, "removed");
+    await scene.loseAfter(async () => {
+      await bench.unsubscribe(topic, "removed");
+      await bench.subscribe(topic, "jobs");
+    });
+    expect(await bench.describeTopic(topic)).not.toHaveProperty("stats");
+    expect(await scene.recover()).toMatchObject({ queues: [`${topic} (topic)`, "jobs"] });
+    await bench.publishEach(topic, ["after"]);
+    expect(await scene.user.texts("jobs")).toEqual(["after"]);
+    const { subscriptions } = await bench.describeTopic(topic);
+    expect(subscriptions).toMatchObject([{ queue: "jobs", stats: { delivered: 1 } }]);
+  });
+
   test.each(["a stale replica", "nothing"])(
     "a group that is recovered from %s keeps its configuration",
     async (source) => {
@@ -390,9 +414,11 @@ describe("exporting stopped nodes of which none has every group", () => {
     expect(await copy.texts("jobs")).toEqual(["first", "second"]);
   });
 
-  test("a group that no node has is restored with empty queues, if that is accepted", async () => {
+  test("a group that no node has is restored with empty queues and topics, if that is accepted", async () => {
     const { cluster, user, group } = await Scene.start();
     const id = await user.send("jobs", "lost");
+    await new TopicBench(cluster).createTopic("events", { partitions: 5 });
+    await new TopicBench(cluster).subscribe("events", "jobs");
     cluster.advance(200);
     const salvage = await salvageOf(cluster, user.node);
     expect(salvage.missing).toContain(group);
@@ -402,5 +428,8 @@ describe("exporting stopped nodes of which none has every group", () => {
     const copy = new User(await restoreCluster(file, { nodes: 1, startMs: cluster.nowMs() }));
     expect(await copy.send("jobs", "new")).not.toBe(id);
     expect(await copy.texts("jobs")).toEqual(["new"]);
+    const restored = new TopicBench(copy.cluster);
+    await restored.publishEach("events", ["copy"]);
+    expect((await restored.describeTopic("events")).stats).toMatchObject({ delivered: 1 });
   });
 });

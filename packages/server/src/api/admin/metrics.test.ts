@@ -1,6 +1,6 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
-import { COMMAND, encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import { COMMAND, encodeRaiseLevel, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -11,6 +11,7 @@ import {
   numbered,
   PartitionBench,
 } from "../../../test/partition-bench.ts";
+import { TopicBench } from "../../../test/topic-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { callEngine } from "../../broker/engine-call.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
@@ -60,7 +61,7 @@ async function expose(
 /** Raises the feature level, and leaves job events, a priority, a slot and a blocked message group in two queues. */
 async function useJobControl(bench: PartitionBench): Promise<void> {
   const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: JOBS_LEVEL });
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL });
   const request = { kind: "command", command: writer.take(), caller: undefined } as const;
   await bench.finish(callEngine(bench.cluster.leader.engine, METADATA_GROUP, request));
   await bench.create("jobs");
@@ -69,6 +70,13 @@ async function useJobControl(bench: PartitionBench): Promise<void> {
   for (const body of ["old", "new"]) await bench.send("jobs", [message(body, { job })]);
   await bench.send("jobs.fifo", [message("a", { groupId: "g" })]);
   await bench.receive("jobs.fifo");
+}
+
+/** Leaves a dropped copy and, while deliveries are held, a waiting one. */
+async function useTopics(bench: TopicBench): Promise<void> {
+  await bench.createTopic("events");
+  for (const queue of ["missing", "jobs"]) await bench.subscribe("events", queue);
+  await bench.publishEach("events", ["a"]);
 }
 
 /** Parses the exposition format into values keyed by metric name and labels. */
@@ -144,6 +152,7 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   await bench.sendEach("source", ["a"]);
   const messages = [{ queue: "draining", message: message("in transit") }];
   await bench.complete("source", await bench.receiveOne("source"), { messages });
+  await useTopics(new TopicBench(bench.cluster));
   const text = await expose(leader, calls);
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
   expect(exported.sort()).toEqual(Object.keys(METRICS).sort());

@@ -1,6 +1,7 @@
 /**
  * The catalogue of all metrics that a node exports. Label cardinality is bounded: operations, error codes,
- * conditions and job events by fixed lists, peers and groups by the cluster size, and queues by the scrape's limit.
+ * conditions and job events by fixed lists, peers and groups by the cluster size, and queues, topics and subscriptions
+ * by the scrape's limit.
  */
 
 /** All metrics. The cluster leader is the leader of group 0. */
@@ -294,6 +295,46 @@ export const METRICS = {
     type: "gauge",
     help: "1 while a replica of the data group is being added or removed (reported by the cluster leader only).",
     labels: ["group"],
+  },
+
+  kqueuey_topics: {
+    type: "gauge",
+    help: "Number of topics; absent if there are none (reported by the cluster leader only).",
+  },
+  kqueuey_topic_published_total: {
+    type: "counter",
+    help: "Number of messages published to the topic, without duplicates (reported by the topic's leader only).",
+    labels: ["topic", "partition"],
+  },
+  kqueuey_topic_last_drop_timestamp_seconds: {
+    type: "gauge",
+    help: "When the topic last dropped a copy, in Unix time; absent if it has dropped none (also reported after its deletion).",
+    labels: ["topic"],
+  },
+  kqueuey_subscription_copies_total: {
+    type: "counter",
+    help: "Number of the topic's messages that were delivered, filtered, dead_lettered or dropped for the subscribed queue (reported by the topic's leader only).",
+    labels: ["topic", "partition", "queue", "outcome"],
+  },
+  kqueuey_subscription_backlog_copies: {
+    type: "gauge",
+    help: "Number of copies that wait for the subscribed queue or its dead-letter queue; absent if there are none (reported by the topic's leader only).",
+    labels: ["topic", "partition", "queue"],
+  },
+  kqueuey_subscription_backlog_bytes: {
+    type: "gauge",
+    help: "Size of the copies that wait for the subscribed queue or its dead-letter queue; absent if there are none (reported by the topic's leader only).",
+    labels: ["topic", "partition", "queue"],
+  },
+  kqueuey_subscription_oldest_seconds: {
+    type: "gauge",
+    help: "How long the oldest copy for the subscribed queue has waited; absent if there is none (reported by the topic's leader only).",
+    labels: ["topic", "partition", "queue"],
+  },
+  kqueuey_copies_dropped_total: {
+    type: "counter",
+    help: "Number of copies that all topics of the data group have dropped since this node loaded its replica, including removed subscriptions and topics.",
+    labels: ["group", "reason"],
   },
 } as const;
 

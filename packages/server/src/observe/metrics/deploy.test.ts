@@ -14,8 +14,14 @@ interface Rules {
   readonly groups: readonly { readonly rules: readonly { readonly expr: string }[] }[];
 }
 
+interface Panel {
+  readonly targets: readonly { readonly expr: string }[];
+  /** The panels of a collapsed row. */
+  readonly panels?: readonly Panel[];
+}
+
 interface Dashboard {
-  readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
+  readonly panels: readonly Panel[];
 }
 
 function isRules(value: unknown): value is Rules {
@@ -58,7 +64,9 @@ test("the dashboard and alerts together use exactly the metrics that are not dep
     throw new Error("the alert rules or the dashboard have an unexpected structure");
   const queries = [
     ...rules.groups.flatMap((group) => group.rules.map(({ expr }) => expr)),
-    ...dashboard.panels.flatMap((panel) => panel.targets.map(({ expr }) => expr)),
+    ...dashboard.panels
+      .flatMap((panel) => panel.panels ?? panel)
+      .flatMap((panel) => panel.targets.map(({ expr }) => expr)),
   ];
   const current = Object.entries(METRICS).filter(([, { help }]) => !help.startsWith("Deprecated"));
   expect([...new Set(metricsOf(queries))].sort()).toEqual(current.map(([name]) => name).sort());

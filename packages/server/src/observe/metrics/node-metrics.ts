@@ -12,6 +12,7 @@ import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
+import { addTopicMetrics } from "./topic-metrics.ts";
 
 /** The state and the resource usage of a node's edge processes. */
 export interface EdgeUsage {
@@ -70,7 +71,9 @@ export async function renderNodeMetrics(
   sources.calls.collect(exposition);
   addClusterMetrics(exposition, sources);
   for (const replica of sources.engine.replicas()) addReplicaMetrics(exposition, replica);
-  await addLedQueueMetrics(exposition, sources, { queuesMax, names: new Set(names) });
+  const selection = { queuesMax, names: new Set(names) };
+  await addLedQueueMetrics(exposition, sources, selection);
+  await addTopicMetrics(exposition, sources, selection);
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);

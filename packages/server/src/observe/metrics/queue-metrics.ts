@@ -46,7 +46,7 @@ interface RemoteQueues {
 /** What the per-queue metrics need besides the queues' statistics. */
 interface QueueContext {
   readonly groupOf: ReadonlyMap<QueueId, LedGroup>;
-  /** The ids of the queues that are the dead-letter queue of another. */
+  /** The ids of the queues that are the dead-letter queue of another queue or of a subscription. */
   readonly deadLetterQueues: ReadonlySet<number>;
   /** The number of expired messages by queue id. */
   readonly expired: ReadonlyMap<number, number>;
@@ -104,6 +104,7 @@ export async function addLedQueueMetrics(
   const deadLetterQueues = new Set([
     ...own.map(({ deadLetterQueue }) => deadLetterQueue),
     ...remote.queues.values(),
+    ...catalogue.machine.subscriptions.deadLetterQueues(),
   ]);
   const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
   const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
