@@ -1,10 +1,11 @@
 /** Formats results for the terminal: all metrics of one workload, and the comparison table that ends a run. */
-import type { ComparedMetric } from "./plan.ts";
+
 import { displayName, formatValue } from "./report.ts";
 import type { Result } from "./results.ts";
 import type { Comparison } from "./schedule.ts";
 import { kqueuey } from "./systems/kqueuey.ts";
 import type { System } from "./systems/system.ts";
+import type { ComparedMetric } from "./workload.ts";
 
 /** Lists the median of every metric of one workload, grouped by system. */
 export function formatMetrics({ systems }: Comparison, results: readonly Result[]): string {

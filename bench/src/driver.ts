@@ -18,6 +18,8 @@ export interface Batch {
 export interface Driver {
   /** Creates the queue with the configured replication and durability, and prepares to send and receive. */
   open(queue: string, feature?: JobFeature): Promise<void>;
+  /** Like `open`, but subscribes the queue to a topic, to which `send` then publishes. Only W9 uses it. */
+  subscribe?(topic: string, queue: string): Promise<void>;
   /** Resolves when the server has confirmed every message. */
   send(bodies: readonly Uint8Array[]): Promise<void>;
   /** Returns at most `max` messages, or an empty batch after about `waitMs`. */

@@ -45,6 +45,7 @@ export type WorkloadSpec =
   | { readonly kind: "failover"; readonly seconds: number; readonly rate: number }
   /** W6: measures throughput across many queues. */
   | { readonly kind: "queues"; readonly seconds: number; readonly queues: number }
+  | FanOutSpec
   | JobsSpec
   | JobControlSpec
   | SqsSpec;
@@ -69,6 +70,13 @@ export interface JobControlSpec {
   readonly kind: "job-control";
   readonly scenario: "rate" | "schedules" | "groups";
   readonly seconds: number;
+}
+
+/** W9: publishes to a topic with several subscribed queues. */
+export interface FanOutSpec {
+  readonly kind: "fan-out";
+  readonly subscribers: number;
+  readonly load: Extract<WorkloadSpec, { readonly kind: "throughput" | "latency" | "fill" }>;
 }
 
 /** W7: measures the SQS API, one action at a time. */

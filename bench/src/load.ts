@@ -7,6 +7,7 @@ import type { Driver } from "./driver.ts";
 import { openDriver } from "./drivers/open.ts";
 import type { Assignment, Measurements, Milestones, Report } from "./load-protocol.ts";
 import { failover } from "./workloads/failover.ts";
+import { fanOut } from "./workloads/fan-out.ts";
 import { fill, fillDrain } from "./workloads/fill.ts";
 import { jobControl } from "./workloads/job-control.ts";
 import { jobs } from "./workloads/jobs.ts";
@@ -38,6 +39,8 @@ async function main(assignment: Assignment): Promise<Measurements> {
   if (assignment.work.kind === "sqs") return await sqs(assignment, assignment.work, milestones);
   if (assignment.work.kind === "job-control")
     return await jobControl(assignment, assignment.work, milestones);
+  if (assignment.work.kind === "fan-out")
+    return await fanOut(assignment, assignment.work, milestones);
   const driver = await openDriver(assignment.target);
   const feature = assignment.work.kind === "jobs" ? assignment.work.feature : undefined;
   await driver.open(assignment.queue, feature);
@@ -67,6 +70,7 @@ function measure(
       return jobs(driver, { ...assignment, ...work }, milestones);
     case "queues":
     case "sqs":
+    case "fan-out":
     case "job-control":
       throw new Error(
         `the "${work.kind}" workload creates its own clients and cannot run on a driver`,

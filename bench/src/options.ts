@@ -1,8 +1,9 @@
 /** Parses the command line of `npm run bench`. */
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import { SYSTEMS, type Workload, workloads } from "./plan.ts";
+import { SYSTEMS, workloads } from "./plan.ts";
 import { JVM_WARM_UP_SECONDS } from "./systems/java.ts";
 import type { System } from "./systems/system.ts";
+import type { Workload } from "./workload.ts";
 
 /** The warm-up of a workload in which no system needs a longer one. */
 export const DEFAULT_WARM_UP_SECONDS = 10;

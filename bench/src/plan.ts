@@ -10,7 +10,9 @@ import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
 import { singleServerSystems } from "./systems/single-server.ts";
 import type { RunningSystem, System } from "./systems/system.ts";
+import { TOPIC_COSTS } from "./topic-costs.ts";
 import { runLoad, runTrial, withSystem } from "./trial.ts";
+import type { ComparedMetric, Settings, Workload } from "./workload.ts";
 
 /** Every system configuration that the benchmark can run. A quick run prefers the peers that come first. */
 export const SYSTEMS: readonly System[] = [
@@ -21,47 +23,6 @@ export const SYSTEMS: readonly System[] = [
   rabbitmq,
   ...singleServerSystems,
 ];
-
-/** The settings of a trial. */
-export interface Settings {
-  /** Whether the trial is part of a quick run. */
-  readonly quick: boolean;
-  readonly seconds: number;
-  readonly warmUpSeconds: number;
-  /** The backlog sizes, in messages, that W5 measures. */
-  readonly growth: readonly number[];
-}
-
-/** A metric on which systems are compared. */
-export interface ComparedMetric {
-  readonly name: string;
-  /** Says what the value is, including its unit. */
-  readonly label: string;
-  readonly moreIsBetter: boolean;
-}
-
-/** A workload at one size, which is run on each participating system. */
-export interface Workload {
-  readonly name: string;
-  /** The short name, such as W1. */
-  readonly alias: string;
-  readonly title: string;
-  /** Distinguishes the workloads that share a name. */
-  readonly size?: string;
-  readonly bodyBytes: number;
-  /** The rows of the comparison table. A sweep maximises the first metric. */
-  readonly metrics: readonly [ComparedMetric, ...ComparedMetric[]];
-  /** Whether each system's tunings are tried first, to select the best one. */
-  readonly swept?: boolean;
-  /** Whether the workload is part of the default run. */
-  readonly quick?: boolean;
-  /** A warm-up that is part of the workload's definition, and that `--warm-up` does not change. */
-  readonly fixedWarmUpSeconds?: number;
-  appliesTo(system: System): boolean;
-  run(system: System, tuning: Tuning, settings: Settings): Promise<Measurements>;
-  /** Estimates the duration of one trial's load, including the warm-up. */
-  loadSeconds(settings: Settings): number;
-}
 
 const MESSAGE_RATE = higher("perSecond", "messages/s");
 const WINDOW = 20_000;
@@ -125,6 +86,8 @@ export function workloads(): readonly Workload[] {
     ),
     ...jobControl(),
     jobs({ name: "jobs-history", alias: "W8g" }, "jobs with a history of finished jobs", "history"),
+    fanOut(),
+    ...TOPIC_COSTS,
   ];
 }
 
@@ -154,6 +117,22 @@ function manyQueues(queues: number): Workload {
     appliesTo: only("kqueuey"),
     metrics: [MESSAGE_RATE],
     work: ({ seconds }) => ({ kind: "queues", seconds, queues }),
+  });
+}
+
+function fanOut(): Workload {
+  return loadWorkload({
+    name: "fan-out",
+    alias: "W9",
+    title: "fan-out to ten queues",
+    appliesTo: only("kqueuey", "nats", "rabbitmq"),
+    metrics: [higher("perSecond", "copies/s")],
+    swept: true,
+    work: ({ seconds }) => ({
+      kind: "fan-out",
+      subscribers: 10,
+      load: { kind: "throughput", seconds, window: 5_000 },
+    }),
   });
 }
 
@@ -293,6 +272,7 @@ function loadWorkload({ work, bodyBytes = 128, ...definition }: LoadWorkload): W
 /** Estimates the duration of a load after its warm-up. */
 function measuredSeconds(work: WorkloadSpec): number {
   if (work.kind === "jobs") return 2 * work.seconds;
+  if (work.kind === "fan-out") return measuredSeconds(work.load);
   return "seconds" in work ? work.seconds : 20;
 }
 

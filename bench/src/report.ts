@@ -51,6 +51,8 @@ const ROW_LABELS: ReadonlyMap<string, string> = new Map([
   ["serverCpuPerMillion", "Server CPU seconds per million messages"],
   ["driverCpuPerMillion", "Client CPU seconds per million messages"],
   ["diskBytesPerBodyByte", "Bytes written to disk per body byte"],
+  ["writtenRatio", "Bytes written at a fan-out of 100, relative to 1"],
+  ["latencyRatio", "Delivery latency p50, relative to a direct send"],
   ["allCallsPerSecond", "All four actions, calls/s"],
   ...Object.entries(SQS_ACTIONS).flatMap(([phase, action]): [string, string][] => [
     [`${phase}CallsPerSecond`, `${action}, calls/s`],

@@ -1,8 +1,8 @@
 /** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
 import type { Measurements, Tuning } from "./load-protocol.ts";
 import type { Machine } from "./machine.ts";
-import type { Workload } from "./plan.ts";
 import type { System } from "./systems/system.ts";
+import type { Workload } from "./workload.ts";
 
 /** One metric of one workload on one system: the value from every trial and their median. */
 export interface Result {

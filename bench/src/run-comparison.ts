@@ -3,12 +3,12 @@
  * of them alike.
  */
 import type { Measurements, Tuning } from "./load-protocol.ts";
-import type { Settings, Workload } from "./plan.ts";
 import type { Progress } from "./progress.ts";
 import { displayName, formatValue } from "./report.ts";
 import { type Result, summarize } from "./results.ts";
 import type { Comparison } from "./schedule.ts";
 import type { System } from "./systems/system.ts";
+import type { Settings, Workload } from "./workload.ts";
 
 interface Participant {
   readonly system: System;

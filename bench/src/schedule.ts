@@ -1,8 +1,8 @@
 /** Decides which systems run each workload and with which warm-up, and estimates how long that takes. */
 import { DEFAULT_WARM_UP_SECONDS, type Options, QUICK_WARM_UP_LIMIT_SECONDS } from "./options.ts";
-import type { Settings, Workload } from "./plan.ts";
 import { kqueuey } from "./systems/kqueuey.ts";
 import type { System } from "./systems/system.ts";
+import type { Settings, Workload } from "./workload.ts";
 
 /** The measured seconds of a trial in a tuning sweep. */
 const SWEEP_SECONDS = 4;

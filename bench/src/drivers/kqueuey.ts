@@ -2,7 +2,14 @@
  * The KQueuey driver. It uses the official client with one connection and sends batches as the workload forms them.
  * Single messages are received through a worker, which prefetches like the consumers of the other systems.
  */
-import { type Client, createClient, type Message, type Queue, type Worker } from "@kqueuey/client";
+import {
+  createClient,
+  type JobClient,
+  type Message,
+  type Queue,
+  type Topic,
+  type Worker,
+} from "@kqueuey/client";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES, UNREACHED_RATE } from "../driver.ts";
 import type { JobFeature } from "../load-protocol.ts";
@@ -21,8 +28,9 @@ interface ActiveMessage {
 
 /** A `Driver` for one KQueuey queue. */
 export class KqueueyDriver implements Driver {
-  readonly #client: Client;
+  readonly #client: Required<JobClient>;
   #queue: Queue;
+  #topic: Topic | undefined;
   readonly #deliveries = new DeliveryBuffer<ActiveMessage>();
   #worker: Worker | undefined;
   #hasPriorities = false;
@@ -42,9 +50,18 @@ export class KqueueyDriver implements Driver {
     this.#queue = this.#client.queue(name);
   }
 
+  async subscribe(topic: string, queue: string): Promise<void> {
+    await this.open(queue);
+    this.#topic = this.#client.topic(topic);
+    await this.#topic.subscribe(queue);
+  }
+
   async send(bodies: readonly Uint8Array[]): Promise<void> {
     const [only] = bodies;
-    if (this.#hasPriorities)
+    if (this.#topic !== undefined) {
+      if (bodies.length === 1 && only !== undefined) await this.#topic.publish(only);
+      else await this.#topic.publishBatch(bodies);
+    } else if (this.#hasPriorities)
       await this.#queue.sendBatch(bodies.map((body, i) => ({ body, priority: PRIORITIES[i % 3] })));
     else if (bodies.length === 1 && only !== undefined) await this.#queue.send(only);
     else await this.#queue.sendBatch([...bodies]);

@@ -12,6 +12,8 @@ const CRLF = Buffer.from("\r\n");
 const PULL = 5_000;
 const PULL_EXPIRES_NS = 30_000_000_000;
 
+let inboxCount = 0;
+
 interface Delivery {
   readonly body: Uint8Array;
   readonly reply: string;
@@ -35,9 +37,13 @@ export class NatsLeanDriver implements Driver {
   readonly #replicas: number;
   readonly #deliveries = new DeliveryBuffer<Delivery>();
   readonly #pending = new Map<string, (payload: Buffer) => void>();
+  /** Keeps the reply subjects of several drivers apart. */
+  readonly #inbox = (inboxCount++).toString(36);
   #socket: Socket | undefined;
   #unparsed: Buffer = Buffer.alloc(0);
   #queue = "";
+  #consumer = "workers";
+  #retention = "workqueue";
   #serial = 0;
   /** The number of messages that were requested but have not arrived. */
   #credit = 0;
@@ -61,19 +67,26 @@ export class NatsLeanDriver implements Driver {
     await this.#connect(this.#servers[leaderIndex] ?? "127.0.0.1:4222");
   }
 
+  /** Opens one consumer of a stream that keeps each message until all its consumers have acknowledged it. */
+  subscribe(topic: string, queue: string): Promise<void> {
+    this.#consumer = queue;
+    this.#retention = "interest";
+    return this.open(topic);
+  }
+
   async #create(queue: string): Promise<Record<string, unknown>> {
     const created = await this.#api(`STREAM.CREATE.${queue}`, {
       name: queue,
       subjects: [queue],
-      retention: "workqueue",
+      retention: this.#retention,
       storage: "file",
       num_replicas: this.#replicas,
       max_age: 0,
     });
-    await this.#api(`CONSUMER.DURABLE.CREATE.${queue}.workers`, {
+    await this.#api(`CONSUMER.DURABLE.CREATE.${queue}.${this.#consumer}`, {
       stream_name: queue,
       config: {
-        durable_name: "workers",
+        durable_name: this.#consumer,
         ack_policy: "explicit",
         deliver_policy: "all",
         replay_policy: "instant",
@@ -94,8 +107,9 @@ export class NatsLeanDriver implements Driver {
     socket.on("error", () => undefined);
     this.#socket = socket;
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    const id = this.#inbox;
     const hello = { verbose: false, pedantic: false, headers: true, no_responders: true };
-    socket.write(`CONNECT ${JSON.stringify(hello)}\r\nSUB _A.* 1\r\nSUB _M 2\r\n`);
+    socket.write(`CONNECT ${JSON.stringify(hello)}\r\nSUB _A${id}.* 1\r\nSUB _M${id} 2\r\n`);
   }
 
   async #api(subject: string, request: object): Promise<Record<string, unknown>> {
@@ -113,7 +127,7 @@ export class NatsLeanDriver implements Driver {
       const parts: Uint8Array[] = [];
       for (const payload of payloads) {
         this.#serial += 1;
-        const reply = `_A.${this.#serial.toString(36)}`;
+        const reply = `_A${this.#inbox}.${this.#serial.toString(36)}`;
         parts.push(Buffer.from(`PUB ${subject} ${reply} ${payload.length}\r\n`), payload, CRLF);
         this.#pending.set(reply, (response) => {
           last = response;
@@ -147,8 +161,8 @@ export class NatsLeanDriver implements Driver {
   #pull(): void {
     this.#credit += PULL;
     const request = JSON.stringify({ batch: PULL, expires: PULL_EXPIRES_NS });
-    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#queue}.workers`;
-    this.#socket?.write(`PUB ${subject} _M ${request.length}\r\n${request}\r\n`);
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#queue}.${this.#consumer}`;
+    this.#socket?.write(`PUB ${subject} _M${this.#inbox} ${request.length}\r\n${request}\r\n`);
     clearTimeout(this.#pullTimer);
     // When a pull request expires, its remaining credit is void.
     this.#pullTimer = setTimeout(() => {

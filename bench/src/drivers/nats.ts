@@ -32,6 +32,8 @@ export class NatsDriver implements Driver {
   #messages: ConsumerMessages | undefined;
   #consuming: Promise<void> | undefined;
   #queue = "";
+  #consumer = "workers";
+  #retention: RetentionPolicy = RetentionPolicy.Workqueue;
 
   constructor(servers: readonly string[], replicas: number) {
     this.#servers = servers;
@@ -51,18 +53,25 @@ export class NatsDriver implements Driver {
       name: queue,
       subjects: [queue],
       num_replicas: this.#replicas,
-      retention: RetentionPolicy.Workqueue,
+      retention: this.#retention,
       storage: StorageType.File,
     });
     await manager.consumers.add(queue, {
-      durable_name: "workers",
+      durable_name: this.#consumer,
       ack_policy: AckPolicy.Explicit,
       max_ack_pending: 50_000,
     });
   }
 
+  /** Opens one consumer of a stream that keeps each message until all its consumers have acknowledged it. */
+  subscribe(topic: string, queue: string): Promise<void> {
+    this.#consumer = queue;
+    this.#retention = RetentionPolicy.Interest;
+    return this.open(topic);
+  }
+
   async #consume(): Promise<void> {
-    const consumer = await this.#stream?.consumers.get(this.#queue, "workers");
+    const consumer = await this.#stream?.consumers.get(this.#queue, this.#consumer);
     this.#messages = await consumer?.consume({
       max_messages: PREFETCH,
       callback: (message) => this.#deliveries.push(message),

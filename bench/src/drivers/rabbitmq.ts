@@ -18,6 +18,8 @@ export class RabbitmqDriver implements Driver {
   #receiving: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #consuming: Promise<void> | undefined;
   #queue = "";
+  /** The default exchange routes by the name of the queue. */
+  #exchange = "";
 
   constructor(urls: readonly string[], replicas: number) {
     this.#urls = urls;
@@ -34,6 +36,13 @@ export class RabbitmqDriver implements Driver {
         "x-quorum-initial-group-size": this.#replicas,
       },
     });
+  }
+
+  async subscribe(topic: string, queue: string): Promise<void> {
+    await this.open(queue);
+    this.#exchange = topic;
+    await this.#sending?.channel.assertExchange(topic, "fanout", { durable: true });
+    await this.#sending?.channel.bindQueue(queue, topic, "");
   }
 
   /** Opens a confirm channel on the first node that accepts a connection. */
@@ -59,12 +68,18 @@ export class RabbitmqDriver implements Driver {
     return new Promise((resolve, reject) => {
       for (const body of bodies) {
         const content = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-        channel?.sendToQueue(this.#queue, content, { persistent: true }, (error: unknown) => {
-          if (error !== null && error !== undefined)
-            reject(new Error("RabbitMQ did not confirm a published message"));
-          left -= 1;
-          if (left === 0) resolve();
-        });
+        channel?.publish(
+          this.#exchange,
+          this.#queue,
+          content,
+          { persistent: true },
+          (error: unknown) => {
+            if (error !== null && error !== undefined)
+              reject(new Error("RabbitMQ did not confirm a published message"));
+            left -= 1;
+            if (left === 0) resolve();
+          },
+        );
       }
     });
   }

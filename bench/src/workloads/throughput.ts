@@ -20,17 +20,20 @@ export async function throughput(
     readonly warmUpSeconds: number;
     readonly seconds: number;
     readonly window: number;
+    /** The drivers that each receive a copy of every message. By default, only the sending driver receives. */
+    readonly subscribers?: readonly Driver[];
   },
   milestones: Milestones,
 ): Promise<Measurements> {
   const { batch, senders, receivers } = options.tuning;
+  const { subscribers = [driver] } = options;
   const bodies = bodySource(options.bodyBytes);
   let sent = 0;
   let done = 0;
   let running = true;
   const send = async (): Promise<void> => {
     while (running) {
-      if (sent - done > options.window) {
+      if (sent - done / subscribers.length > options.window) {
         await pause(1);
         continue;
       }
@@ -38,16 +41,16 @@ export async function throughput(
       await driver.send(Array.from({ length: batch }, bodies));
     }
   };
-  const work = async (): Promise<void> => {
+  const work = async (subscriber: Driver): Promise<void> => {
     while (running) {
-      const messages = await driver.receive(batch, 1_000);
+      const messages = await subscriber.receive(batch, 1_000);
       await messages.acknowledge();
       done += messages.bodies.length;
     }
   };
   const all = [
     ...Array.from({ length: senders }, send),
-    ...Array.from({ length: receivers }, work),
+    ...subscribers.flatMap((each) => Array.from({ length: receivers }, () => work(each))),
   ];
   for (const one of all) one.catch(fail);
   const measure = async (seconds: number): Promise<{ messages: number; perSecond: number }> => {
