@@ -22,7 +22,7 @@ import type {
   ScheduleInput,
 } from "../../broker/job-api.ts";
 import { listAllSchedules } from "./all-schedules.ts";
-import { checkQueueName, contextFor } from "./calls.ts";
+import { checkQueueName, checkTopicName, contextFor } from "./calls.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
 import { validateMessage } from "./message-validation.ts";
@@ -125,9 +125,17 @@ function fromFollowUps(messages: readonly FollowUpRequest[]): FollowUpMessage[] 
       { details: { entries: messages.length, entriesMax: max } },
     );
   }
-  return messages.map(({ queue, message }, index) => {
-    checkQueueName(queue);
-    return { queue, message: checkedMessage(`messages[${index}].message`, message) };
+  return messages.map(({ queue, topic, message }, index) => {
+    const field = `messages[${index}]`;
+    if (topic === "") {
+      checkQueueName(queue);
+      return { queue, message: checkedMessage(`${field}.message`, message) };
+    }
+    if (queue !== "") {
+      throw new KQueueyError("INVALID_ARGUMENT", `${field} must have a queue or a topic, not both`);
+    }
+    checkTopicName(topic);
+    return { queue: topic, isTopic: true, message: checkedMessage(`${field}.message`, message) };
   });
 }
 
