@@ -29,7 +29,7 @@ export interface CliContext {
   readonly inputPart?: () => number | undefined;
   /** Reads a file. Throws if it cannot be read. */
   readonly readFile: (path: string) => Uint8Array;
-  readonly connect: (endpoints: readonly string[], options: ConnectOptions) => JobClient;
+  readonly connect: (endpoints: readonly string[], options: ConnectOptions) => Required<JobClient>;
   /** Aborted by Ctrl-C or SIGTERM, with the signal's name as the reason. */
   readonly signal: AbortSignal;
   /**

@@ -54,6 +54,12 @@ import { addContext } from "./commands/tools/context.ts";
 import { addDoctor } from "./commands/tools/doctor.ts";
 import { addTop } from "./commands/tools/top.ts";
 import { addVersion } from "./commands/tools/version.ts";
+import { addTopicCreate, addTopicSet } from "./commands/topic/configure.ts";
+import { addTopicList } from "./commands/topic/list.ts";
+import { addPublish } from "./commands/topic/publish.ts";
+import { addTopicDelete, addTopicDiscard, addTopicUnsubscribe } from "./commands/topic/remove.ts";
+import { addTopicShow } from "./commands/topic/show.ts";
+import { addTopicSubscribe } from "./commands/topic/subscribe.ts";
 import type { CliContext } from "./environment.ts";
 import { EXIT_CODE, EXIT_CODE_HELP } from "./errors/exit-code.ts";
 import { type Invocation, reportFailure } from "./errors/report-failure.ts";
@@ -143,7 +149,8 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     add(queue, context);
   }
   for (const add of [addSend, addReceive, addAck, addExtend, addRelease]) add(program, context);
-  for (const add of [addMessage, addSchedule, addDlq, addCluster, addKeys]) add(program, context);
+  for (const add of [addMessage, addSchedule, addDlq]) add(program, context);
+  for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   addCompletion(program, context, async (words) =>
     serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
@@ -192,6 +199,32 @@ function addSchedule(program: Command, context: CliContext): void {
     );
   for (const add of [addSchedulePut, addScheduleList, addScheduleShow, addScheduleControls]) {
     add(schedule, context);
+  }
+}
+
+function addTopic(program: Command, context: CliContext): void {
+  const topic = program
+    .command("topic")
+    .summary("manage topics, which copy each message to several queues")
+    .addHelpText(
+      "after",
+      exampleText([
+        "kqueuey topic subscribe orders billing",
+        'kqueuey publish orders "hello"',
+        "kqueuey topic show orders",
+      ]),
+    );
+  for (const add of [
+    addTopicCreate,
+    addTopicList,
+    addTopicShow,
+    addTopicSet,
+    addTopicSubscribe,
+    addTopicUnsubscribe,
+    addTopicDiscard,
+    addTopicDelete,
+  ]) {
+    add(topic, context);
   }
 }
 

@@ -172,7 +172,13 @@ export {
 } from "./stream.ts";
 export { decodeText } from "./text-file.ts";
 export { isTextId, TEXT_ID_FORM } from "./text-ids.ts";
-export { diagnoseSubscription, diagnoseTopic, formatCopies } from "./topic-health.ts";
+export {
+  diagnoseSubscription,
+  diagnoseTopic,
+  formatCopies,
+  OLD_COPY_MS,
+  RECENT_DROP_MS,
+} from "./topic-health.ts";
 export { TOPIC_PAGE_SIZE } from "./topics.ts";
 export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";

@@ -31,9 +31,9 @@ interface Clock {
 }
 
 /** A failover or a burst delays copies for less than this. */
-const OLD_BACKLOG_MS = 60_000;
+export const OLD_COPY_MS = 60_000;
 /** The number of dropped copies never falls, so it is reported only for this long after the last drop. */
-const RECENT_DROP_MS = 3_600_000;
+export const RECENT_DROP_MS = 3_600_000;
 
 /** Returns the problems that the totals of a topic show. A missing queue shows there only once it causes drops. */
 export function diagnoseTopic(
@@ -93,7 +93,7 @@ function countProblems(
   const problems: { readonly kind: "backlog" | "drops"; readonly summary: string }[] = [];
   if (counts === undefined) return problems;
   const { backlog, oldestAgeMs, dropped, lastDroppedAtMs } = counts;
-  if (backlog > 0 && oldestAgeMs >= OLD_BACKLOG_MS) {
+  if (backlog > 0 && oldestAgeMs >= OLD_COPY_MS) {
     const summary = `topic ${topic} has ${formatCopies(backlog)} waiting${target}, the oldest for ${formatDuration(Number(oldestAgeMs))}`;
     problems.push({ kind: "backlog", summary });
   }

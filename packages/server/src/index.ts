@@ -42,6 +42,7 @@ export {
   declarationsError,
   readDeclarations,
 } from "./declared/declarations.ts";
+export type { DeclaredTopic } from "./declared/declared-topic.ts";
 export { runEdge } from "./edge/process/run-edge.ts";
 export { findZoneAmbiguity } from "./host/cron/time-zone.ts";
 export { findLockHolder } from "./host/directory-lock.ts";

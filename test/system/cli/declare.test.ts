@@ -18,6 +18,8 @@ const FILE = `queues:
       nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin }
   orders-failed:
   clicks: { partitions: 2 }
+topics:
+  shop: { subscriptions: { clicks: { filter: { type: [click] } } } }
 `;
 
 test("secured nodes that start at once create the declared queues before they are ready, and a restart does not undo an apply", async () => {
@@ -27,12 +29,13 @@ test("secured nodes that start at once create the declared queues before they ar
   writeFileSync(join(folder, "keys.yaml"), `admin: ${SECRET}\n`, { mode: 0o600 });
   writeFileSync(join(folder, "queues.yaml"), FILE);
   writeFileSync(join(folder, "new.yaml"), FILE.replace("2m", "5m").replace("0 3", "0 4"));
-  const apply = async (...args: string[]): Promise<string> => {
+  const run = async (...args: string[]): Promise<string> => {
     const env = { KQUEUEY_ENDPOINT: cluster.url(1), KQUEUEY_ACCESS_KEY: `admin:${SECRET}` };
-    const program = new Program(["apply", ...args], { env, cwd: folder });
+    const program = new Program(args, { env, cwd: folder });
     expect((await program.ended()).code, program.output).toBe(0);
     return program.stdout;
   };
+  const apply = (...args: string[]): Promise<string> => run("apply", ...args);
   const finished = async (id: number): Promise<string> => {
     await until(() => cluster.ready(id), { what: `node ${id} to be ready` });
     const logged = (): string | undefined =>
@@ -43,15 +46,18 @@ test("secured nodes that start at once create the declared queues before they ar
   cluster.startAll();
   await until(() => cluster.ready(1), { what: "node 1 to be ready" });
   expect(await apply("queues.yaml", "--dry-run")).toBe(
-    "dry run: 0 to create, 0 to update, 4 unchanged\n",
+    "dry run: 0 to create, 0 to update, 6 unchanged\n",
   );
   await Promise.all([1, 2, 3].map(finished));
-  expect(await apply("new.yaml")).toContain("0 created, 2 updated, 2 unchanged\n");
+  expect(await apply("new.yaml")).toContain("0 created, 2 updated, 4 unchanged\n");
+  // The operator supplied the file, so its subscriptions need no queue policy.
+  await run("publish", "shop", '{"type":"click"}');
+  expect(await run("receive", "clicks")).toContain('{"type":"click"}');
 
   await cluster.kill(3);
   cluster.start(3);
-  expect(await finished(3)).toContain("created=0 existing=4");
-  expect(await apply("new.yaml")).toBe("0 created, 0 updated, 4 unchanged\n");
+  expect(await finished(3)).toContain("created=0 existing=6");
+  expect(await apply("new.yaml")).toBe("0 created, 0 updated, 6 unchanged\n");
 });
 
 test("dev creates the declared queues, and stops with the reason if the cluster rejects one of its schedules", async () => {

@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
-import { mostSimilar } from "../errors/similar-queue.ts";
+import { mostSimilar } from "../errors/similar-name.ts";
 import { setUp } from "../testing/command-line.ts";
 
 async function usageError(...words: string[]): Promise<string> {
@@ -18,7 +18,7 @@ describe("usage messages", () => {
     ["queue rm q", "unknown command 'rm'\n  Did you mean kqueuey queue delete?"],
     [
       "create q",
-      "unknown command 'create'\n  Did you mean kqueuey queue create or kqueuey key create or kqueuey context add?",
+      "unknown command 'create'\n  Did you mean kqueuey queue create or kqueuey topic create or kqueuey key create or kqueuey context add?",
     ],
     [
       "send",

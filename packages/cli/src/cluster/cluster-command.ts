@@ -11,7 +11,7 @@ import { accessKeyOf } from "../contexts/access-key.ts";
 import { caOf } from "../contexts/ca-file.ts";
 import { type TargetOptions, targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
-import { withSimilarQueue } from "../errors/similar-queue.ts";
+import { withSimilarName } from "../errors/similar-name.ts";
 import { renderJson } from "../render/json.ts";
 import { CLEAR_LINE } from "../render/progress.ts";
 
@@ -57,7 +57,7 @@ export class CommandExit extends Error {
 export async function withClient<T>(
   context: CliContext,
   options: ClusterOptions,
-  run: (client: JobClient) => Promise<T>,
+  run: (client: Required<JobClient>) => Promise<T>,
 ): Promise<T> {
   const target = targetOf(context, options);
   const client = context.connect(target.endpoints, {
@@ -69,7 +69,7 @@ export async function withClient<T>(
   try {
     return await run(client);
   } catch (error) {
-    throw await withSimilarQueue(client, error);
+    throw await withSimilarName(client, error);
   } finally {
     await client.close();
   }

@@ -26,7 +26,7 @@ export const SERVER_COMMANDS: readonly ServerCommand[] = [
   },
   {
     name: "apply",
-    summary: "create and update the queues and schedules of a YAML file",
+    summary: "create and update the queues, schedules and topics of a YAML file",
     load: async () => (await import("./apply/apply.ts")).addApply,
   },
   {

@@ -15,7 +15,7 @@ export interface Candidate {
 export interface Completion {
   readonly candidates: readonly Candidate[];
   /** The kind of names that the caller must look up in the cluster, the contexts file or the file system. */
-  readonly names: "queue" | "context" | "path" | undefined;
+  readonly names: "queue" | "topic" | "context" | "path" | undefined;
   /** The text to put before each name: `--to=` in `--to=ord`. */
   readonly before: string;
   /** The part of the name that is already typed. */
@@ -82,7 +82,7 @@ function completeValue(
     const candidates = choices.map((value) => ({ value: `${before}${value}`, description: "" }));
     return listed(candidates.filter(startsWith(`${before}${typedPrefix}`)));
   }
-  const isName = name === "queue" || name === "context" || name === "path";
+  const isName = name === "queue" || name === "topic" || name === "context" || name === "path";
   return { candidates: [], names: isName ? name : undefined, before, typedPrefix };
 }
 

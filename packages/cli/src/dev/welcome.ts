@@ -66,7 +66,7 @@ Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fre
 function declaredText({ declarations }: WelcomeFacts, flag: string): string {
   if (declarations === undefined) return "";
   return `
-The queues and schedules of ${declarations.file} exist. Those that existed before were not changed. To update them:
+The queues${declarations.topics.length > 0 ? ", topics" : ""} and schedules of ${declarations.file} exist. Those that existed before were not changed. To update them:
 
   npx kqueuey apply ${shellWord(declarations.file)}${flag}
 `;

@@ -10,8 +10,10 @@ export const SEVERITIES: readonly Severity[] = ["critical", "warning", "ok"];
 /** The result of one check. Its fields are printed by `--json`. */
 export interface Finding {
   readonly severity: Severity;
-  /** `cluster`, `queues`, or a node such as `node 2`. */
+  /** `cluster`, `queues`, `topics`, or a node such as `node 2`. */
   readonly where: string;
+  /** The topic that the finding is about, if any. */
+  readonly topic?: string;
   readonly what: string;
   /** The recommended fix. An `ok` finding that has one is a note, which may need no action. */
   readonly next?: string;

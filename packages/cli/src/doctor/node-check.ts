@@ -19,6 +19,8 @@ export interface NodeCheck {
   readonly version: string | undefined;
   /** The wall-clock time of the cluster's last backup, if the node reports one. */
   readonly lastBackupMs?: number | undefined;
+  /** The node's metrics in the Prometheus text format, if they could be read. */
+  readonly metrics?: string;
 }
 
 /** The node to check, with the conditions that the cluster status reports for it. */
@@ -162,7 +164,12 @@ function checkMetrics(
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
   const backupSeconds = value("kqueuey_last_backup_timestamp_seconds");
   const lastBackupMs = backupSeconds === undefined ? undefined : backupSeconds * 1_000;
-  return { findings: findings.flatMap((finding) => finding ?? []), version, lastBackupMs };
+  return {
+    findings: findings.flatMap((finding) => finding ?? []),
+    version,
+    lastBackupMs,
+    metrics: text,
+  };
 }
 
 function checkDiskSpace(value: MetricLookup, where: string): Finding | undefined {

@@ -31,7 +31,7 @@ export const EXIT_CODES: readonly (readonly [code: ExitCode, means: string])[] =
   [EXIT_CODE.done, "success"],
   [EXIT_CODE.fault, "internal error"],
   [EXIT_CODE.usage, "invalid arguments, configuration or values"],
-  [EXIT_CODE.notFound, "the queue or schedule does not exist"],
+  [EXIT_CODE.notFound, "the queue, schedule, topic or subscription does not exist"],
   [
     EXIT_CODE.unavailable,
     "the cluster is unavailable (no leader, overloaded or timed out); a retry may succeed",

@@ -8,6 +8,11 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
     "Create it with `kqueuey queue create NAME`, or list the queues with `kqueuey queue list`.",
   QUEUE_EXISTS:
     "Compare it with `kqueuey queue show NAME`, or change it with `kqueuey queue set NAME`.",
+  TOPIC_NOT_FOUND:
+    "Create it with `kqueuey topic create NAME`, or list the topics with `kqueuey topic list`.",
+  TOPIC_EXISTS:
+    "Compare it with `kqueuey topic show NAME`, or change it with `kqueuey topic set NAME`.",
+  SUBSCRIPTION_NOT_FOUND: "See `kqueuey topic show NAME`.",
   SCHEDULE_NOT_FOUND: "See `kqueuey schedule list`.",
   QUEUE_FULL: "To raise it, run `kqueuey queue set NAME --max-messages COUNT`.",
   UNAVAILABLE:

@@ -46,11 +46,12 @@ export class ClientSpy {
     return status;
   }
 
-  /** Returns `client` with its calls, and those on its queues, observed. */
-  wrap(client: JobClient): JobClient {
+  /** Returns `client` with its calls, and those on its queues and topics, observed. */
+  wrap(client: Required<JobClient>): Required<JobClient> {
     return new Proxy(client, {
       get: (target, method) => {
-        if (method === "queue") return (name: string) => this.#wrapQueue(target.queue(name), name);
+        if (method === "queue") return (name: string) => this.#wrapHandle(target.queue(name), name);
+        if (method === "topic") return (name: string) => this.#wrapHandle(target.topic(name), name);
         if (method !== "close") {
           return this.#observe(method in this.stubs ? this.stubs : target, method, []);
         }
@@ -62,8 +63,8 @@ export class ClientSpy {
     });
   }
 
-  #wrapQueue<T extends object>(queue: T, name: string): T {
-    return new Proxy(queue, { get: (target, method) => this.#observe(target, method, [name]) });
+  #wrapHandle<T extends object>(handle: T, name: string): T {
+    return new Proxy(handle, { get: (target, method) => this.#observe(target, method, [name]) });
   }
 
   #observe(target: object, method: string | symbol, prefix: readonly string[]): unknown {

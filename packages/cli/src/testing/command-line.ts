@@ -26,7 +26,7 @@ export interface CommandLine {
   /** Returns the cluster, which starts on first use and stops with the test. */
   readonly cluster: () => Promise<LocalCluster>;
   /** Creates these queues and returns a client for the test's own calls, which `spy` does not see. */
-  readonly client: (...queues: string[]) => Promise<JobClient>;
+  readonly client: (...queues: string[]) => Promise<Required<JobClient>>;
   /** Records and intercepts the calls that commands make. */
   readonly spy: ClientSpy;
   /** Aborting it simulates Ctrl-C. */
@@ -53,7 +53,7 @@ export function setUp(
     starting ??= startTestCluster(clusterOptions);
     return starting;
   };
-  const client = async (...queues: string[]): Promise<JobClient> => {
+  const client = async (...queues: string[]): Promise<Required<JobClient>> => {
     const created = (await cluster()).client();
     for (const queue of queues) await created.createQueue(queue);
     return created;

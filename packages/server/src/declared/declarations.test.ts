@@ -186,8 +186,8 @@ describe("an invalid file", () => {
   test.each([
     ["", "q.yaml:1: queues is missing"],
     ["x-a: &a\n  delay:\u00a01s\nqueues: { q: { <<: *a } }", "merges has a non-breaking space"],
-    ["- a", "q.yaml:1: the file must have keys (queues), not a list"],
-    ["queues:\ntopics:", "q.yaml:2: topics is an unknown key; the keys here are queues"],
+    ["- a", "q.yaml:1: the file must have keys (queues, topics), not a list"],
+    ["queues:\nstreams:", "q.yaml:2: streams is an unknown key; the keys here are queues, topics"],
     ["queues:\n  a.b:", "q.yaml:2: queues.a.b has an invalid name"],
     ["queues:\n  a:\n\tb:", "q.yaml:3: this line is indented with a tab, but others with spaces"],
     ["queues:\n\u00a0\u00a0a:", "q.yaml:2: \u00a0\u00a0a is indented with non-breaking spaces"],

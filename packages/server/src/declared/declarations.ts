@@ -1,5 +1,5 @@
 /**
- * Reads a file of declared queues and schedules, for `kqueuey apply` and the `declare` setting. It checks everything
+ * Reads a file of declared queues and topics, for `kqueuey apply` and the `declare` setting. It checks everything
  * that does not depend on the state of the cluster, and reports all problems at once, each with its line.
  */
 import {
@@ -10,13 +10,13 @@ import {
   ownerOfManagedQueue,
   parseQueueName,
 } from "@kqueuey/contract";
-import { similarName } from "../config/similar-name.ts";
 import { type DeclaredAttributes, declaredAttributesOf } from "./declared-attributes.ts";
 import {
   type DeclaredSchedule,
   declaredScheduleOf,
   findScheduleProblem,
 } from "./declared-schedule.ts";
+import { type DeclaredTopic, declaredTopicOf, describeUndeclaredQueue } from "./declared-topic.ts";
 import { FILE_SCHEMA, type QueueSettings } from "./file-schema.ts";
 import { type FileProblem, parseYamlFile, type Report, type YamlFile } from "./yaml-file.ts";
 
@@ -34,6 +34,8 @@ export interface Declarations {
   readonly file: string;
   /** Each queue comes after its dead-letter queue, so they can be created in this order. */
   readonly queues: readonly DeclaredQueue[];
+  /** Their subscriptions name only queues of this file. */
+  readonly topics: readonly DeclaredTopic[];
 }
 
 /** The largest file, which bounds the time and memory that parsing takes. */
@@ -52,12 +54,22 @@ export function readDeclarations(file: string, read: (path: string) => Uint8Arra
   };
   const parsed = FILE_SCHEMA.safeParse(yaml.content);
   for (const { path, message } of parsed.error?.issues ?? []) report(path, message);
+  if (parsed.success && (parsed.data.queues ?? parsed.data.topics) === undefined)
+    report(["queues"], "is missing");
   const queues = [...(parsed.data?.queues ?? [])].map(([name, settings]) =>
     declaredQueueOf(name, settings, yaml, (path, text) => report(["queues", name, ...path], text)),
   );
   const ordered = orderByDeadLetterQueue(queues, report);
+  const names = new Set(queues.map(({ name }) => name));
+  const topics = [...(parsed.data?.topics ?? [])].map(([name, settings]) =>
+    declaredTopicOf(name, settings, {
+      queues: names,
+      report: (path, text) => report(["topics", name, ...path], text),
+      lineOf: (path) => yaml.lineOf(["topics", name, ...path]),
+    }),
+  );
   if (problems.length > 0) throw declarationsError(file, problems);
-  return { file, queues: ordered };
+  return { file, queues: ordered, topics };
 }
 
 /** Creates the CONFIG_INVALID error that lists the problems of a file, in the order of their lines. */
@@ -149,12 +161,7 @@ function describeDeadLetterProblem(
   const name = queue.attributes.deadLetter?.queue;
   if (name === undefined || name === queue.name) return undefined;
   const target = byName.get(name);
-  if (target === undefined) {
-    const similar = similarName(name, byName.keys());
-    const hint =
-      similar === undefined || similar === queue.name ? "" : `, or did you mean ${similar}?`;
-    return `names ${name}, which the file does not declare: add "${name}:" under queues${hint}`;
-  }
+  if (target === undefined) return describeUndeclaredQueue(name, byName.keys(), queue.name);
   if (isFifoQueueName(name) !== isFifoQueueName(queue.name)) {
     return `must be a ${isFifoQueueName(queue.name) ? "FIFO" : "standard"} queue, like its source; or replace deadLetter with attempts`;
   }

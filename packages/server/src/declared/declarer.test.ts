@@ -25,6 +25,7 @@ function declarerOf(
   broker: Broker,
   changes: Partial<DeclarerDeps["broker"]> = {},
   canCall = (): boolean => true,
+  file = FILE,
 ): { readonly declarer: Declarer; readonly log: unknown[]; readonly clock: { ms: number } } {
   const log: unknown[] = [];
   const write = (line: string): void => void log.push(JSON.parse(line));
@@ -32,13 +33,16 @@ function declarerOf(
   const clock = { ms: 0 };
   const monotonicMs = (): number => clock.ms;
   const declarer = new Declarer(
-    readDeclarations("q.yaml", () => Buffer.from(FILE)),
+    readDeclarations("q.yaml", () => Buffer.from(file)),
     {
       broker: {
         listQueues: (...args) => broker.listQueues(...args),
         createQueue: (...args) => broker.createQueue(...args),
         putSchedule: (...args) => broker.putSchedule(...args),
         listSchedules: (...args) => broker.listSchedules(...args),
+        listTopics: (...args) => broker.listTopics(...args),
+        createTopic: (...args) => broker.createTopic(...args),
+        subscribe: (...args) => broker.subscribe(...args),
         ...changes,
       },
       logger,
@@ -147,4 +151,32 @@ test("an unavailable queue keeps the node unready for a minute, and the others a
   await vi.waitUntil(() => declarer.unreadyReason() === undefined, 30_000);
   expect(reasons.filter((reason) => reason !== undefined)).toHaveLength(3);
   expect(log.at(-1)).toMatchObject({ event: "declare.incomplete", missing: 1 });
+});
+
+test("a node creates topics and subscriptions, and a restart does not undo later changes", async () => {
+  const { broker } = new MemoryCluster();
+  const file = `queues: { a, b }
+topics:
+  t.fifo:
+    fifo: { contentBasedDeduplication: true }
+    subscriptions:
+      a: { filter: { n: [1] }, deadLetterQueue: b }
+      b: { envelope: true }`;
+  const first = declarerOf(broker, {}, undefined, file);
+  await first.declarer.run();
+  expect(first.log).toContainEqual(
+    expect.objectContaining({ topic: "t.fifo", subscription: "a", at: "q.yaml:6" }),
+  );
+  await broker.setTopicAttributes(call, "t.fifo", { contentBasedDeduplication: false });
+  await broker.changeSubscription(call, "t.fifo", { queue: "a", filter: '{"n":[2]}' });
+  const second = declarerOf(broker, {}, undefined, file);
+  await second.declarer.run();
+  expect(second.log.at(-1)).toMatchObject({ created: 0, existing: 5 });
+  expect(await broker.describeTopic(call, "t.fifo", { withStats: false })).toMatchObject({
+    attributes: { fifo: { contentBasedDeduplication: false } },
+    subscriptions: [
+      { filter: '{"n":[2]}', filterScope: "body", deadLetterQueue: "b", isRaw: true },
+      { filter: undefined, isRaw: false },
+    ],
+  });
 });

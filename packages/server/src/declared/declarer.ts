@@ -1,5 +1,5 @@
 /**
- * Creates the declared queues and schedules that do not exist, when a node starts.
+ * Creates the declared queues, schedules, topics and subscriptions that do not exist, when a node starts.
  *
  * It never changes what exists, so a node with an old file cannot undo a change, and any number of nodes may run it at
  * once. It calls the broker without authorization, because the operator of the node supplied the file. It retries after
@@ -10,16 +10,26 @@
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
 import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
+import type { DeclaredSubscription, DeclaredTopic } from "./declared-topic.ts";
 
 /** The collaborators of `Declarer`. */
 export interface DeclarerDeps {
-  readonly broker: Pick<Broker, "listQueues" | "createQueue" | "listSchedules" | "putSchedule">;
+  readonly broker: Pick<
+    Broker,
+    | "listQueues"
+    | "createQueue"
+    | "listSchedules"
+    | "putSchedule"
+    | "createTopic"
+    | "listTopics"
+    | "subscribe"
+  >;
   readonly conditions: Pick<Conditions, "set">;
   readonly logger: Logger;
   /** Whether the node has a leader and is up to date. Calls would otherwise only time out. */
@@ -27,10 +37,12 @@ export interface DeclarerDeps {
   monotonicMs(): number;
 }
 
-/** The creation of one queue or schedule. */
+/** The creation of one queue, schedule, topic or subscription. */
 interface Step {
   /** Names it in the log output. */
-  readonly fields: { readonly queue: string; readonly schedule?: string; readonly at: string };
+  readonly fields: Readonly<
+    Partial<Record<"queue" | "schedule" | "topic" | "subscription" | "at", string>>
+  >;
   /** Resolves with whether it had to be created. */
   run(): Promise<boolean>;
 }
@@ -65,9 +77,9 @@ export class Declarer {
 
   /** Resolves when everything exists, or after `stop`. It never rejects. */
   async run(): Promise<void> {
-    const { file, queues } = this.#declarations;
+    const { file } = this.#declarations;
     const { conditions, logger } = this.#deps;
-    let waves = await this.#runWaves(this.#wavesOf(queues));
+    let waves = await this.#runWaves(this.#waves());
     for (
       let waitMs = RETRY_FIRST_MS;
       waves.length > 0;
@@ -98,9 +110,12 @@ export class Declarer {
     return this.#stopping.signal.aborted;
   }
 
-  /** Groups the steps so that each depends only on earlier groups: dead-letter queues, their sources, and schedules. */
-  #wavesOf(queues: readonly DeclaredQueue[]): readonly (readonly Step[])[] {
-    const { file } = this.#declarations;
+  /**
+   * Groups the steps so that each depends only on earlier groups: dead-letter queues, their sources, topics, and then
+   * schedules and subscriptions.
+   */
+  #waves(): readonly (readonly Step[])[] {
+    const { file, queues, topics } = this.#declarations;
     const depths = new Map<string, number>();
     const waves: Step[][] = [];
     for (const queue of queues) {
@@ -116,7 +131,17 @@ export class Declarer {
         run: () => this.#createSchedule(queue, schedule),
       })),
     );
-    return [...waves, ofSchedules];
+    const ofTopics = topics.map((topic) => ({
+      fields: { topic: topic.name, at: `${file}:${topic.line}` },
+      run: () => this.#createTopic(topic),
+    }));
+    const ofSubscriptions = topics.flatMap(({ name: topic, subscriptions }) =>
+      subscriptions.map((subscription) => ({
+        fields: { topic, subscription: subscription.queue, at: `${file}:${subscription.line}` },
+        run: () => this.#subscribe(topic, subscription),
+      })),
+    );
+    return [...waves, ofTopics, [...ofSchedules, ...ofSubscriptions]];
   }
 
   /** Tries each step once, and returns those that remain. */
@@ -182,14 +207,29 @@ export class Declarer {
     const [first] = await broker.listQueues(this.#context, { prefix: name, after: "", limit: 1 });
     if (first === name) return false;
     const attributes = isFifoQueueName(name) ? { fifo: FIFO_DEFAULTS, ...declared } : declared;
-    try {
-      const options = { attributes, extra: {}, tags: {} };
-      return (await broker.createQueue(this.#context, name, options)).created;
-    } catch (error) {
-      // Another node or a client has just created the queue with other attributes.
-      if (KQueueyError.is(error) && error.code === "QUEUE_EXISTS") return false;
-      throw error;
-    }
+    const options = { attributes, extra: {}, tags: {} };
+    return wasCreated(broker.createQueue(this.#context, name, options), "QUEUE_EXISTS");
+  }
+
+  async #createTopic({ name, attributes }: DeclaredTopic): Promise<boolean> {
+    const { broker } = this.#deps;
+    const [first] = await broker.listTopics(this.#context, {
+      prefix: name,
+      after: "",
+      limit: 1,
+      withStats: false,
+    });
+    if (first?.name === name) return false;
+    return wasCreated(broker.createTopic(this.#context, name, attributes), "TOPIC_EXISTS");
+  }
+
+  async #subscribe(topic: string, { queue, settings }: DeclaredSubscription): Promise<boolean> {
+    const { envelope, ...others } = settings;
+    const options = { queue, ifDifferent: "fail", isRaw: !envelope, ...others } as const;
+    return wasCreated(
+      this.#deps.broker.subscribe(this.#context, topic, options),
+      "SUBSCRIPTION_EXISTS",
+    );
   }
 
   async #createSchedule(queue: string, { name, definition }: DeclaredSchedule): Promise<boolean> {
@@ -204,5 +244,18 @@ export class Declarer {
   async #pause(ms: number): Promise<void> {
     // The timer rejects only when the node stops, which the caller checks itself.
     await sleep(ms, undefined, { signal: this.#stopping.signal }).catch(() => undefined);
+  }
+}
+
+/** `conflict` is the error which says that another node or a client has created it with other settings. */
+async function wasCreated(
+  call: Promise<{ readonly created: boolean }>,
+  conflict: ErrorCode,
+): Promise<boolean> {
+  try {
+    return (await call).created;
+  } catch (error) {
+    if (KQueueyError.is(error) && error.code === conflict) return false;
+    throw error;
   }
 }

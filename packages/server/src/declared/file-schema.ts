@@ -1,12 +1,14 @@
 /**
- * The keys of a file of declared queues, with the type and range of each value. The top level has one key for each kind
- * of resource. `declarations.ts` checks the rules that involve several keys.
+ * The keys of a file of declared queues and topics, with the type and range of each value. The top level has one key
+ * for each kind of resource. `declarations.ts` checks the rules that involve several keys.
  */
 import {
   ATTRIBUTES,
   type Attribute,
+  type FilterScope,
   JOB_LIMITS,
   RELAXED_LIMITS as LIMITS,
+  PARTITIONS_ATTRIBUTE,
   parseRateText,
   type RateFields,
   rangeWhenOn,
@@ -20,6 +22,7 @@ import {
   decimal,
   duration,
   flag,
+  json,
   named,
   type OFF,
   orNone,
@@ -82,6 +85,24 @@ export type QueueSettings = CompoundSettings & {
   readonly schedules?: ReadonlyMap<string, ScheduleSettings> | undefined;
   readonly [key: string]: unknown;
 };
+
+/** A subscription as the file states it. The filter is JSON text. */
+export type SubscriptionSettings = Optional<{
+  filter: string;
+  filterScope: FilterScope;
+  deadLetterQueue: string;
+  envelope: boolean;
+}>;
+
+/** A topic as the file states it. Each subscription is under the name of its queue. */
+export type TopicSettings = Optional<{
+  partitions: number;
+  fifo: Optional<{
+    deduplicationScope: "topic" | "messageGroup";
+    contentBasedDeduplication: boolean;
+  }>;
+  subscriptions: ReadonlyMap<string, SubscriptionSettings>;
+}>;
 
 const limit = orOff(
   settings({
@@ -148,6 +169,26 @@ const queue = settings({
   schedules: named(schedule).optional(),
 });
 
+const subscription = settings({
+  filter: orNone(json),
+  filterScope: choice("body", "attributes").optional(),
+  deadLetterQueue: orNone(text),
+  envelope: flag.optional(),
+});
+
+const topic = settings({
+  partitions: count(PARTITIONS_ATTRIBUTE.range).optional(),
+  fifo: settings({
+    deduplicationScope: choice("topic", "messageGroup").optional(),
+    contentBasedDeduplication: flag.optional(),
+  }).optional(),
+  subscriptions: named(subscription).optional(),
+});
+
 /** The schema of the whole file. */
-export const FILE_SCHEMA: z.ZodType<{ readonly queues: ReadonlyMap<string, QueueSettings> }> =
-  withExtensions(settings({ queues: named(queue) }));
+export const FILE_SCHEMA: z.ZodType<
+  Optional<{
+    queues: ReadonlyMap<string, QueueSettings>;
+    topics: ReadonlyMap<string, TopicSettings>;
+  }>
+> = withExtensions(settings({ queues: named(queue).optional(), topics: named(topic).optional() }));

@@ -12,7 +12,7 @@ import {
 } from "@kqueuey/contract";
 import * as z from "zod";
 import { similarName } from "../config/similar-name.ts";
-import { asText, NoValueWord } from "./yaml-values.ts";
+import { asJson, asText, NoValueWord } from "./yaml-values.ts";
 
 /** The value that turns a feature off. */
 export const OFF = "off";
@@ -35,6 +35,15 @@ export function scalar<T>(parse: (text: string) => Parsed<T>): z.ZodType<T> {
 
 /** Any text that is not empty. */
 export const text: z.ZodType<string> = scalar((value) => ({ ok: true, value }));
+
+/** JSON text, which the file gives in quotes or as a mapping. The caller validates it. */
+export const json: z.ZodType<string> = z
+  .unknown()
+  .transform((value, context) =>
+    value instanceof Map || Array.isArray(value)
+      ? asJson(value)
+      : parseNested(text, value, context, []),
+  );
 
 /** `true` or `false`, or one of the other spellings that YAML files use for them. */
 export const flag: z.ZodType<boolean> = scalar((value) => {

@@ -9,9 +9,11 @@ const ALIASED_BYTES_MAX = 64 * 1_048_576;
 /** The size that each key and value has in addition to its text. */
 const NODE_BYTES = 32;
 const NO_VALUE = /^(~|null|off|false)$/i;
+/** A number with leading zeros is left out, because it is more likely a code, such as 007. */
+const LITERAL = /^(~|null|true|false|-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?)$/i;
 
-/** An unquoted word such as `null` or `off`. Its key decides whether it is text or stands for no value. */
-export class NoValueWord {
+/** An unquoted scalar that is text for most keys, but has another meaning for some. */
+class Unquoted {
   readonly text: string;
 
   constructor(text: string) {
@@ -19,9 +21,26 @@ export class NoValueWord {
   }
 }
 
-/** Returns the text of a `NoValueWord`, and any other value as it is. */
+/** An unquoted word such as `null` or `off`. Its key decides whether it is text or stands for no value. */
+export class NoValueWord extends Unquoted {}
+
+/** Returns the text of an unquoted scalar, and any other value as it is. */
 export function asText<T>(value: T | NoValueWord): T | string {
-  return value instanceof NoValueWord ? value.text : value;
+  return value instanceof Unquoted ? value.text : value;
+}
+
+/** Returns a value as JSON text, in which unquoted numbers, `true`, `false` and `null` have their own types. */
+export function asJson(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(asJson).join(",")}]`;
+  if (value instanceof Map) {
+    const members = [...value].map(
+      ([key, each]: [unknown, unknown]) => `${asJson(key)}:${asJson(each)}`,
+    );
+    return `{${members.join(",")}}`;
+  }
+  if (!(value instanceof Unquoted && LITERAL.test(value.text)))
+    return JSON.stringify(asText(value));
+  return value.text === "~" ? "null" : value.text.toLowerCase();
 }
 
 /** Converts the nodes of one document. */
@@ -73,8 +92,9 @@ export class YamlValues {
     if (isSeq(node)) return node.items.map((item) => this.convert(item));
     if (!isScalar(node) || typeof node.value !== "string") return null;
     this.#bytes += node.value.length;
-    const isWord = node.type === "PLAIN" && node.tag === undefined && NO_VALUE.test(node.value);
-    return isWord ? new NoValueWord(node.value) : node.value;
+    if (node.type !== "PLAIN" || node.tag !== undefined) return node.value;
+    if (NO_VALUE.test(node.value)) return new NoValueWord(node.value);
+    return LITERAL.test(node.value) ? new Unquoted(node.value) : node.value;
   }
 
   #mapOf({ items }: YAMLMap): ReadonlyMap<unknown, unknown> {

@@ -2,7 +2,8 @@
 import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
-type MessageObject = Exclude<NewMessage, string | Uint8Array>;
+/** A new message in its object form. */
+export type MessageObject = Exclude<NewMessage, string | Uint8Array>;
 
 /** Fields that `receive --json` prints about a delivery. They do not apply to a new message and are ignored. */
 const DELIVERY_FIELDS: ReadonlySet<string> = new Set([

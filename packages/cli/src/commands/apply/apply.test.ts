@@ -189,3 +189,39 @@ test("apply removes the overrides that the file no longer lists", async () => {
   expect((await apply(shorter)).out).toContain("1 updated");
   expect((await apply(shorter, "--dry-run")).out).toContain("1 unchanged");
 });
+
+test("apply creates the topic of the guide, replaces a subscription and keeps undeclared ones", async () => {
+  const guide = new URL("../../../../../docs/guides/declared-queues.md", import.meta.url);
+  const [, example = ""] =
+    /### Topics.*?```yaml\n(.*?)```/s.exec(readFileSync(guide, "utf8")) ?? [];
+  const { apply, spy } = setUpApply();
+  expect((await apply(example)).out).toContain(
+    "created topic orders\ncreated subscription of queue billing to topic orders\n",
+  );
+  expect((await apply(example)).out).toBe("0 created, 0 updated, 5 unchanged\n");
+  expect(new Set(spy.methods)).toEqual(new Set(["describeQueue", "describeTopic"]));
+
+  const changed =
+    "queues: { customs }\ntopics: { orders: { partitions: 2, subscriptions: { customs } } }";
+  const { out, err } = await apply(changed, "--dry-run", "--json");
+  expect(err).toContain("not in the file (billing)");
+  expect(JSON.parse(out).results.slice(1)).toMatchObject([
+    { topic: "orders", changes: [{ setting: "partitions", from: "1", to: "2" }] },
+    {
+      topic: "orders",
+      subscription: "customs",
+      changes: [{ setting: "filter on the body", to: null }],
+    },
+  ]);
+  expect((await apply(changed)).out).toContain("0 created, 2 updated, 1 unchanged\n");
+  expect((await apply(changed)).out).toBe("0 created, 0 updated, 3 unchanged\n");
+  expect((await apply("topics: { orders }")).out).toBe("0 created, 0 updated, 1 unchanged\n");
+});
+
+test("apply changes nothing if a topic's deduplication scope cannot be changed", async () => {
+  const { apply, spy } = setUpApply();
+  await apply("topics: { t.fifo: { fifo: { deduplicationScope: messageGroup } } }");
+  const { code, err } = await apply("queues: { q }\ntopics: { t.fifo: { fifo: {} } }");
+  expect([code, err]).toEqual([2, expect.stringContaining("q.yaml:2: topics.t.fifo exists with")]);
+  expect(spy.methods).not.toContain("ensureQueue");
+});

@@ -1,4 +1,4 @@
-/** `kqueuey apply`: creates and updates the queues and schedules that a file declares. */
+/** `kqueuey apply`: creates and updates the queues, schedules and topics that a file declares. */
 import { DECLARATIONS_BYTES_MAX, readDeclarations } from "@kqueuey/server";
 import type { Command } from "commander";
 import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
@@ -6,7 +6,8 @@ import { addClusterOptions, print, withClient } from "../../cluster/cluster-comm
 import type { CliContext } from "../../environment.ts";
 import { escapeControls, formatCount } from "../../render/table.ts";
 import { addYesOption, type ConfirmOptions, confirmAction } from "../queue/confirm.ts";
-import { type Change, namingLine, type Outcome, planApply, type Step } from "./plan.ts";
+import { namingLine, planApply } from "./plan.ts";
+import type { Change, Outcome, Step } from "./step.ts";
 
 interface Options extends ConfirmOptions {
   readonly dryRun?: boolean;
@@ -19,10 +20,10 @@ const SHOWN_LENGTH_MAX = 80;
 export function addApply(parent: Command, context: CliContext): void {
   const command = parent
     .command("apply")
-    .summary("create and update the queues and schedules of a YAML file")
+    .summary("create and update the queues, schedules and topics of a YAML file")
     .description(
-      "Creates the queues and schedules of a YAML file, and updates those that differ. The whole file " +
-        "is checked before anything changes. No queue or schedule is deleted, and a queue keeps the attributes that " +
+      "Creates the queues, schedules and topics of a YAML file, and updates those that differ. The whole file " +
+        "is checked before anything changes. Nothing is deleted, and a queue keeps the attributes that " +
         "the file leaves out. It asks before it shortens the retention of a queue that has messages.",
     )
     .argument("<path>", "the file; - reads standard input")
@@ -39,7 +40,11 @@ File format:
       limit: { rate: 10/s, inFlight: 5 }
       schedules:
         nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin, body: reconcile }
-    orders-failed:`,
+    orders-failed:
+  topics:
+    shop:
+      subscriptions:
+        orders: { filter: { type: [order] } }`,
     );
   addClusterOptions(addYesOption(command), [
     "kqueuey apply queues.yaml --dry-run",
@@ -70,22 +75,32 @@ async function apply(context: CliContext, path: string, options: Options): Promi
       if (options.json !== true) context.out(renderStep(step, dryRun));
     }
   });
-  const results = done.map(({ queue, schedule, outcome, changes, warnings = [] }) => ({
-    queue,
-    schedule,
-    outcome,
-    changes,
-    ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
-  }));
+  const results = done.map(
+    ({ queue, schedule, topic, subscription, outcome, changes, warnings = [] }) => ({
+      queue,
+      schedule,
+      topic,
+      subscription,
+      outcome,
+      changes,
+      ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
+    }),
+  );
   print(context, options, { json: { dryRun, results }, text: renderTotals(done, dryRun) });
 }
 
-function renderStep({ queue, schedule, outcome, changes }: Step, dryRun: boolean): string {
+function renderStep(step: Step, dryRun: boolean): string {
+  const { outcome, changes } = step;
   if (outcome === "unchanged") return "";
   const verb = dryRun ? `would ${outcome === "created" ? "create" : "update"}` : outcome;
-  const subject = `${schedule === undefined ? "" : `schedule ${schedule} of `}queue ${queue}`;
   const lines = changes.map((change) => `  ${renderChange(change, outcome)}\n`);
-  return `${verb} ${subject}\n${lines.join("")}`;
+  return `${verb} ${subjectOf(step)}\n${lines.join("")}`;
+}
+
+function subjectOf({ queue, schedule, topic, subscription }: Step): string {
+  if (topic === undefined)
+    return `${schedule === undefined ? "" : `schedule ${schedule} of `}queue ${queue}`;
+  return `${subscription === undefined ? "" : `subscription of queue ${subscription} to `}topic ${topic}`;
 }
 
 function renderChange({ setting, from, to }: Change, outcome: Outcome): string {

@@ -1,5 +1,5 @@
 /**
- * Compares declared queues with a cluster, without changing it. The result is the list of steps that `kqueuey apply`
+ * Compares a declared file with a cluster, without changing it. The result is the list of steps that `kqueuey apply`
  * takes, or an error with everything that the cluster would reject.
  */
 import type {
@@ -34,30 +34,9 @@ import type { Pair } from "../../render/jobs.ts";
 import { attributePairs } from "../queue/attributes.ts";
 import { definitionPairs } from "../schedule/format.ts";
 import { listSchedules } from "../schedule/list.ts";
-import { type Warning, warningsOf } from "./warnings.ts";
-
-/** One setting that a step changes. A value is null while the setting is off. */
-export interface Change {
-  readonly setting: string;
-  readonly from: string | null;
-  readonly to: string | null;
-}
-
-/** What happens to a queue or schedule. */
-export type Outcome = "created" | "updated" | "unchanged";
-
-/** One declared queue or schedule. */
-export interface Step {
-  readonly queue: string;
-  readonly schedule?: string;
-  readonly line: number;
-  readonly outcome: Outcome;
-  /** For a new queue, these are the differences from the defaults. */
-  readonly changes: readonly Change[];
-  readonly warnings?: readonly Warning[] | undefined;
-  /** Makes the change. The outcome differs from the planned one if another client made a change in the meantime. */
-  run(): Promise<Outcome>;
-}
+import { compare, type Plan, type Step } from "./step.ts";
+import { planTopic } from "./topic-plan.ts";
+import { warningsOf } from "./warnings.ts";
 
 /** A queue as the cluster has it. The description is undefined if the queue does not exist. */
 interface Current {
@@ -65,7 +44,7 @@ interface Current {
   readonly schedules: ReadonlyMap<string, Schedule>;
 }
 
-/** The number of queues that are read at a time. */
+/** The number of queues or topics that are read at a time. */
 const CONCURRENT_READS_MAX = 32;
 /** The job attributes that a partitioned queue cannot have. */
 const UNPARTITIONED = JOB_ATTRIBUTES.filter(
@@ -74,28 +53,42 @@ const UNPARTITIONED = JOB_ATTRIBUTES.filter(
 
 /** Returns the steps in the order in which they must run. Throws CONFIG_INVALID or UNSUPPORTED. */
 export async function planApply(
-  client: JobClient,
-  { file, queues }: Declarations,
+  client: Required<JobClient>,
+  { file, queues, topics }: Declarations,
   signal: AbortSignal,
 ): Promise<readonly Step[]> {
-  const steps: (readonly Step[])[] = [];
-  const problems: { readonly line: number; readonly text: string }[] = [];
-  for (let from = 0; from < queues.length; from += CONCURRENT_READS_MAX) {
-    const read = queues.slice(from, from + CONCURRENT_READS_MAX).map(async (queue) => ({
-      queue,
-      current: await readCurrent(client, queue, signal).catch(namingLine(file, queue.line)),
-    }));
-    for (const { queue, current } of await Promise.all(read)) {
-      const conflicts = current.description && conflictsOf(queue, current.description);
-      for (const text of conflicts ?? []) {
-        problems.push({ line: queue.line, text: `queues.${queue.name} ${text}` });
-      }
-      problems.push(...ambiguousZonesOf(queue, current));
-      steps.push(stepsOf(queue, current, { client, signal }));
-    }
+  const reads = [
+    ...queues.map(
+      (queue) => () => planQueue(client, queue, signal).catch(namingLine(file, queue.line)),
+    ),
+    ...topics.map(
+      (topic) => () => planTopic(client, topic, signal).catch(namingLine(file, topic.line)),
+    ),
+  ];
+  const plans: Plan[] = [];
+  for (let from = 0; from < reads.length; from += CONCURRENT_READS_MAX) {
+    plans.push(
+      ...(await Promise.all(reads.slice(from, from + CONCURRENT_READS_MAX).map((read) => read()))),
+    );
   }
+  const problems = plans.flatMap((plan) => plan.problems);
   if (problems.length > 0) throw declarationsError(file, problems);
-  return steps.flat();
+  return plans.flatMap((plan) => plan.steps);
+}
+
+async function planQueue(
+  client: JobClient,
+  queue: DeclaredQueue,
+  signal: AbortSignal,
+): Promise<Plan> {
+  const current = await readCurrent(client, queue, signal);
+  const conflicts =
+    current.description === undefined ? [] : conflictsOf(queue, current.description);
+  const problems = [
+    ...conflicts.map((text) => ({ line: queue.line, text: `queues.${queue.name} ${text}` })),
+    ...ambiguousZonesOf(queue, current),
+  ];
+  return { steps: stepsOf(queue, current, { client, signal }), problems };
 }
 
 /** Returns a rejection handler that adds a place in the file to the message of an error. */
@@ -250,17 +243,4 @@ function defaultsOf(queue: string): QueueAttributes {
 function settingsOf(attributes: QueueAttributes): readonly Pair[] {
   const { fairness = FAIRNESS_DEFAULTS, partitions = PARTITIONS_ATTRIBUTE.default } = attributes;
   return [...attributePairs({ ...attributes, fairness }), ["partitions", String(partitions)]];
-}
-
-function compare(
-  exists: boolean,
-  before: readonly Pair[],
-  after: readonly Pair[],
-): Pick<Step, "outcome" | "changes"> {
-  const [from, to] = [new Map(before), new Map(after)];
-  const changes = [...new Set([...to.keys(), ...from.keys()])]
-    .map((setting) => ({ setting, from: from.get(setting) ?? null, to: to.get(setting) ?? null }))
-    .filter((change) => change.from !== change.to);
-  if (!exists) return { outcome: "created", changes };
-  return { outcome: changes.length > 0 ? "updated" : "unchanged", changes };
 }

@@ -1,6 +1,6 @@
-/** Finds the effects of `kqueuey apply` on an existing queue that its list of changes would not make obvious. */
+/** Finds the effects of `kqueuey apply` on an existing queue or topic that its list of changes does not show. */
 import type { QueueDescription } from "@kqueuey/client";
-import type { DeclaredQueue } from "@kqueuey/server";
+import type { DeclaredQueue, DeclaredTopic } from "@kqueuey/server";
 import { formatCount, formatDuration, formatMessages } from "../../render/table.ts";
 
 /** Something that the user should know before the changes are made. */
@@ -10,7 +10,7 @@ export interface Warning {
   readonly isDestructive?: true;
 }
 
-/** The number of schedules or groups that a warning names. */
+/** The number of schedules, groups or queues that a warning names. */
 const NAMES_MAX = 5;
 
 /** Returns the warnings for one queue. `scheduleNames` is empty if its schedules were not listed. */
@@ -24,6 +24,18 @@ export function warningsOf(
     ...undeclaredSchedules(queue, description, scheduleNames),
     ...liftedGroupLimits(queue, description),
   ];
+}
+
+/** Returns the warnings for one topic, given the queues that are subscribed to it. */
+export function undeclaredSubscriptions(
+  { name, subscriptions }: DeclaredTopic,
+  subscribed: readonly string[],
+): readonly Warning[] {
+  const declared = new Set(subscriptions.map(({ queue }) => queue));
+  const others = subscribed.filter((queue) => !declared.has(queue));
+  if (others.length === 0) return [];
+  const text = `topic ${name} keeps the subscriptions that are not in the file (${listed(others)}); to end one, run kqueuey topic unsubscribe ${name} QUEUE`;
+  return [{ text }];
 }
 
 function* shorterRetention(

@@ -1,24 +1,25 @@
 /**
- * Sends each line of standard input as a message. An invalid line is reported and the other lines are still sent. A
- * cluster error stops the command, which then prints the line to resume from.
+ * Sends or publishes each line of standard input as a message. An invalid line is reported and the other lines are
+ * still sent. A cluster error stops the command, which then prints the line to resume from.
  */
-import type { Client, NewMessage, SendBatchResult } from "@kqueuey/client";
+import type { NewMessage, SendBatchOptions, SendBatchResult } from "@kqueuey/client";
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE, exitCodeOf } from "../../errors/exit-code.ts";
 import { Progress } from "../../render/progress.ts";
-import { formatCount, formatMessages } from "../../render/table.ts";
+import { escapeControls, formatCount, formatMessages } from "../../render/table.ts";
+import type { MessageLines, Verb } from "./message-input.ts";
 
 /** The input and options of `sendLines`. */
 export interface LinesCall {
-  readonly queue: string;
-  readonly lines: AsyncIterable<string | Uint8Array>;
-  /** The first line to send, counting from 1. */
-  readonly fromLine: number;
-  readonly options: ClusterOptions & { readonly jsonl?: boolean };
-  /** Parses a line. Throws a KQueueyError if it is not a valid message. */
-  readonly read: (line: string | Uint8Array) => NewMessage;
+  readonly verb: Verb;
+  readonly input: MessageLines;
+  readonly options: ClusterOptions;
+  readonly sendBatch: (
+    messages: AsyncIterable<NewMessage>,
+    options: SendBatchOptions,
+  ) => Promise<SendBatchResult>;
 }
 
 interface LineFailure {
@@ -46,19 +47,16 @@ const PER_MESSAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Sends the lines in batches, then prints the totals and any failures. */
-export async function sendLines(
-  context: CliContext,
-  client: Client,
-  call: LinesCall,
-): Promise<void> {
-  const reader = new LineBatchReader(context, call);
-  const progress = new Progress(context, "sent");
+export async function sendLines(context: CliContext, call: LinesCall): Promise<void> {
+  const reader = new LineBatchReader(context, call.input);
+  const done = call.verb === "send" ? "sent" : "published";
+  const progress = new Progress(context, done);
   const failures: LineFailure[] = [];
   let sent = 0;
   let duplicates = 0;
   let stop: LineFailure | undefined;
   while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
-    const part = await sendBatch(context, client, { queue: call.queue, reader });
+    const part = await sendBatch(context, call, reader);
     sent += part.sent;
     duplicates += part.duplicates;
     failures.push(...part.failures);
@@ -77,30 +75,29 @@ export async function sendLines(
       failed: failures.length,
       failures: failures.map(failureToJson),
     },
-    text: `sent ${formatMessages(sent - duplicates)}${dropped}\n`,
+    text: `${done} ${formatMessages(sent - duplicates)}${dropped}\n`,
   });
   if (reader.index === 0) {
-    const what = reader.line === 0 ? "was empty" : "had no lines to send";
+    const what = reader.line === 0 ? "was empty" : `had no lines to ${call.verb}`;
     context.err(`kqueuey: standard input ${what}\n`);
   }
-  if (failures.length > 0) throw reportFailures(context, { failures, stop, reader });
+  if (failures.length > 0) throw reportFailures(context, { failures, stop, reader, done });
 }
 
 async function sendBatch(
   context: CliContext,
-  client: Client,
-  call: { readonly queue: string; readonly reader: LineBatchReader },
+  call: LinesCall,
+  reader: LineBatchReader,
 ): Promise<{
   readonly sent: number;
   readonly duplicates: number;
   readonly failures: readonly LineFailure[];
 }> {
-  const { reader } = call;
   const messages = reader.nextBatch();
   let result: Omit<SendBatchResult, "ids">;
   try {
     const options = { failures: "return", signal: context.signal } as const;
-    result = await client.queue(call.queue).sendBatch(messages, options);
+    result = await call.sendBatch(messages, options);
   } catch (error) {
     const ended = KQueueyError.from(error);
     const { sent, firstFailed, duplicates } = ended.details;
@@ -125,19 +122,20 @@ function reportFailures(
     readonly failures: readonly LineFailure[];
     readonly stop: LineFailure | undefined;
     readonly reader: LineBatchReader;
+    readonly done: string;
   },
 ): CommandExit {
-  const { failures, stop, reader } = found;
+  const { failures, stop, reader, done } = found;
   if (stop?.error.code === "CANCELLED") {
     context.err(`kqueuey: interrupted\n${resumeHint(stop.line)}`);
     return new CommandExit(EXIT_CODE.interrupted);
   }
   const invalid = failures.filter(({ error }) => PER_MESSAGE_ERRORS.has(error.code));
   for (const { line, error } of invalid.slice(0, FAILURES_SHOWN_MAX)) {
-    context.err(`kqueuey: line ${line}: ${error.code}: ${error.message}\n`);
+    context.err(`kqueuey: line ${line}: ${error.code}: ${escapeControls(error.message)}\n`);
   }
   const were = failures.length === 1 ? "was" : "were";
-  context.err(`kqueuey: ${formatMessages(failures.length)} ${were} not sent\n`);
+  context.err(`kqueuey: ${formatMessages(failures.length)} ${were} not ${done}\n`);
   if (stop === undefined) {
     if (!reader.hasEnded) context.err(resumeHint(reader.line + 1));
     return new CommandExit(EXIT_CODE.refused);
@@ -159,7 +157,7 @@ function failureToJson({ line, index, error }: LineFailure): Record<string, unkn
 
 /** Reads the input one batch at a time and tracks the line number of each message. */
 class LineBatchReader {
-  readonly #call: LinesCall;
+  readonly #source: MessageLines;
   readonly #nowMs: () => number;
   readonly #input: AsyncIterator<string | Uint8Array>;
   #rejected: LineFailure[] = [];
@@ -171,10 +169,10 @@ class LineBatchReader {
   index = 0;
   hasEnded = false;
 
-  constructor(context: CliContext, call: LinesCall) {
-    this.#call = call;
+  constructor(context: CliContext, source: MessageLines) {
+    this.#source = source;
     this.#nowMs = context.nowMs;
-    this.#input = call.lines[Symbol.asyncIterator]();
+    this.#input = source.lines()[Symbol.asyncIterator]();
   }
 
   async *nextBatch(): AsyncGenerator<NewMessage> {
@@ -187,7 +185,7 @@ class LineBatchReader {
         return;
       }
       this.line += 1;
-      if (this.#isBlank(next.value) || this.line < this.#call.fromLine) continue;
+      if (this.#source.skips(next.value, this.line)) continue;
       const position = { line: this.line, index: this.index };
       this.index += 1;
       const message = this.#read(next.value, position);
@@ -204,18 +202,12 @@ class LineBatchReader {
     return rejected;
   }
 
-  /** A line of spaces is a valid message body, but not a JSON message. */
-  #isBlank(line: string | Uint8Array): boolean {
-    if (this.#call.options.jsonl === true && typeof line === "string") return line.trim() === "";
-    return line.length === 0;
-  }
-
   #read(
     line: string | Uint8Array,
     position: { readonly line: number; readonly index: number },
   ): NewMessage | undefined {
     try {
-      return this.#call.read(line);
+      return this.#source.read(line);
     } catch (error) {
       this.#rejected.push({ ...position, error: KQueueyError.from(error) });
       return undefined;

@@ -3,10 +3,8 @@ import type { JobClient, NewMessage } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
-import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
-import { parseJsonMessage } from "../../args/input/json-message.ts";
 import { UsageError } from "../../args/usage-error.ts";
-import { collectPair, countParser, durationParser, parseDuration } from "../../args/values.ts";
+import { collectPair, durationParser, parseDuration } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -14,23 +12,13 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import {
-  addMessageJobOptions,
-  jobOptionsOf,
-  type MessageJobOptions,
-} from "../job/message-options.ts";
+import { addMessageJobOptions } from "../job/message-options.ts";
 import { parseResultWait, printResult } from "../job/result.ts";
+import { addInputOptions, type InputOptions, messageInputOf, readsLines } from "./message-input.ts";
 import { sendLines } from "./send-lines.ts";
 
-interface Options extends ClusterOptions, MessageJobOptions {
+interface Options extends ClusterOptions, InputOptions {
   readonly wait?: number;
-  readonly file?: string;
-  readonly delay?: number;
-  readonly attribute?: Readonly<Record<string, string>>;
-  readonly group?: string;
-  readonly key?: string;
-  readonly jsonl?: boolean;
-  readonly fromLine?: number;
 }
 
 /** The default of `--keep-result` with `--wait`. It leaves time to ask again after a lost connection. */
@@ -46,15 +34,8 @@ export function addSend(parent: Command, context: CliContext): void {
         "skipped, and bytes that are not UTF-8 are sent unchanged. When the command returns, a quorum " +
         "has written the messages to disk.",
     )
-    .argument("<queue>", "queue name")
-    .argument("[message]", "the message body; - reads one message per line from standard input")
-    .option("-f, --file <path>", "send a file as one message; - reads standard input")
-    .option("--jsonl", "each line is a JSON message, as printed by `receive --json`")
-    .option(
-      "--from-line <number>",
-      "start at this line of standard input",
-      countParser(1, Number.MAX_SAFE_INTEGER),
-    )
+    .argument("<queue>", "queue name");
+  addInputOptions(command, "send")
     .option("--delay <time>", "delivery delay: up to 366d", parseDuration)
     .option("--attribute <name=value>", "a message attribute; may be repeated", collectPair)
     .option("--group <id>", "message group id; required for FIFO queues")
@@ -96,40 +77,26 @@ async function send(
     readonly options: Options;
   },
 ): Promise<void> {
-  const { queue, options } = call;
-  const message = call.message === STANDARD_INPUT ? undefined : call.message;
-  if (call.message !== undefined && options.file !== undefined) {
-    throw new UsageError("give either a message or --file, not both");
-  }
+  const { queue, message, options } = call;
   if (options.maxDelay !== undefined && options.slot === undefined && options.jsonl !== true) {
     throw new UsageError("--max-delay requires --slot");
   }
-  if (message === undefined && options.file === undefined) {
-    if (options.wait !== undefined) {
-      throw new UsageError(
-        "--wait applies to a single message: give it as an argument or with --file",
-      );
-    }
-    const { lines } = context;
-    if (lines === undefined) {
-      throw new UsageError("nothing to send: give a message, --file, or lines on standard input");
-    }
-    const read = (line: string | Uint8Array): NewMessage =>
-      options.jsonl === true
-        ? withDefaults(parseJsonMessage(line), options)
-        : withOptions(line, options);
-    const fromLine = options.fromLine ?? 1;
-    await withClient(context, options, (client) =>
-      sendLines(context, client, { queue, options, lines: lines(), fromLine, read }),
+  if (options.wait !== undefined && readsLines(message, options)) {
+    throw new UsageError(
+      "--wait applies to a single message: give it as an argument or with --file",
     );
-    return;
   }
-  if (options.jsonl === true || options.fromLine !== undefined) {
-    throw new UsageError("--jsonl and --from-line apply only to lines on standard input");
-  }
-  const body = message ?? (await readInput(context, "--file", options.file ?? ""));
+  const keep = options.wait === undefined ? {} : { keepResult: KEEP_RESULT_MS };
+  const input = await messageInputOf(context, "send", message, { ...keep, ...options });
   await withClient(context, options, (client) =>
-    sendOne(context, client, { queue, body, options }),
+    "lines" in input
+      ? sendLines(context, {
+          verb: "send",
+          input,
+          options,
+          sendBatch: (...batch) => client.queue(queue).sendBatch(...batch),
+        })
+      : sendOne(context, client, { queue, options, ...input }),
   );
 }
 
@@ -137,13 +104,12 @@ async function send(
 async function sendOne(
   context: CliContext,
   client: JobClient,
-  call: { readonly queue: string; readonly body: string | Uint8Array; readonly options: Options },
+  call: { readonly queue: string; readonly message: NewMessage; readonly options: Options },
 ): Promise<void> {
-  const { body, options } = call;
+  const { message, options } = call;
   const { signal } = context;
   const queue = client.queue(call.queue);
-  const keep = options.wait === undefined ? {} : { keepResult: KEEP_RESULT_MS };
-  const sent = await queue.send(withOptions(body, { ...keep, ...options }), { signal });
+  const sent = await queue.send(message, { signal });
   const text =
     sent.duplicate === true
       ? `dropped as a duplicate of ${sent.messageId}\n`
@@ -156,29 +122,4 @@ async function sendOne(
     options,
     await queue.result(sent.messageId, { waitMs: options.wait, signal }),
   );
-}
-
-/** Applies the options as defaults. The fields of a JSON line take precedence. */
-function withDefaults(message: ReturnType<typeof parseJsonMessage>, options: Options): NewMessage {
-  const { delay, attribute, group, key } = options;
-  return {
-    ...jobOptionsOf(options),
-    ...message,
-    delayMs: message.delayMs ?? delay,
-    attributes: { ...attribute, ...message.attributes },
-    groupId: message.groupId ?? group,
-    deduplicationId: message.deduplicationId ?? key,
-  };
-}
-
-function withOptions(body: string | Uint8Array, options: Options): NewMessage {
-  const { delay, attribute, group, key } = options;
-  return {
-    body,
-    ...(delay === undefined ? {} : { delayMs: delay }),
-    ...(attribute === undefined ? {} : { attributes: attribute }),
-    ...(group === undefined ? {} : { groupId: group }),
-    ...(key === undefined ? {} : { deduplicationId: key }),
-    ...jobOptionsOf(options),
-  };
 }

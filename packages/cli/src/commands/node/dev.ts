@@ -45,7 +45,7 @@ export function addDev(parent: Command, context: CliContext): void {
         "reuses the data.",
     )
     .option("--fresh", "delete the nodes' data before starting")
-    .option("--declare <path>", "create the missing queues and schedules of this YAML file")
+    .option("--declare <path>", "create the missing queues, schedules and topics of this YAML file")
     .option("--data-dir <path>", "directory for data, logs and dev.json", DEV_FOLDER)
     .addOption(
       new Option("--port <port>", "client port of node 1; its peer port is the next one")

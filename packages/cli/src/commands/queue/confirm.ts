@@ -1,11 +1,11 @@
-/** The confirmation prompt before a destructive queue operation. Only interactive users are asked, never scripts. */
+/** The confirmation prompt before a destructive operation. Only interactive users are asked, never scripts. */
 import type { Client } from "@kqueuey/client";
 import type { Command } from "commander";
 import { type ClusterOptions, CommandExit } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
-import { formatMessages } from "../../render/table.ts";
+import { escapeControls, formatMessages } from "../../render/table.ts";
 
 /** The options of a command that asks for confirmation. */
 export interface ConfirmOptions extends ClusterOptions {
@@ -33,16 +33,27 @@ export async function confirm(
 ): Promise<void> {
   const { signal } = context;
   const { verb, queue, options } = call;
-  if (!isPrompted(context, options)) return;
-  const { available, inFlight, delayed, attributes } = await client.describeQueue(queue, {
-    signal,
+  await confirmOnCluster(context, options, async () => {
+    const { available, inFlight, delayed, attributes } = await client.describeQueue(queue, {
+      signal,
+    });
+    const letters =
+      verb === "delete" && attributes.attempts !== undefined ? " and its dead letters" : "";
+    const messages = formatMessages(available + inFlight + delayed) + letters;
+    return `${verb} queue ${queue} (${messages})`;
   });
-  const letters =
-    verb === "delete" && attributes.attempts !== undefined ? " and its dead letters" : "";
-  const messages = formatMessages(available + inFlight + delayed) + letters;
+}
+
+/** Like `confirm`, for any action on the cluster. `describe` is called only if the user is asked. */
+export async function confirmOnCluster(
+  context: CliContext,
+  options: ConfirmOptions,
+  describe: () => Promise<string> | string,
+): Promise<void> {
+  if (!isPrompted(context, options)) return;
   const { context: name, endpoints } = targetOf(context, options);
   const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
-  await confirmAction(context, options, `${verb} queue ${queue} (${messages}) on ${where}`);
+  await confirmAction(context, options, `${escapeControls(await describe())} on ${where}`);
 }
 
 /** Like `confirm`, for an action that the caller describes. */

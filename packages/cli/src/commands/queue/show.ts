@@ -1,5 +1,5 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
-import type { ClusterStatus, QueueDescription, QueueStats } from "@kqueuey/client";
+import type { ClusterStatus, QueueDescription, QueueStats, Subscription } from "@kqueuey/client";
 import {
   describeDraining,
   describeGroup,
@@ -14,11 +14,13 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
 import { jobCountPairs } from "../../render/jobs.ts";
 import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatShortDuration } from "../../render/progress.ts";
-import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
+import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
+import { describeSubscription, subscriptionToJson } from "../../render/topics.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
 type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
@@ -45,19 +47,27 @@ async function showQueue(
   options: ClusterOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { description, stats, status } = await withClient(context, options, async (client) => {
-    const description = await client.describeQueue(name, { signal });
-    const stats = await client
-      .listQueueStats({ queues: [name], signal, timeoutMs: STATS_TIMEOUT_MS })
-      .catch(ignoreUnlessCancelled);
-    if ((description.raftGroup ?? description.partitions) === undefined)
-      return { description, stats };
-    return {
-      description,
-      stats,
-      status: await client.clusterStatus({ signal }).catch(ignoreUnlessCancelled),
-    };
-  });
+  const { description, stats, subscriptions, status } = await withClient(
+    context,
+    options,
+    async (client) => {
+      const description = await client.describeQueue(name, { signal });
+      const stats = await client
+        .listQueueStats({ queues: [name], signal, timeoutMs: STATS_TIMEOUT_MS })
+        .catch(ignoreUnlessCancelled);
+      const subscriptions =
+        description.topics &&
+        (await subscriptionsOf(client, { queue: name, signal }).catch(ignoreUnlessCancelled));
+      if ((description.raftGroup ?? description.partitions) === undefined)
+        return { description, stats, subscriptions };
+      return {
+        description,
+        stats,
+        subscriptions,
+        status: await client.clusterStatus({ signal }).catch(ignoreUnlessCancelled),
+      };
+    },
+  );
   const group = status?.groups?.find(({ id }) => id === description.raftGroup);
   const placement = group && { leader: group.leader ?? null, replicas: group.replicas };
   const { expired, lastExpiredAtMs }: Expiries = stats?.queues[0] ?? {};
@@ -67,8 +77,15 @@ async function showQueue(
   const placed = partitions && { partitions: partitionsToJson(partitions, status) };
   const table = partitions === undefined ? "" : `\n${renderPartitions(partitions, status)}`;
   print(context, options, {
-    json: { ...descriptionToJson(description), ...expiries, ...placement, ...placed },
-    text: renderDescription(description, expiries, status) + table,
+    json: {
+      ...descriptionToJson(description),
+      ...expiries,
+      ...placement,
+      ...placed,
+      subscriptions: subscriptions?.map(subscriptionToJson),
+    },
+    text:
+      renderDescription(description, expiries, status) + table + renderSubscriptions(subscriptions),
   });
 }
 
@@ -90,6 +107,7 @@ function renderDescription(
     ["in flight", formatCount(description.inFlight)],
     ["delayed", formatCount(description.delayed)],
     ...transitPairs(description),
+    ...topicPairs(description),
     ...jobCountPairs(description.jobs, description.available),
     ...expiredPairs(expiries),
     ...noisyPairs(description),
@@ -107,6 +125,22 @@ function transitPairs({ inTransit }: QueueDescription): readonly (readonly [stri
   if (inTransit === undefined) return [];
   const age = formatShortDuration(inTransit.oldestAgeMs);
   return [["in transit", `${formatCount(inTransit.count)} to other queues, the oldest for ${age}`]];
+}
+
+function topicPairs({ topics }: QueueDescription): readonly (readonly [string, string])[] {
+  if (topics === undefined) return [];
+  const { count, oldestAgeMs } = topics.waiting;
+  const age = count === 0 ? "" : `, the oldest for ${formatShortDuration(oldestAgeMs)}`;
+  return [
+    ["subscriptions", formatCount(topics.subscriptions)],
+    ["waiting in topics", formatCount(count) + age],
+  ];
+}
+
+function renderSubscriptions(subscriptions: readonly Subscription[] = []): string {
+  if (subscriptions.length === 0) return "";
+  const rows = subscriptions.map((each) => [each.topic, describeSubscription(each)]);
+  return `\n${renderTable([{ title: "topic" }, { title: "subscription" }], rows)}`;
 }
 
 function expiredPairs({

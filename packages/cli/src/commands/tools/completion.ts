@@ -14,7 +14,7 @@ import {
 import { readContexts } from "../../contexts/contexts-file.ts";
 import type { CliContext } from "../../environment.ts";
 
-/** Timeout for listing queue names. A slower response is useless to a user who has pressed Tab. */
+/** Timeout for listing names. A slower response is useless to a user who has pressed Tab. */
 const NAMES_TIMEOUT_MS = 500;
 
 /**
@@ -32,7 +32,7 @@ export function addCompletion(
     .summary("print a shell completion script")
     .description(
       "Prints a script that completes commands, options, contexts and, if the cluster responds " +
-        "quickly, queue names. Load it from your shell's startup file, such as ~/.bashrc.",
+        "quickly, queue and topic names. Load it from your shell's startup file, such as ~/.bashrc.",
     )
     .addArgument(shell())
     .addHelpText(
@@ -73,7 +73,9 @@ async function nameCandidates(
   if (names === undefined || names === "path") return [];
   try {
     const found =
-      names === "context" ? contextNames(context) : await queueNames(context, words, typedPrefix);
+      names === "context"
+        ? contextNames(context)
+        : await clusterNames(context, names, words, typedPrefix);
     return found
       .filter((name) => name.startsWith(typedPrefix))
       .map((name) => ({ value: `${before}${name}`, description: "" }));
@@ -87,8 +89,9 @@ function contextNames(context: CliContext): readonly string[] {
   return [...readContexts(context).contexts.keys()];
 }
 
-async function queueNames(
+async function clusterNames(
   context: CliContext,
+  kind: "queue" | "topic",
   words: readonly string[],
   prefix: string,
 ): Promise<readonly string[]> {
@@ -101,10 +104,10 @@ async function queueNames(
     json: undefined,
   };
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(NAMES_TIMEOUT_MS)]);
-  const { queues } = await withClient(context, options, (client) =>
-    client.listQueues({ prefix, signal }),
-  );
-  return queues;
+  return withClient(context, options, async (client) => {
+    if (kind === "queue") return (await client.listQueues({ prefix, signal })).queues;
+    return (await client.listTopics({ prefix, signal })).topics.map(({ name }) => name);
+  });
 }
 
 /** Returns the value of an option that is already typed, as `--endpoint a` or `--endpoint=a`. */

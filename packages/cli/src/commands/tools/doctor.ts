@@ -15,6 +15,7 @@ import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkQueues } from "../../doctor/queue-checks.ts";
+import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatShortDuration } from "../../render/progress.ts";
@@ -34,7 +35,7 @@ export function addDoctor(parent: Command, context: CliContext): void {
     .description(
       "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
         "and version. Also looks for dead letters, stalled queues, queues that need " +
-        "partitions, and the last backup. " +
+        "partitions, topics that cannot deliver, and the last backup. " +
         `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
@@ -57,6 +58,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
         readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
       const found = await Promise.all([
         checkQueues(client, signal),
+        checkTopics(client, Date.now(), signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
       ]);
       return { status, queueFindings: found.flat() };
@@ -78,6 +80,11 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     ...checkGroups(status),
     ...checkBackup(checks),
     ...queueFindings,
+    ...checkDeletedTopics(
+      checks.map(({ metrics = "" }) => metrics).join("\n"),
+      queueFindings,
+      Date.now(),
+    ),
     ...checks.flatMap((check) => check.findings),
   ];
   const worst = worstOf(findings);

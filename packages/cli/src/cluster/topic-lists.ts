@@ -1,0 +1,37 @@
+/** Reads the lists of topics and subscriptions page by page. */
+import type { JobClient, Subscription, TopicSummary } from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
+
+/** Yields the topics whose names start with the prefix. */
+export async function* topicsOf(
+  client: Required<JobClient>,
+  options: { readonly prefix?: string | undefined; readonly signal: AbortSignal },
+): AsyncGenerator<TopicSummary> {
+  let after: string | undefined;
+  do {
+    const page = await client.listTopics({ after, ...options });
+    yield* page.topics;
+    after = page.nextAfter;
+  } while (after !== undefined);
+}
+
+/** Returns the subscriptions of a topic or a queue. It reads no counts, so the topic may be unavailable. */
+export async function subscriptionsOf(
+  client: Required<JobClient>,
+  options: { readonly topic?: string; readonly queue?: string; readonly signal: AbortSignal },
+): Promise<readonly Subscription[]> {
+  const subscriptions: Subscription[] = [];
+  let after: string | undefined;
+  do {
+    const page = await client.listSubscriptions({ after, ...options });
+    subscriptions.push(...page.subscriptions);
+    after = page.nextAfter;
+  } while (after !== undefined);
+  return subscriptions;
+}
+
+/** A rejection handler that returns undefined for a topic that does not exist. */
+export function ignoreMissingTopic(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "TOPIC_NOT_FOUND") return undefined;
+  throw error;
+}

@@ -1,0 +1,114 @@
+/** The checks of `kqueuey doctor` that look for backlogs, dropped copies, and queues that cannot take their copies. */
+import type { JobClient, TopicDescription, TopicSummary } from "@kqueuey/client";
+import {
+  diagnoseSubscription,
+  diagnoseTopic,
+  KQueueyError,
+  OLD_COPY_MS,
+  RECENT_DROP_MS,
+} from "@kqueuey/contract";
+import { ignoreMissingTopic, topicsOf } from "../cluster/topic-lists.ts";
+import { formatShortDuration } from "../render/progress.ts";
+import { formatCount } from "../render/table.ts";
+import type { Finding } from "./finding.ts";
+
+type Clock = Parameters<typeof diagnoseTopic>[1];
+
+const CONCURRENT_READS_MAX = 8;
+/** Further problems are only counted. */
+const WARNINGS_MAX = 20;
+const NEXT = "kqueuey topic list";
+const OLDEST_COPY =
+  /^kqueuey_subscription_oldest_seconds\{topic="([\w.-]+)".*,queue="([\w.-]+)".*\} (\S+)$/gm;
+const LAST_DROP = /^kqueuey_topic_last_drop_timestamp_seconds\{topic="([\w.-]+)"\} (\S+)$/gm;
+
+/** Checks the topics until `signal` is aborted. It reports nothing unless the cluster is known to have a topic. */
+export async function checkTopics(
+  client: Required<JobClient>,
+  nowMs: number,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const clock = { nowMs, formatDuration: formatShortDuration };
+  const topics: TopicSummary[] = [];
+  const described = new Map<string, TopicDescription | undefined>();
+  const notes: Finding[] = [];
+  try {
+    for await (const topic of topicsOf(client, { signal })) topics.push(topic);
+    // The topics with known problems come first, in case the time runs out.
+    topics.sort(
+      (one, other) => diagnoseTopic(other, clock).length - diagnoseTopic(one, clock).length,
+    );
+    const remaining = topics.filter(({ counts }) => counts !== undefined).values();
+    const describe = async (): Promise<void> => {
+      for (const { name } of remaining)
+        described.set(name, await client.describeTopic(name, { signal }).catch(ignoreMissingTopic));
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_READS_MAX }, describe));
+  } catch (error) {
+    const why = signal.aborted ? "the check timed out" : KQueueyError.from(error).message;
+    if (topics.length > 0)
+      notes.push({
+        severity: "ok",
+        where: "topics",
+        what: `not all topics were checked: ${why}`,
+        next: NEXT,
+      });
+  }
+  const warnings: Finding[] = topics.flatMap((topic) =>
+    warningsOf(described.get(topic.name) ?? { subscriptions: [], ...topic }, clock).map((each) => ({
+      topic: topic.name,
+      ...each,
+    })),
+  );
+  const more = warnings.splice(WARNINGS_MAX).length;
+  if (more > 0) warnings.push(warning(`more problems with topics: ${formatCount(more)}`, NEXT));
+  return [...warnings, ...notes];
+}
+
+/** Finds the backlogs and drops that only the nodes' metrics show, because a deleted topic has no description. */
+export function checkDeletedTopics(
+  metrics: string,
+  reported: readonly Finding[],
+  nowMs: number,
+): readonly Finding[] {
+  const known = reported.flatMap(({ topic }) => topic ?? []);
+  const found = new Map<string, Finding>();
+  for (const [, topic = "", queue, seconds] of metrics.matchAll(OLDEST_COPY)) {
+    const ms = Number(seconds) * 1_000;
+    if (ms < OLD_COPY_MS || known.includes(topic)) continue;
+    const what = `topic ${topic} has copies waiting for queue ${queue}, the oldest for ${formatShortDuration(ms)}`;
+    const next = `make the queue available, or delete the copies: kqueuey topic discard ${topic} ${queue}`;
+    found.set(`${topic} ${queue}`, { topic, ...warning(what, next) });
+  }
+  for (const [, topic = "", seconds] of metrics.matchAll(LAST_DROP)) {
+    const ms = nowMs - Number(seconds) * 1_000;
+    if (ms >= RECENT_DROP_MS || known.includes(topic)) continue;
+    const what = `topic ${topic} dropped copies ${formatShortDuration(ms)} ago`;
+    found.set(topic, {
+      topic,
+      ...warning(what, "the nodes' log output has the queue and the cause"),
+    });
+  }
+  return [...found.values()].slice(0, WARNINGS_MAX - known.length);
+}
+
+function warningsOf(topic: TopicDescription, clock: Clock): readonly Finding[] {
+  if (topic.counts === undefined) {
+    return [
+      warning(
+        `topic ${topic.name} or one of its partitions is unavailable`,
+        "kqueuey cluster status",
+      ),
+    ];
+  }
+  const problems = topic.subscriptions.flatMap((each) => diagnoseSubscription(each, clock));
+  // The totals also cover the subscriptions that have ended.
+  const others = diagnoseTopic(topic, clock).filter(({ kind }) =>
+    problems.every((each) => each.kind !== kind),
+  );
+  return [...problems, ...others].map(({ summary, advice }) => warning(summary, advice));
+}
+
+function warning(what: string, next: string): Finding {
+  return { severity: "warning", where: "topics", what, next };
+}
