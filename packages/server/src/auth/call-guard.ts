@@ -1,4 +1,4 @@
-/** The checks that surround every broker call on one queue or topic: authorization, the rate limit and the audit log. */
+/** The checks around every broker call on one queue or topic: authorization, the rate limit and the audit log. */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { OPERATIONS, type Permission } from "../broker/operations.ts";

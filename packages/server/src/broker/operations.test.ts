@@ -188,7 +188,7 @@ beforeAll(async () => {
   const queueRights = ["send", "receive", "manage"];
   const topicRights = ["publish", "subscribe", "manage-topics"];
   await keys.create("holder", [...queueRights, ...topicRights], "test");
-  // The outsider has every right on the queue that is named like the topic, and on the topic that is named like the queue.
+  // The outsider has every right on the queue that is named like the topic, and the other way round.
   const crossed = [
     ...queueRights.map((each) => `${each}:t`),
     ...topicRights.map((each) => `${each}:q`),

@@ -8,6 +8,7 @@ import { isErrorCode } from "@kqueuey/contract";
 import type { ServedCall } from "@kqueuey/replica";
 import type { CallContext } from "../broker/call-context.ts";
 import { isServerFault } from "../broker/call-id.ts";
+import type { Operation } from "../broker/operations.ts";
 import type { LogFields, Logger } from "./log.ts";
 
 /** A call that takes this long is logged. Receives are exempt, because they wait for messages by design. */
@@ -32,6 +33,8 @@ interface LoggedCaller extends Pick<CallContext, "principal" | "from"> {
 /** A completed broker call. */
 export interface CompletedCall {
   readonly operation: string;
+  /** What the argument after the context names. Defaults to a queue. */
+  readonly on?: Operation["on"];
   /** The arguments of the broker call. */
   readonly args: readonly [LoggedCaller, ...unknown[]];
   readonly tookMs: number;
@@ -57,15 +60,15 @@ export class CallLog {
     return this.#options.all || isSlowCall(operation, tookMs);
   }
 
-  completed({ operation, args, tookMs, code }: CompletedCall): void {
-    const [{ signal, principal, from }, queue] = args;
+  completed({ operation, on = "queue", args, tookMs, code }: CompletedCall): void {
+    const [{ signal, principal, from }, name] = args;
     const isSlow = code === undefined && isSlowCall(operation, tookMs);
     const isProblem = isSlow || hasFailed(code);
     if (!isProblem && !this.#options.all) return;
     this.#write("call", isProblem, {
       requestId: signal.callId,
       operation,
-      ...(typeof queue === "string" && { queue }),
+      ...(typeof name === "string" && { [on]: name }),
       who: principal,
       from,
       tookMs: Math.round(tookMs),

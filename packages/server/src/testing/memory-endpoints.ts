@@ -163,9 +163,9 @@ export class MemoryEndpoints {
         return async (...args: unknown[]): Promise<unknown> => {
           calls.count += 1;
           this.#options.onCall(String(name));
-          const [, target] = args;
-          if (typeof target !== "string") this.#maybeCrashLeader(undefined);
-          else this.#maybeCrashLeader(name === "publish" ? storedTopicName(target) : target);
+          const [, subject] = args;
+          if (typeof subject !== "string") this.#maybeCrashLeader(undefined);
+          else this.#maybeCrashLeader(name === "publish" ? storedTopicName(subject) : subject);
           try {
             return await Reflect.apply(member, target, args);
           } finally {

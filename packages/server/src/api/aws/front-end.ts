@@ -1,6 +1,6 @@
 /**
- * The front end that the AWS services share. It selects the service of a request, authenticates the caller, and responds
- * to errors in the request's protocol. Without an authenticator, signatures are not verified, but the access key id in a
+ * The front end that the AWS services share. It selects the service of a request, authenticates the caller, and writes
+ * errors in the request's protocol. Without an authenticator, signatures are not verified, but the access key id in a
  * request is still recorded as the sender.
  */
 import { KQueueyError } from "@kqueuey/contract";

@@ -12,7 +12,7 @@ import {
 } from "./attribute-values.ts";
 import { defaultPolicy, formatPolicy, storedPolicy } from "./topic-policy.ts";
 
-/** The attributes that are stored without having any effect: their names, their valid values and a description of those. */
+/** The attributes that are stored without having any effect, with their valid values. */
 const STORED: readonly (readonly [name: RegExp, value: RegExp, expected: string])[] = [
   [/^DisplayName$/, /^\P{Cc}{1,100}$/u, "at most 100 characters, without control characters"],
   [/^KmsMasterKeyId$/, /^[!-~]{1,2048}$/, "the id, alias or ARN of a key"],

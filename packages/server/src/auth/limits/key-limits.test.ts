@@ -151,6 +151,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
       id: "shop",
       max: 2,
       manages: () => true,
+      topics: () => [],
       partitionsOf: () => undefined,
       exclusively: (create) => create(),
     }),

@@ -3,8 +3,8 @@
  * an Allow adds to them. Evaluation fails closed: if a statement has an element that this code does not understand, an
  * Allow grants nothing and a Deny still applies.
  *
- * The caller is an access key, or a topic that sends a copy. Source conditions are evaluated only for a topic. Frameworks
- * combine them with the principal `*`, and such a statement must not open the queue to any access key.
+ * The caller is an access key, or a topic that sends a copy. Source conditions are evaluated only for a topic.
+ * Frameworks combine them with the principal `*`, and such a statement must not open the queue to any access key.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
 import type { AddressRange } from "../../config/parse.ts";

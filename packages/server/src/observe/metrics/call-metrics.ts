@@ -59,11 +59,11 @@ export class CallMetrics {
     const settled = (results: readonly ReceiptResult[]): number =>
       results.reduce((sum, result) => sum + (result.ok && result.effective ? 1 : 0), 0);
     const run = <T>(
-      { metric }: Operation,
+      { metric, on }: Operation,
       args: CallArgs,
       call: Promise<T>,
       messages?: (result: T) => number,
-    ) => (metric === undefined ? call : this.#run({ operation: metric, args }, call, messages));
+    ) => (metric === undefined ? call : this.#run({ operation: metric, on, args }, call, messages));
     return {
       ...mapControlOperations(
         (name) =>
@@ -128,7 +128,7 @@ export class CallMetrics {
   }
 
   #run<T>(
-    callInfo: { readonly operation: string; readonly args: CallArgs },
+    callInfo: Pick<CompletedCall, "operation" | "on" | "args">,
     call: Promise<T>,
     messages: ((result: T) => number) | undefined,
   ): Promise<T> {
