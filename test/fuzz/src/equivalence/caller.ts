@@ -6,6 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { JobClient, JobQueue } from "../../../../packages/client/src/index.ts";
 import { type Deployment, SqsFailure } from "./deployment.ts";
 import { ROUND_MS, START_MS } from "./timing.ts";
+import { CopyLedger } from "./topics/copy-ledger.ts";
 
 /** The latest delivery of a message. */
 export interface Delivery {
@@ -31,13 +32,15 @@ export class Caller {
   readonly fencingTokens: Map<string, number> = new Map();
   /** The calls that wait in the background. The step that ends the round reports their results. */
   readonly waiting: Promise<unknown>[] = [];
+  /** The copies that the queues of a topic program must have. */
+  readonly copies: CopyLedger = new CopyLedger();
   readonly #labels = new Map<string, string>();
 
   constructor(deployment: Deployment) {
     this.deployment = deployment;
   }
 
-  get client(): JobClient {
+  get client(): Required<JobClient> {
     return this.deployment.client(this.node);
   }
 

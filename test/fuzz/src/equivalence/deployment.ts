@@ -49,7 +49,7 @@ export class Deployment {
   readonly called: Set<string> = new Set();
   readonly #cluster: MemoryCluster;
   readonly #endpoints: MemoryEndpoints;
-  readonly #clients = new Map<number, JobClient>();
+  readonly #clients = new Map<number, Required<JobClient>>();
   readonly #random: Prng;
   readonly #faults: unknown[] = [];
   #isSleeping = false;
@@ -84,7 +84,7 @@ export class Deployment {
   }
 
   /** Returns the client that calls only `node`. The client of node 0 knows all nodes and calls the leaders. */
-  client(node: number): JobClient {
+  client(node: number): Required<JobClient> {
     const key = Math.min(node, this.layout.nodes);
     const client = this.#clients.get(key) ?? this.#createClient(key);
     this.#clients.set(key, client);
@@ -105,18 +105,31 @@ export class Deployment {
       ["content-type", "application/x-amz-json-1.0"],
       ["x-amz-target", `AmazonSQS.${action}`],
     ]);
+    const text = await this.#post(headers, JSON.stringify(input));
+    return text === "" ? "{}" : text;
+  }
+
+  /** Calls an SNS action in the same way. Its response and its errors are XML. */
+  sns(action: string, input: Readonly<Record<string, string>>): Promise<string> {
+    this.called.add(`sns:${action}`);
+    const headers = new Map([["content-type", "application/x-www-form-urlencoded"]]);
+    const form = new URLSearchParams({ Action: action, Version: "2010-03-31", ...input });
+    return this.#post(headers, form.toString());
+  }
+
+  async #post(headers: ReadonlyMap<string, string>, input: string): Promise<string> {
     const { status, body } = await this.#endpoints.request({
       method: "POST",
       path: "/",
       query: "",
       origin: SQS_ORIGIN,
       header: (name) => headers.get(name),
-      body: encodeUtf8(JSON.stringify(input)),
+      body: encodeUtf8(input),
       signal: new AbortController().signal,
     });
     const text = Buffer.from(body).toString();
     if (status !== 200) throw new SqsFailure(text);
-    return text === "" ? "{}" : text;
+    return text;
   }
 
   /** Resolves after `ms` of virtual time. The cluster finishes its background work first. */
@@ -154,7 +167,7 @@ export class Deployment {
     this.#endpoints.stop();
   }
 
-  #createClient(node: number): JobClient {
+  #createClient(node: number): Required<JobClient> {
     const { time, nodes } = this.#cluster;
     const random = this.#random.fork();
     return createClient({
@@ -170,7 +183,7 @@ export class Deployment {
   }
 }
 
-/** An error response of the SQS API. */
+/** An error response of the SQS or SNS API. */
 export class SqsFailure extends Error {}
 
 /** No socket is opened. The port only identifies the node. */

@@ -3,8 +3,13 @@ import { expect, test } from "vitest";
 import type { Layout } from "./deployment.ts";
 import { findDifference } from "./difference.ts";
 import { inPromisedOrder, mayDiffer } from "./freedoms.ts";
-import { GENERATORS, REQUIRED } from "./generators/table.ts";
-import { checkOnClusters, checkProgram, generateProgram, recordProgram } from "./program.ts";
+import {
+  checkOnClusters,
+  checkProgram,
+  generateProgram,
+  PROGRAM_KINDS,
+  recordProgram,
+} from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
 import { callText, shrinkable, simplerLists, step } from "./step.ts";
 
@@ -13,8 +18,8 @@ test("a random program has the same results on one node, on five nodes and with 
   if (finding !== undefined) expect.fail(formatFinding(await shrink(finding)));
 });
 
-test("every operation and every SQS action has a generator", () => {
-  expect(REQUIRED.filter((name) => !(name in GENERATORS))).toEqual([]);
+test.each(PROGRAM_KINDS)("every operation and every action on $name has a generator", (kind) => {
+  expect(kind.required.filter((name) => !(name in kind.generators))).toEqual([]);
 });
 
 test.each([

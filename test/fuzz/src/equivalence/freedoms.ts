@@ -8,11 +8,11 @@ import { DRIFT_MS_MAX } from "./timing.ts";
 /** Opaque values. Message ids are not among them, because `Caller.observe` replaces those with labels. */
 const IDENTIFIERS = /^(sequence|sequenceNumber|receiptHandle|taskHandle)$/i;
 /** The fields whose purpose is to describe the layout. */
-const LAYOUT = /^(raftGroup|partitions)$/i;
+const LAYOUT = /^(raftGroup|partitions|isRepartitioning)$/i;
 /** A change of partitions is a change of attributes, which the reference does not make. */
 const MODIFICATION_TIMES = /^(modifiedAtMs|LastModifiedTimestamp)$/;
 /** Estimates from samples, which each leader takes at its own times. */
-const ESTIMATES = /^((sent|received|deleted|failed)PerSecond|workers)$/;
+const ESTIMATES = /^((sent|received|deleted|failed|published|delivered)PerSecond|workers)$/;
 /** Timestamps and remaining times, in milliseconds. */
 const TIMES =
   /AtMs$|^(sinceMs|remainingMs|expiresInMs|nextRunsMs|lastRunMs|kqueuey\.tick)$|(Sent|Receive|Started)Timestamp$/;

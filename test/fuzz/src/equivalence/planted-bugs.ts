@@ -17,7 +17,7 @@ export interface EquivalenceBug {
   readonly seed: number;
 }
 
-/** One bug for each rule that a healthy cluster can break. The partial-failure tests have the others. */
+/** At least one bug for each rule that a healthy cluster can break. The partial-failure tests have the others. */
 export const PLANTED_BUGS: readonly EquivalenceBug[] = [
   {
     name: "purge-drops-messages-in-transit",
@@ -44,6 +44,19 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     ],
     focus: "complete",
     seed: 16,
+  },
+  {
+    name: "publish-reply-before-delivery",
+    rule: "A confirmed effect is seen by the next call.",
+    patches: [
+      {
+        file: "replica/src/courier/publish-barrier.ts",
+        find: "untilMs: nowMs + WAIT_MS_MAX",
+        replace: "untilMs: nowMs",
+      },
+    ],
+    focus: "publish",
+    seed: 1,
   },
   {
     name: "full-local-target-refuses-follow-ups",

@@ -6,10 +6,16 @@ import { Caller, describeFailure } from "./caller.ts";
 import { CLUSTERS, Deployment, type Layout, NODES, REFERENCE } from "./deployment.ts";
 import { type Difference, findDifference } from "./difference.ts";
 import { mayDiffer, mayDifferWithPartitions } from "./freedoms.ts";
-import { Choices, type Feature, KNOWN_DIFFERENCES } from "./generators/choices.ts";
-import { closingSteps, GENERATORS, openingSteps } from "./generators/table.ts";
+import {
+  Choices,
+  type Feature,
+  KNOWN_DIFFERENCES,
+  type ProgramKind,
+} from "./generators/choices.ts";
+import { QUEUE_PROGRAMS } from "./generators/table.ts";
 import type { Outcome, Step } from "./step.ts";
 import { DRIFT_MS_MAX, ROUND_MS } from "./timing.ts";
+import { TOPIC_PROGRAMS } from "./topics/table.ts";
 
 /** A step, and how a cluster runs it. */
 export interface Line {
@@ -39,11 +45,16 @@ export interface Finding {
 
 /** Options of `generateProgram`. */
 export interface ProgramOptions {
+  /** By default, the kind that has the first generator of `focus`. Without a focus, every fourth seed uses topics. */
+  readonly kind?: ProgramKind | undefined;
   /** The features and known differences to leave out. By default these are all known differences. */
   readonly without?: readonly Feature[];
   /** The generators that together make about a third of the draws, if the seed has the features that they need. */
   readonly focus?: readonly string[];
 }
+
+/** All kinds of programs. */
+export const PROGRAM_KINDS: readonly ProgramKind[] = [QUEUE_PROGRAMS, TOPIC_PROGRAMS];
 
 const FOCUS_WEIGHT = 80;
 /** The number of lines after which a program draws no further generator. */
@@ -52,7 +63,7 @@ const LINES = 100;
 /** Generates the program of a seed. `effective` has the names of the generators whose operation had an effect. */
 export async function generateProgram(
   seed: number,
-  { without = KNOWN_DIFFERENCES, focus = [] }: ProgramOptions = {},
+  { without = KNOWN_DIFFERENCES, focus = [], kind = defaultKind(seed, focus) }: ProgramOptions = {},
 ): Promise<Program & { readonly effective: ReadonlySet<string> }> {
   const caller = new Caller(new Deployment(REFERENCE, seed));
   const choices = new Choices(seed, caller, without);
@@ -72,15 +83,15 @@ export async function generateProgram(
   };
   const weightOf = (name: string, weight: number): number =>
     focus.includes(name) ? Math.max(weight, Math.ceil(FOCUS_WEIGHT / focus.length)) : weight;
-  const weighted = Object.entries(GENERATORS)
+  const weighted = Object.entries(kind.generators)
     .filter(([, { needs = [] }]) => needs.every((feature) => choices.has(feature)))
     .flatMap((entry) => Array.from({ length: weightOf(entry[0], entry[1].weight) }, () => entry));
-  await append(openingSteps(choices));
+  await append(kind.openingSteps(choices));
   while (lines.length < LINES) {
     const [name, { generate }] = random.pick(weighted);
     await append(generate(choices), name);
   }
-  await append(closingSteps(choices));
+  await append(kind.closingSteps(choices));
   await caller.deployment.stop();
   return { seed, without, lines, results, effective };
 }
@@ -130,6 +141,11 @@ export async function checkOnClusters(program: Program): Promise<Finding | undef
     if (finding !== undefined) return finding;
   }
   return undefined;
+}
+
+function defaultKind(seed: number, [focus]: readonly string[]): ProgramKind {
+  const usesTopics = focus === undefined ? seed % 4 === 3 : focus in TOPIC_PROGRAMS.generators;
+  return usesTopics ? TOPIC_PROGRAMS : QUEUE_PROGRAMS;
 }
 
 async function runLine(caller: Caller, { step, node, slowNode }: Line): Promise<Outcome> {

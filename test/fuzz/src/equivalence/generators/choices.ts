@@ -47,6 +47,17 @@ export interface Generator {
   readonly generate: (choices: Choices) => readonly Step[];
 }
 
+/** A kind of program. Each kind draws from its own generators, so changing one leaves the others' programs as they are. */
+export interface ProgramKind {
+  readonly name: string;
+  /** Every generator, by the name of its operation, action or scenario. */
+  readonly generators: Readonly<Record<string, Generator>>;
+  /** The product's operations and actions that must have an effect in some program of the full suite. */
+  readonly required: readonly string[];
+  openingSteps(choices: Choices): Step[];
+  closingSteps(choices: Choices): Step[];
+}
+
 /** A message that a step can name. */
 export interface Target {
   readonly queue: string;

@@ -1,10 +1,11 @@
-/** The table of all generators, and the steps with which every program starts and ends. */
+/** The generators of queue programs, and the steps with which those programs start and end. */
 
 import { ACTION_NAMES } from "../../../../../packages/server/src/api/sqs/actions/registry.ts";
 import { OPERATIONS } from "../../../../../packages/server/src/broker/operations.ts";
 import type { Step } from "../step.ts";
 import { DRAIN_ROUNDS } from "../timing.ts";
-import type { Choices, Generator } from "./choices.ts";
+import { TOPIC_OPERATIONS } from "../topics/table.ts";
+import type { Choices, Generator, ProgramKind } from "./choices.ts";
 import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
@@ -19,8 +20,10 @@ import { SCHEDULE_GENERATORS } from "./schedules.ts";
 import { SQS_MESSAGE_GENERATORS } from "./sqs-messages.ts";
 import { PERMISSIONS, SQS_QUEUE_GENERATORS } from "./sqs-queues.ts";
 
+type QueueOperation = Exclude<keyof typeof OPERATIONS, keyof typeof TOPIC_OPERATIONS>;
+
 /** A new row of the operation table does not compile until it has a generator. */
-const OPERATION_GENERATORS: Readonly<Record<keyof typeof OPERATIONS, Generator>> = {
+const OPERATION_GENERATORS: Readonly<Record<QueueOperation, Generator>> = {
   ...MESSAGE_GENERATORS,
   ...QUEUE_GENERATORS,
   ...MOVE_GENERATORS,
@@ -31,7 +34,7 @@ const OPERATION_GENERATORS: Readonly<Record<keyof typeof OPERATIONS, Generator>>
 };
 
 /** Every generator, by the name of its operation, SQS action or scenario. */
-export const GENERATORS: Readonly<Record<string, Generator>> = {
+const GENERATORS: Readonly<Record<string, Generator>> = {
   ...OPERATION_GENERATORS,
   ...SQS_MESSAGE_GENERATORS,
   ...SQS_QUEUE_GENERATORS,
@@ -42,16 +45,25 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   history: HISTORY,
 };
 
-/** The operations and SQS actions that the product has. Each must have an effect in some program of the full suite. */
-export const REQUIRED: readonly string[] = [...Object.keys(OPERATIONS), ...ACTION_NAMES];
+/** Programs that use queues without topics. */
+export const QUEUE_PROGRAMS: ProgramKind = {
+  name: "queues",
+  generators: GENERATORS,
+  required: [
+    ...Object.keys(OPERATIONS).filter((name) => !(name in TOPIC_OPERATIONS)),
+    ...ACTION_NAMES,
+  ],
+  openingSteps,
+  closingSteps,
+};
 
 /** Creates the program's queues. */
-export function openingSteps(choices: Choices): Step[] {
+function openingSteps(choices: Choices): Step[] {
   return choices.queues.map((queue) => createQueue(choices, queue));
 }
 
 /** Reads what the program has left. Some programs first wait until drained partitions have been removed. */
-export function closingSteps(choices: Choices): Step[] {
+function closingSteps(choices: Choices): Step[] {
   const { getResult, explainMessage, listMoveTasks, tombstone, send } = OPERATION_GENERATORS;
   const probes = [getResult, getResult, explainMessage, listMoveTasks, tombstone, send];
   return [
