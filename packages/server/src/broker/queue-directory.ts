@@ -7,7 +7,7 @@ import type {
   QueueId,
   QueueView,
 } from "@kqueuey/queue";
-import { PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
+import { isTopicName, PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
 import type { EngineReply, NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "./call-engine.ts";
@@ -29,7 +29,7 @@ type Described = Extract<EngineReply, { kind: "described" }>;
 /** The part of the engine that lookups need. */
 export type DirectoryEngine = Pick<NodeEngine, "replica" | "call" | "cancel">;
 
-/** Looks up queues in the catalogue. */
+/** Looks up queues in the catalogue. It never resolves the stored name of a topic, whatever an API has let through. */
 export class QueueDirectory {
   readonly #engine: Pick<CallEngine, keyof DirectoryEngine>;
 
@@ -40,7 +40,7 @@ export class QueueDirectory {
   /** Looks up a queue in the local replica. */
   findLocal(name: string): QueueLocation | undefined {
     const entry = this.#engine.replica(METADATA_GROUP)?.machine.findQueue(name);
-    return entry?.state === "active" ? entry : undefined;
+    return entry?.state === "active" && !isTopicName(name) ? entry : undefined;
   }
 
   /** Looks up a queue at the leader. Rejects with QUEUE_NOT_FOUND. */
@@ -55,6 +55,7 @@ export class QueueDirectory {
     name: string,
     signal: CallSignal | undefined,
   ): Promise<CatalogueEntry | undefined> {
+    if (isTopicName(name)) return undefined;
     const request = { kind: "find", name, caller: signal } as const;
     const reply = await callEngine(this.#engine, METADATA_GROUP, request);
     if (reply.kind !== "found") throw unexpectedReply(reply);

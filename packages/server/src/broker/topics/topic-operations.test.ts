@@ -25,6 +25,17 @@ describe("topics", () => {
     expect(bench.metadata.remoteQueues.entriesOf(bench.groupOf("shared"))).toHaveLength(1);
   });
 
+  test("an operation on queues does not find a topic, even by its stored name", async () => {
+    await bench.createTopic("hidden");
+    await bench.create("source");
+    for (const queue of ["hidden", "#hidden"]) {
+      await expect(bench.describe(queue)).rejects.toThrow("does not exist");
+      await expect(bench.set(queue, { delayMs: 1 })).rejects.toThrow("does not exist");
+      const deadLetter = { queue, maximumReceives: 1 };
+      await expect(bench.set("source", { deadLetter })).rejects.toThrow("does not exist");
+    }
+  });
+
   test("of concurrent creates one succeeds as the creator, and those that differ from it fail", async () => {
     const creates = ["a", "a", "b", "b", "a", "b"].map((team) =>
       bench.createTopic("raced", { tags: { team } }).then(
