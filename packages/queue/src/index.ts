@@ -373,7 +373,6 @@ export {
 export type { SubscriptionLimit } from "./subscriptions/subscription-table.ts";
 export type {
   SubscriptionLane,
-  SubscriptionsView,
   TopicEntry,
 } from "./subscriptions/subscriptions-view.ts";
 export { countDeliveredCopies, countPublishedCopies } from "./topics/copy-counts.ts";

@@ -1,6 +1,6 @@
 /**
- * Counts the copies that this replica has seen dropped or dead-lettered, for log output and metrics. Unlike the counters
- * of a topic, it knows the causes, and it outlives subscriptions and topics. It is not replicated.
+ * Counts the copies that this replica has seen dropped or dead-lettered, for log output and metrics. Unlike the
+ * counters of a topic, it knows the causes, and it outlives subscriptions and topics. It is not replicated.
  */
 import { topicNameOf } from "../catalogue/topic-names.ts";
 import type { UndeliverableCause } from "./copy-tag.ts";

@@ -66,7 +66,7 @@ export class NodeMonitor {
     clearInterval(this.#timer);
   }
 
-  /** Logs the undeliverable copies that have not been reported yet. A node calls it when it no longer applies entries. */
+  /** Logs the undeliverable copies that have not been reported yet. A node calls it before it stops. */
   flush(): void {
     this.#checkCopies();
     this.#undeliverable.flush();

@@ -1,6 +1,6 @@
 /**
- * Logs the copies of published messages that were dropped or dead-lettered. The first ones are logged at once, and later
- * ones are summed up, so that a subscription whose queue is missing all day cannot flood the log output.
+ * Logs the copies of published messages that were dropped or dead-lettered. The first ones are logged at once, and
+ * later ones are summed up, so that a subscription whose queue is missing all day cannot flood the log output.
  */
 import type { QueueMachine, UndeliverableCopies } from "@kqueuey/queue";
 import type { Logger } from "./log.ts";
@@ -44,7 +44,7 @@ export class UndeliverableLog {
     this.#logger = logger;
   }
 
-  /** Adds copies to the next report. Their queues are looked up at once, because their subscriptions may be draining. */
+  /** Adds copies to the next report. Their queues are looked up at once, while their subscriptions still exist. */
   add(copies: readonly UndeliverableCopies[], metadata: QueueMachine | undefined): void {
     for (const { topic, subscription, cause, isStored, count } of copies) {
       const event = isStored ? "copies.dead-lettered" : "copies.dropped";

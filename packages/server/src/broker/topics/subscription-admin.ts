@@ -1,6 +1,6 @@
 /**
- * Creates, changes and removes subscriptions. Whether a change is valid and permitted depends on the stored settings, so
- * the broker computes the new settings, and group 0 stores them only if the subscription has not changed since.
+ * Creates, changes and removes subscriptions. Whether a change is valid and permitted depends on the stored settings,
+ * so the broker computes the new settings, and group 0 stores them only if the subscription has not changed since.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "@kqueuey/queue";

@@ -113,8 +113,8 @@ export class TopicReader {
   }
 
   /**
-   * Returns a queue's number of subscriptions and the copies that wait for it, or undefined if it has neither. The queue
-   * must stay describable while a topic is unavailable, so the copies of such a topic are left out.
+   * Returns a queue's number of subscriptions and the copies that wait for it, or undefined if it has neither. The
+   * queue must stay describable while a topic is unavailable, so the copies of such a topic are left out.
    */
   async subscribedTopics(queue: string): Promise<SubscribedTopics | undefined> {
     const machine = this.#catalogue.engine.replica(METADATA_GROUP)?.machine;
