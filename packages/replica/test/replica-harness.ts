@@ -260,6 +260,7 @@ export class ReplicaHarness {
     const later = (task: () => void): void => void this.#deferred.push(task);
     const store = this.storage.group(GROUP);
     return {
+      crc32,
       readResponseBodies: new ResponseBudget().reader(store),
       paused: new PausedQueues(),
       released: () => undefined,

@@ -24,7 +24,7 @@ type Topic = Omit<TopicFields, "envelopeBytes">;
 const SIGNATURE = "dW5zaWduZWQ=";
 const PLACEHOLDERS: EnvelopeIds = { messageId: subscriptionUuid(0), sequence: 0, subscription: 0 };
 
-/** Returns the envelope of one copy. A body that is not UTF-8, which only the native API accepts, is given in base64. */
+/** Returns the envelope of one copy. A native body that is not UTF-8 is given in base64. */
 export function renderEnvelope(content: Content, topic: Topic, ids: EnvelopeIds): Uint8Array {
   const { arn, subject, baseUrl } = topic;
   const isFifo = isFifoTopic(topic);
