@@ -3,35 +3,21 @@
  * follower, with access keys that are limited to the queue, and across a backup and a restore.
  */
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { createAdminClient, createClient, type JobClient, Postpone } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { type AccessKey, edgesOf } from "../edges/edge-processes.ts";
-import type { Cluster, ClusterOptions } from "../harness/cluster.ts";
-import { identityFlags, run } from "../harness/commands.ts";
-import { prepareCluster, startCluster } from "../harness/fixture.ts";
-import { Program } from "../harness/node-process.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import { startCluster } from "../harness/fixture.ts";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
+import { ADMIN, backUpAndRestore, SECURED } from "./secured-cluster.ts";
 
 const QUEUE = "invoices";
 const GROUP = "müller";
 const DAY_MS = 86_400_000;
 const JOB = { groupId: GROUP, keepResultMs: 3_600_000 };
 const REMINDER = { ...JOB, body: "reminder", key: "reminder for müller", delayMs: 90 * DAY_MS };
-const ADMIN = { id: "admin", secret: "secret-of-the-test" };
 const POLL = { timeout: 60_000 };
-
-const SECURED: ClusterOptions = {
-  flags: ["--edges", "1", "--auth", "all"],
-  accessKey: ADMIN,
-  env(folder) {
-    const file = join(folder, "keys.yaml");
-    writeFileSync(file, `${ADMIN.id}: ${ADMIN.secret}\n`, { mode: 0o600 });
-    return { KQUEUEY_ACCESS_KEYS_FILE: file };
-  },
-};
 
 type Role = "producer" | "consumer" | "operator";
 
@@ -211,20 +197,6 @@ async function checkState(application: Application, backlog: Backlog): Promise<u
     "reminder cancelled",
   ]);
   return records.map(({ id, finished, job }) => ({ id, finished, job }));
-}
-
-/** Restores a backup of `source` to a new cluster, which has one node so that it starts quickly. */
-async function backUpAndRestore(source: Cluster): Promise<Cluster> {
-  const repository = `${join(source.folder, "backups")}/`;
-  const backup = new Program(["backup", repository, "--endpoint", source.endpoints.join()], {
-    env: { KQUEUEY_ACCESS_KEY: `${ADMIN.id}:${ADMIN.secret}` },
-  });
-  expect((await backup.ended()).code, backup.output).toBe(0);
-  const target = await prepareCluster({ ...SECURED, nodes: 1 });
-  await run(["restore", repository, ...identityFlags(target, 1)]);
-  target.startAll();
-  await target.leader();
-  return target;
 }
 
 async function finishBacklog(

@@ -35,7 +35,8 @@ export async function startSecureCluster(name: string): Promise<Cluster> {
   return startCluster({ flags: keyFlags(key), certificates: await certificates() });
 }
 
-function keyFlags(key: string): string[] {
+/** Returns the flags that require the access key of `CREDENTIALS`, whose entry in the key file is `key`. */
+export function keyFlags(key: string): string[] {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-keys-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "keys.yaml");

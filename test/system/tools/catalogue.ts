@@ -35,6 +35,7 @@ export const TOOLS = {
   boto3: pythonTool("boto3", "boto3==1.43.11"),
   /** The version in Debian 12, which still uses the Query protocol. */
   boto3Query: pythonTool("boto3-query", "boto3==1.26.27"),
+  awsCli: pythonTool("aws-cli", "awscli==1.46.3"),
   celery: pythonTool("celery", "celery[sqs]==5.7.0"),
   goClient: {
     name: "go-client",

@@ -69,6 +69,7 @@ test.for(TESTED_RELEASES)(
       await expect(client.setQueueAttributes("work", { maxMessages: 9 })).rejects.toThrow(
         /cluster upgrade/,
       );
+    await expect(client.createTopic("events")).rejects.toThrow(/cluster upgrade/);
     if (release.hasBackups) await writeCheckpoints(cluster, client, earlier);
     await rollTo(cluster, earlier.program, waitForMoreSends);
     await rollTo(cluster, undefined, waitForMoreSends);
@@ -94,6 +95,7 @@ test.for(TESTED_RELEASES)(
     await client.createQueue("new");
     await client.createQueue("new-dead");
     await expectJobControl(client, "old");
+    await expectFanOut(client, ["old", "new"]);
     await expectDeadLetter(client, "old", "new-dead");
     await expectDeadLetter(client, "new", "old-dead");
 
@@ -221,6 +223,18 @@ async function expectJobControl(client: JobClient, name: string): Promise<void> 
   await queue.tombstone(await queue.receive({ maxMessages: 1 }));
   expect((await queue.result(messageId)).status).toBe("done");
   expect(await queue.cancel(plain.messageId)).toBe("cancelled");
+}
+
+/** Expects that a publish reaches each of these queues. */
+async function expectFanOut(client: Required<JobClient>, names: readonly string[]): Promise<void> {
+  const topic = client.topic("events");
+  for (const name of names) await topic.subscribe(name);
+  await topic.publish("event");
+  for (const queue of names.map((name) => client.queue(name))) {
+    const messages = await queue.receive({ maxMessages: 10, waitMs: 20_000 });
+    expect(messages.map(({ text }) => text)).toEqual(["event"]);
+    await queue.tombstone(messages);
+  }
 }
 
 /** Partitions a queue that has messages, and expects that its new partitions are in data groups. */

@@ -1,0 +1,34 @@
+/** A cluster with access keys and edges, for the tests that combine features, and its backup and restore. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import type { Cluster, ClusterOptions } from "../harness/cluster.ts";
+import { identityFlags, run } from "../harness/commands.ts";
+import { prepareCluster } from "../harness/fixture.ts";
+import { Program } from "../harness/node-process.ts";
+
+export const ADMIN = { id: "admin", secret: "secret-of-the-test" };
+
+export const SECURED: ClusterOptions = {
+  flags: ["--edges", "1", "--auth", "all"],
+  accessKey: ADMIN,
+  env(folder) {
+    const file = join(folder, "keys.yaml");
+    writeFileSync(file, `${ADMIN.id}: ${ADMIN.secret}\n`, { mode: 0o600 });
+    return { KQUEUEY_ACCESS_KEYS_FILE: file };
+  },
+};
+
+/** Restores a backup of `source` to a new cluster, which has one node so that it starts quickly. */
+export async function backUpAndRestore(source: Cluster): Promise<Cluster> {
+  const repository = `${join(source.folder, "backups")}/`;
+  const backup = new Program(["backup", repository, "--endpoint", source.endpoints.join()], {
+    env: { KQUEUEY_ACCESS_KEY: `${ADMIN.id}:${ADMIN.secret}` },
+  });
+  expect((await backup.ended()).code, backup.output).toBe(0);
+  const target = await prepareCluster({ ...SECURED, nodes: 1 });
+  await run(["restore", repository, ...identityFlags(target, 1)]);
+  target.startAll();
+  await target.leader();
+  return target;
+}
