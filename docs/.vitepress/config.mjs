@@ -19,7 +19,13 @@ const SECTIONS = {
   Migrating: ["migrate/sqs.md", "migrate/"],
   Operating: ["operate/install.md", "operate/security.md", "operate/"],
   Reference: ["api/cli.md", "reference/index.md", "api/queue-attributes.md", "api/"],
-  Internals: ["ARCHITECTURE.md", "STYLE.md", "internals/", "internals/groups/"],
+  Internals: [
+    "ARCHITECTURE.md",
+    "STYLE.md",
+    "internals/",
+    "internals/groups/",
+    "internals/topics/",
+  ],
   Decisions: ["adr/"],
 };
 
@@ -28,7 +34,7 @@ const linkedFiles = new Set();
 
 export default {
   title: "KQueuey",
-  description: "A replicated message queue that speaks the Amazon SQS API",
+  description: "A replicated message queue that speaks the Amazon SQS and SNS APIs",
   outDir: "../site",
   rewrites: { "README.md": "index.md" },
   head: [["link", { rel: "icon", href: "data:," }]],
