@@ -7,7 +7,7 @@
  *     row      u16 position in the shipment · u16 index of the message · u48 target queue
  *              u16 distance, plus 32,768 for a dead letter · u48 subscription, or 0 without an envelope
  */
-import { ByteReader, type ByteWriter } from "@kqueuey/base";
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { ID_END } from "../ids.ts";
 import type { Notification } from "../pages/notifications.ts";
@@ -54,32 +54,52 @@ export interface CopyTable {
   readonly rows: Uint8Array;
 }
 
-/** A cursor over the rows of a table. */
+/** A cursor over the rows of a table. It decodes only the fields that are read. */
 export class CopyRow {
-  position = -1;
-  index = 0;
-  target = 0;
-  distance = 0;
-  isDeadLetter = false;
-  subscription = 0;
-  readonly #reader: ByteReader;
+  readonly #view: DataView;
+  readonly #end: number;
+  #at = -ROW_BYTES;
 
   constructor({ rows }: CopyTable) {
-    this.#reader = new ByteReader(rows);
+    this.#view = new DataView(rows.buffer, rows.byteOffset, rows.length);
+    this.#end = rows.length;
   }
 
-  /** Reads the next row, or returns false at the end. */
+  /** Moves to the next row, or returns false at the end. */
   next(): boolean {
-    const reader = this.#reader;
-    if (reader.remaining < ROW_BYTES) return false;
-    this.position = reader.u16();
-    this.index = reader.u16();
-    this.target = reader.u48();
-    const word = reader.u16();
-    this.distance = word % DEAD_LETTER;
-    this.isDeadLetter = word >= DEAD_LETTER;
-    this.subscription = reader.u48();
-    return true;
+    this.#at += ROW_BYTES;
+    return this.#at + ROW_BYTES <= this.#end;
+  }
+
+  get position(): number {
+    return this.#view.getUint16(this.#at, true);
+  }
+
+  get index(): number {
+    return this.#view.getUint16(this.#at + 2, true);
+  }
+
+  get target(): number {
+    return this.#u48(this.#at + 4);
+  }
+
+  get distance(): number {
+    return this.#view.getUint16(this.#at + 10, true) & ~DEAD_LETTER;
+  }
+
+  get isDeadLetter(): boolean {
+    return this.#view.getUint16(this.#at + 10, true) >= DEAD_LETTER;
+  }
+
+  get subscription(): number {
+    return this.#u48(this.#at + 12);
+  }
+
+  /** A small id stays a small integer, which is a faster key of a map than the result of a multiplication. */
+  #u48(at: number): number {
+    const low = this.#view.getUint32(at, true);
+    const high = this.#view.getUint16(at + 4, true);
+    return high === 0 ? low : low + high * 0x1_0000_0000;
   }
 }
 
@@ -142,7 +162,8 @@ function publishSequenceOf({ originSequence, copy }: CopyFields): number {
 export function readCopyTable(reader: ByteReader, others: readonly unknown[]): CopyTable {
   const count = reader.u16();
   if (count > others.length) reader.fail();
-  const messages = Array.from({ length: reader.ok ? count : 0 }, () => readShared(reader));
+  const messages: SharedMessage[] = [];
+  while (messages.length < count && reader.ok) messages.push(readShared(reader));
   const table = { messages, rows: reader.raw(reader.u16() * ROW_BYTES) };
   if (table.rows.length === 0) reader.fail();
   for (let row = new CopyRow(table), least = 0; row.next(); least = row.position + 1) {

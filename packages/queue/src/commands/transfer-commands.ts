@@ -263,8 +263,8 @@ export function writeResults(writer: ByteWriter, command: SettleShipmentCommand)
 /** Reads the fields of a `settleShipment`. The results are a copy. */
 export function readResults(reader: ByteReader): SettleShipmentCommand {
   const id = readShipmentId(reader);
-  const results = Uint8Array.from(reader.raw(readCount(reader)));
-  if (results.some((result) => result > DELIVERY.unsuitable)) reader.fail();
+  const results = new Uint8Array(reader.raw(readCount(reader)));
+  for (const result of results) if (result > DELIVERY.unsuitable) reader.fail();
   return { ...id, results };
 }
 

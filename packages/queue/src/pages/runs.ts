@@ -13,11 +13,13 @@ import { ID_END } from "../ids.ts";
 import type { Call } from "../operations/call.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { FIRST_RECEIVED_WORD, isNear, LEASE_WORDS, NEXT_WORD, TOKEN_WORD } from "./lease-plane.ts";
-import { BASE_WORDS, FLAG_LEASE, PAGE_SLOTS_MAX, STATE, STATE_MASK } from "./page.ts";
+import { BASE_WORDS, FLAG_LEASE, FLAG_ORIGIN, PAGE_SLOTS_MAX, STATE, STATE_MASK } from "./page.ts";
 import { referenceTo } from "./page-pool.ts";
 import { sizeClassOf, sizeOfClass } from "./size-class.ts";
 
-/** The flags of a leased message that was neither moved here nor has a failure reason. */
+/** The flags on which a run depends. An origin, which every copy from a topic has, affects no step of a run. */
+const RUN_FLAGS = 0xff & ~FLAG_ORIGIN;
+/** Those flags of a leased message without a failure reason. */
 const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
 /** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
 const VISIBLE_AT_HIGH = 0xff_0000;
@@ -91,9 +93,9 @@ export function leaseRun(
     const row = slot * BASE_WORDS;
     const offsetAndFlags = base[row + 1] ?? 0;
     const bytes = sizeOfClass((base[row + 3] ?? 0) & 0xff);
-    if ((offsetAndFlags & 0xff) !== STATE.fresh || bytes > budget.bytes) break;
+    if ((offsetAndFlags & RUN_FLAGS) !== STATE.fresh || bytes > budget.bytes) break;
     budget.bytes -= bytes;
-    base[row + 1] = (offsetAndFlags & ~0xff) | PLAIN_LEASE;
+    base[row + 1] = (offsetAndFlags & ~RUN_FLAGS) | PLAIN_LEASE;
     base[row + 2] = visibleAtLow;
     base[row + 5] = ((base[row + 5] ?? 0) & ~VISIBLE_AT_HIGH) | visibleAtHigh;
     lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
@@ -139,7 +141,7 @@ export function deleteRun(
   let slot = first + 1;
   for (; slot < end; slot++) {
     const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
-    if ((offsetAndFlags & 0xff) !== PLAIN_LEASE) break;
+    if ((offsetAndFlags & RUN_FLAGS) !== PLAIN_LEASE) break;
     if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
     if (call.u48() !== firstSequence + slot) break;
     const token = lease[slot * LEASE_WORDS + TOKEN_WORD] ?? 0;
@@ -174,6 +176,6 @@ function startsRun(core: Core, page: QueuePage, slot: number): boolean {
     (queue.fifo ?? queue.fair ?? queue.jobs) === undefined &&
     queue.countsInTable.size === 0 &&
     (page.rows ?? page.jobs ?? page.tokenHighs ?? page.firstReceivedHighs) === undefined &&
-    page.flags(slot) === PLAIN_LEASE
+    (page.flags(slot) & RUN_FLAGS) === PLAIN_LEASE
   );
 }

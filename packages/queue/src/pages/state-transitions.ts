@@ -192,7 +192,7 @@ export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   if (queue.fifo !== undefined) leaveGroup(core, page, slot);
   else if (isOfTenant(page, slot)) queue.fair?.tenants.release(page.group(slot));
   page.setState(slot, STATE.dead);
-  queue.countsInTable.delete(page.firstSequence + slot);
+  if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
   queue.failures.delete(page.firstSequence + slot);
   page.live -= 1;
   core.stored -= 1;

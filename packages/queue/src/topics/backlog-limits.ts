@@ -49,7 +49,8 @@ export function limitsOf(queue: QueueState): BacklogLimits {
 
 /** Whether a lane is full and takes no more copies. */
 export function overflows(core: Core, queue: QueueState, id: number): boolean {
-  const lane = queue.topic?.fullLanes.has(id) === true ? queue.lanes?.get(id) : undefined;
+  const full = queue.topic?.fullLanes;
+  const lane = full?.size !== 0 && full?.has(id) === true ? queue.lanes?.get(id) : undefined;
   if (lane === undefined) return false;
   const { fullCopies, memoryBytes } = limitsOf(queue);
   if (lane.length >= fullCopies || lane.copyBytes >= FULL_BODY_BYTES_MAX) return true;
@@ -68,6 +69,12 @@ export function refusesPublishes(
   if (lane === undefined || queue.topic?.fullLanes.has(id) === true) return false;
   if (lane.length >= laneCopies || lane.copyBytes >= BODY_BYTES_MAX) return true;
   return lane.length >= SHORT_LANE_COPIES && core.backlogMemory.all >= memoryBytes;
+}
+
+/** Whether `refusesPublishes` holds for any lane of a topic. The id 0 stands for the lanes that are empty. */
+export function refusesAnyPublish(core: Core, queue: QueueState, limits: BacklogLimits): boolean {
+  const ids = [0, ...(queue.lanes?.keys() ?? [])];
+  return ids.some((id) => refusesPublishes(core, queue, id, limits));
 }
 
 /** Updates the Raft group's total after the lanes of a topic have changed. It does nothing for any other queue. */

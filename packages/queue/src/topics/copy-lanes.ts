@@ -34,6 +34,7 @@ interface CopyEnd {
 
 /** What one command does to a lane. */
 interface LaneChange {
+  readonly lane: OutboxLane;
   readonly queue: QueueState;
   readonly departed: number[];
   isFull: boolean | undefined;
@@ -46,6 +47,8 @@ interface LaneChange {
 export class CopyDepartures {
   readonly #core: Core;
   readonly #lanes = new Map<OutboxLane, LaneChange>();
+  /** The change to the lane of the previous copy. A shipment lists the copies of a lane together. */
+  #recent: LaneChange | undefined;
   readonly #undeliverable: { readonly copy: Slot; readonly cause: UndeliverableCause }[] = [];
 
   constructor(core: Core) {
@@ -60,7 +63,7 @@ export class CopyDepartures {
     } else if (result === DELIVERY.unsuitable) this.giveUp(copy, "unsuitable", true);
     else {
       setShipped(this.#core, copy, false);
-      if (result === DELIVERY.queueFull) this.#changeOf(laneOf(copy), copy).isFull = true;
+      if (result === DELIVERY.queueFull) this.#changeOf(copy).isFull = true;
     }
   }
 
@@ -97,23 +100,27 @@ export class CopyDepartures {
 
   #depart(copy: Slot): LaneChange {
     const { page, slot } = copy;
-    const lane = laneOf(copy);
-    const change = this.#changeOf(lane, copy);
+    const change = this.#changeOf(copy);
     this.#core.touch(page);
     this.#core.chain.mix(STEP.leaveOutbox);
     this.#core.chain.number(page.firstSequence + slot);
     change.departed.push(page.firstSequence + slot);
-    lane.copyBytes -= sizeOfClass(page.sizeClass(slot));
+    change.lane.copyBytes -= sizeOfClass(page.sizeClass(slot));
     return change;
   }
 
-  #changeOf(lane: OutboxLane, { page: { queue } }: Slot): LaneChange {
+  #changeOf({ page, slot }: Slot): LaneChange {
+    const { queue } = page;
+    const target = page.targetQueue(slot);
+    if (this.#recent?.queue === queue && this.#recent.lane.target === target) return this.#recent;
+    const lane = must(queue.lanes?.get(target), "a lane for a copy");
     let change = this.#lanes.get(lane);
     if (change === undefined) {
       this.#core.touch(queue);
-      change = { queue, departed: [], isFull: undefined };
+      change = { lane, queue, departed: [], isFull: undefined };
       this.#lanes.set(lane, change);
     }
+    this.#recent = change;
     return change;
   }
 
@@ -186,8 +193,4 @@ function addEnd(totals: CopyTotals, { isStored, cause }: CopyEnd, wallMs: number
     totals.lastDropAtMs = wallMs;
   } else if (cause === undefined) totals.delivered += 1;
   else totals.deadLettered += 1;
-}
-
-function laneOf({ page, slot }: Slot): OutboxLane {
-  return must(page.queue.lanes?.get(page.targetQueue(slot)), "a lane for a copy");
 }

@@ -18,7 +18,7 @@ import { appendMessage, openPage, skipPosition } from "../pages/state-transition
 import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { enterLane } from "../transfer/outbox.ts";
-import { limitsOf, overflows, refusesPublishes, updateBacklogMemory } from "./backlog-limits.ts";
+import { limitsOf, overflows, refusesAnyPublish, refusesPublishes, updateBacklogMemory } from "./backlog-limits.ts";
 import { addressedTopic, countEnd, topicOf } from "./copy-lanes.ts";
 import { copyTag, withCause } from "./copy-tag.ts";
 import {
@@ -80,6 +80,9 @@ function exceedsBacklog(
   messages: readonly LocatedPublish[],
 ): boolean {
   const limits = limitsOf(queue);
+  // A batch usually has many more copies than the topic has lanes.
+  const hasFewLanes = (queue.lanes?.size ?? 0) < countMatches(messages);
+  if (hasFewLanes && !refusesAnyPublish(core, queue, limits)) return false;
   return messages.some(({ matches, options }) => {
     for (let at = 0; at < matches.length; at += MATCH_BYTES) {
       const id = subscriptionAt(matches, at);

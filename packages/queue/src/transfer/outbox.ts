@@ -25,6 +25,9 @@ const SHIPPED = 1;
 const PURPOSE_MASK = 14;
 const SURVIVOR = 256;
 
+/** The lease words of a message that enters a lane. The object is reused, because a publish has many copies. */
+const entering = { token: 0, leaseMs: 0, firstReceived: 0, count: 0 };
+
 /** The location of a message. */
 export interface Slot {
   readonly page: QueuePage;
@@ -54,11 +57,12 @@ export function putOutbox(
 export function enterLane(core: Core, message: Slot, target: number, tag: number): void {
   const { page, slot } = message;
   const { queue } = page;
-  const count = page.receiveCount(slot);
-  const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
+  entering.token = queue.nextOutboxNumber;
+  entering.count = page.receiveCount(slot);
+  entering.firstReceived = entering.count === 0 ? 0 : page.firstReceived(slot);
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.outbox);
-  page.setLease(slot, { token: queue.nextOutboxNumber, leaseMs: 0, firstReceived, count });
+  page.setLease(slot, entering);
   page.setTarget(slot, tag, target);
   queue.nextOutboxNumber += 1;
   queue.outbox += 1;
@@ -80,7 +84,7 @@ export function linkToLane(core: Core, message: Slot): void {
   }
   lane.push(page.firstSequence + slot);
   if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(slot));
-  if (purposeOf(message) === "move") queue.outboxMoves += 1;
+  else if (purposeOf(message) === "move") queue.outboxMoves += 1;
 }
 
 /** Returns the item's message if it is in the outbox and addressed to the item's target. */

@@ -83,11 +83,12 @@ export function applySettleShipment(core: Core, call: Call): void {
   core.transfers.setOutgoing(group, { number, items: [] });
   const returned: Returned = new Map();
   const copies = new CopyDepartures(core);
-  for (const [position, item] of stream.items.entries()) {
-    const result = must(results[position], "a result for each item");
+  let position = 0;
+  for (const item of stream.items) {
+    const result = must(results[position++], "a result for each item");
     core.chain.mix(result);
-    const copy = core.outboxOwner(item.queue)?.topic && findInOutbox(core, item);
-    if (copy === undefined) settle(core, item, result, returned);
+    const copy = findInOutbox(core, item);
+    if (copy?.page.queue.topic === undefined) settle(core, item, result, returned);
     else copies.settle(copy, result);
   }
   copies.finish();

@@ -51,6 +51,7 @@ export function applyDeliver(core: Core, call: Call): void {
 
 /** Finds the follow-up messages of an applied shipment whose deduplication keys belong to other messages. */
 function originalsOf(core: Core, messages: readonly (LocatedMessage | undefined)[]): Original[] {
+  if (messages.every((message) => message === undefined)) return [];
   return messages.flatMap((message, position) => {
     if (message === undefined) return [];
     const { target, originQueue, originSequence } = message.envelope;
