@@ -49,6 +49,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/client/src/testing/idle-skipper.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/queue/test/result-eviction.test.ts",
+  "packages/replica/src/partitions/partitioned-topics.test.ts",
   "packages/server/src/backup/groups.test.ts",
   "packages/server/src/backup/schedule-handover.test.ts",
   "packages/server/src/backup/recover-group.test.ts",

@@ -35,6 +35,32 @@ it("a batch is leased and acknowledged with one run for each page", () => {
   expect([inserts.mock.calls.length, removals.mock.calls.length]).toEqual([2, 2]);
 });
 
+it("moved messages are leased in runs, and keep their origins", () => {
+  const pair = new Pair();
+  const messages = Array.from({ length: 40 }, () => ({ size: 1 }));
+  pair.run(
+    [
+      { op: "create", queue: 1, attributes: {} },
+      { op: "create", queue: 2, attributes: {} },
+      { op: "send", queue: 1, messages },
+    ],
+    0,
+  );
+  pair.run(
+    [
+      { op: "send", queue: 2, messages },
+      { op: "startMove", queue: 1, task: 1, destination: 2 },
+    ],
+    0,
+  );
+  pair.run([], 1_000);
+  const runInserts = vi.spyOn(TimingWheel.prototype, "insertRun");
+  const [grant] = pair.run([{ op: "receive", queue: 2, limit: 80 }], 1_000);
+  expect(runInserts.mock.calls.reduce((sum, [, , count]) => sum + count + 1, 0)).toBe(80);
+  pair.run([{ op: "tombstone", queue: 2, leases: leasesIn(grant) }], 1_000);
+  expect(pair.withRuns.bodies.size).toBe(0);
+});
+
 it("runs change nothing in histories of all commands", () => {
   fc.assert(
     fc.property(histories(60), (history) => {

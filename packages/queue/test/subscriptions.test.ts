@@ -93,6 +93,12 @@ class Metadata {
   }
 }
 
+test("a checkpoint keeps the id of the first topic", () => {
+  const metadata = new Metadata();
+  metadata.apply(reserveTopic("later"), deleteTopic(1));
+  expect(metadata.machine.transfers.firstTopicId).toBe(1);
+});
+
 test("a subscription keeps its two lanes, and is replaced only from its current version", () => {
   const group = new Metadata();
   expect(group.apply(putSubscription(1))).toBe("changed");

@@ -19,10 +19,13 @@ import {
 import { encodeCommand, keyOf, requestIdOf } from "../../queue/test/commands.ts";
 import { putSubscription, removeSubscription } from "../../queue/test/subscriptions.ts";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
+import type { NodeConfig } from "../src/api/node-config.ts";
 import { candidateGroups } from "../src/metadata/queue-routing.ts";
+import { isDelivery } from "../src/routing/router-replies.ts";
 import { encoded } from "../src/testing/manual-log.ts";
 import { FEATURES } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
+import { decodeRequest } from "../src/wire/request.ts";
 import { EngineCluster, type EngineNode, GROUP, receiveOf } from "./engine-cluster.ts";
 import { grantOf, jobOf, textsOf } from "./job-commands.ts";
 
@@ -57,13 +60,13 @@ export class TopicCluster extends EngineCluster {
   readonly topicId: QueueId;
   #requests = 0;
 
-  constructor(topic: QueueOptions = {}, walSegmentBytes: number = MIB / 4) {
+  constructor(topic: QueueOptions = {}, config: Partial<NodeConfig> = {}) {
     super(3, {
       features: FEATURES,
       limits: LIMITS,
       callsMax: 10_000,
       store: { reserveBytes: 0 },
-      walSegmentBytes,
+      ...config,
     });
     for (const node of this.nodes) this.start(node);
     this.until(() => this.nodes.every(({ engine }) => candidateGroups(engine).length === 3));
@@ -116,6 +119,16 @@ export class TopicCluster extends EngineCluster {
       const frame = decodeFrame(bytes);
       if (frame?.kind !== "raft" || to !== (node ?? to)) return true;
       return frame.packets.every((packet) => packet.group !== group);
+    };
+  }
+
+  /** Drops the shipments that other nodes send to a node. */
+  blockDeliveries(node: EngineNode): void {
+    this.delivers = ({ to, bytes }) => {
+      const frame = to === node ? decodeFrame(bytes) : undefined;
+      const request =
+        frame?.kind === "request" ? decodeRequest(frame.request, undefined) : undefined;
+      return request === undefined || !isDelivery(request);
     };
   }
 

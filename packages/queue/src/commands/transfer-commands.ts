@@ -333,11 +333,12 @@ function readRuns(reader: ByteReader): LaneRun[] | undefined {
 }
 
 function readItems(reader: ByteReader, countMin = 1): OutboxItem[] {
-  return Array.from({ length: readCount(reader, countMin) }, () => ({
-    queue: readPositive(reader),
-    sequence: readPositive(reader),
-    target: readPositive(reader),
-  }));
+  const items: OutboxItem[] = [];
+  for (let left = readCount(reader, countMin); left > 0; left--) {
+    const queue = readPositive(reader);
+    items.push({ queue, sequence: readPositive(reader), target: readPositive(reader) });
+  }
+  return items;
 }
 
 function writeMessage(writer: ByteWriter, { envelope, record, publish }: DeliveredMessage): void {

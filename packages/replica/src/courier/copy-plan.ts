@@ -31,8 +31,19 @@ export interface CandidateLane {
   readonly copiesMax: number;
   /** If present, the lane ends before the first copy whose log entry it rejects. */
   readonly isReady: ((entry: number) => boolean) | undefined;
+  /** Present if the lane leads to a partitioned queue. */
+  readonly partitioning: Partitioning | undefined;
+}
+
+/** Selects the copies of a lane whose partitions are in the shipment's group. It lasts while their routes do. */
+export interface Partitioning {
   /** Returns true if a copy must go to a partition in another group. All copies of a FIFO group agree. */
-  readonly goesElsewhere: ((copy: OutboxMessage) => boolean) | undefined;
+  goesElsewhere(copy: OutboxMessage): boolean;
+  /**
+   * No copy up to this outbox number waits for this group. Plans advance it, so that they do not keep routing the copies
+   * that wait for an unavailable partition.
+   */
+  searchedThrough: number;
 }
 
 /** The settings of one plan. */
@@ -149,12 +160,14 @@ class LaneReader {
     this.cursor = scan.transfers.cursor(candidate.lane);
     this.#candidate = candidate;
     this.#scan = scan;
-    this.hasCopy = this.#advance();
+    const searched = candidate.partitioning?.searchedThrough ?? 0;
+    if (searched > 0) this.#passedOver = this.cursor.skipThrough(searched);
+    this.hasCopy = this.#passedOver < scan.passedOverMax && this.#advance();
   }
 
   /** Whether the copies are simply the first of their lane, so that their number identifies them. */
   get isRun(): boolean {
-    return this.#heldBack === undefined && this.#candidate.goesElsewhere === undefined;
+    return this.#heldBack === undefined && this.#candidate.partitioning === undefined;
   }
 
   /** The number of expected copies that would directly follow those that were taken. */
@@ -169,10 +182,12 @@ class LaneReader {
 
   #advance(): boolean {
     const { cursor } = this;
-    const { departing, goesElsewhere, isReady } = this.#candidate;
+    const { departing, partitioning, isReady } = this.#candidate;
     while (cursor.next()) {
       if (cursor.isShipped && cursor.sequence === departing[this.#departed]) this.#departed += 1;
-      else if (goesElsewhere?.(this.#message()) === true) {
+      else if (partitioning?.goesElsewhere(this.#message()) === true) {
+        if (this.taken.length === 0 && this.#heldBack === undefined)
+          partitioning.searchedThrough = cursor.number;
         this.#passedOver += 1;
         if (this.#passedOver >= this.#scan.passedOverMax) return false;
       }

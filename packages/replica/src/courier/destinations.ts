@@ -23,7 +23,8 @@ export type Offer = Partition | QueueId | "queue" | "omitted";
 
 /** A message group or a slot. */
 interface RoutingKey {
-  readonly name: string;
+  /** The key of the group, or the name of the slot. */
+  readonly name: Uint32Array | string | undefined;
   readonly route: number;
 }
 
@@ -32,6 +33,8 @@ const REMEMBERED_MAX = 100_000;
 
 /** The choices of one period of leadership. */
 export class Destinations {
+  /** Increases with each refusal, which changes the partitions of waiting messages. */
+  changes = 0;
   /** The routing keys that partitions have turned away. */
   readonly #refusals = new Set<string>();
   readonly #firstTopicId: () => number | undefined;
@@ -95,6 +98,7 @@ export class Destinations {
     const key = routingKeyIn(partition, message);
     if (key === undefined || newest <= partition.generation) return false;
     if (this.#refusals.size >= REMEMBERED_MAX) this.#refusals.clear();
+    this.changes += 1;
     this.#refusals.add(refusalOf(partition, key));
     return true;
   }
@@ -120,12 +124,13 @@ function routingKeyIn(
 ): RoutingKey | undefined {
   const { isFifo, groupKey } = envelope;
   if (isFifo || (isByGroup === true && groupKey !== undefined))
-    return { name: `group ${groupKey?.join() ?? ""}`, route: groupKey?.[0] ?? 0 };
+    return { name: groupKey, route: groupKey?.[0] ?? 0 };
   const slot = slotToJoin(envelope);
-  return slot === undefined ? undefined : { name: `slot ${slot}`, route: routeOfSlot(slot) };
+  return slot === undefined ? undefined : { name: slot, route: routeOfSlot(slot) };
 }
 
 /** A refusal under a list that did not show `isByGroup` yet may have concerned the group, and not the slot. */
 function refusalOf({ queueId, isByGroup }: Partition, { name }: RoutingKey): string {
-  return `${queueId} ${isByGroup === true} ${name}`;
+  const key = typeof name === "string" ? `slot ${name}` : `group ${name?.join() ?? ""}`;
+  return `${queueId} ${isByGroup === true} ${key}`;
 }

@@ -1,4 +1,5 @@
 /** Tests the delivery of a topic's copies, and the replies that wait for it, on a cluster of engines. */
+import { holdCommand } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { GROUP, receiveOf } from "../../test/engine-cluster.ts";
 import { FIFO, numbered, TopicCluster } from "../../test/topic-cluster.ts";
@@ -37,8 +38,26 @@ describe("a publish", () => {
     expect(granted).toEqual(before.map((index) => index + 1));
   });
 
+  test("is delivered even if waiting publishes use all the calls of the leader's node", () => {
+    const cluster = new TopicCluster({}, { callsMax: 10 });
+    const queue = cluster.subscriber("remote");
+    const { engine } = cluster.leaderOf(cluster.home);
+    for (const text of numbered(10))
+      engine.call(cluster.home, cluster.publishOf([text]), () => undefined);
+    cluster.pass(10);
+    expect(cluster.depths(queue)).toEqual([10]);
+  });
+
+  test("waits for the end of a backup's hold", () => {
+    const cluster = new TopicCluster();
+    const queue = cluster.subscriber("remote");
+    cluster.execute(holdCommand(1, 250), cluster.home);
+    expect(cluster.durationOf(() => cluster.publish(["a"]))).toBeGreaterThanOrEqual(250);
+    expect(cluster.drain(queue)).toEqual(["a"]);
+  });
+
   test("with more copies than a shipment holds sends each body about once per group", () => {
-    const cluster = new TopicCluster({}, 4 * 1_048_576);
+    const cluster = new TopicCluster({}, { walSegmentBytes: 4 * 1_048_576 });
     const queues = numbered(50).map((name) => cluster.subscriber(name));
     let sent = 0;
     cluster.delivers = ({ bytes }) => {

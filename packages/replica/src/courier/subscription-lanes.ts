@@ -11,6 +11,7 @@ import {
   type CandidateLane,
   type CopyPlan,
   type CopyPlanOptions,
+  type Partitioning,
   planCopies,
 } from "./copy-plan.ts";
 import type { Destinations, Offer } from "./destinations.ts";
@@ -55,6 +56,13 @@ interface PlannedShipment {
   readonly number: number;
 }
 
+/** What is known about the routes of a lane's copies, under one list of partitions and one set of refusals. */
+interface LaneRoutes {
+  readonly partitions: readonly Partition[];
+  readonly changes: number;
+  readonly byGroup: Map<GroupId, Partitioning>;
+}
+
 /** The lanes of the topics in one Raft group, during one period of leadership. */
 export class SubscriptionLanes {
   readonly expected: ExpectedCopies = new ExpectedCopies();
@@ -65,6 +73,7 @@ export class SubscriptionLanes {
   /** The lanes whose queues were found to be full after their subscriptions had been removed. */
   readonly #abandoned = new WeakSet<Lane>();
   readonly #planned = new Map<GroupId, PlannedShipment>();
+  readonly #routes = new WeakMap<Lane, LaneRoutes>();
   #recallsPending = 0;
   #shipsEnded = 0;
   #hasLanes = false;
@@ -229,8 +238,23 @@ export class SubscriptionLanes {
       copiesMax: isFull ? this.#fullLanes.copiesToOffer(lane) : SHIPMENT_ITEMS_MAX,
       // A stale replica of group 0 could name a former dead-letter queue.
       isReady: target.isDeadLetter ? (entry) => this.#isCovered(entry) : undefined,
-      goesElsewhere: target.partitions && ((copy) => this.offerOf(group, copy) === "omitted"),
+      partitioning: target.partitions && this.#partitioning(group, lane, target.partitions),
     };
+  }
+
+  #partitioning(group: GroupId, lane: Lane, partitions: readonly Partition[]): Partitioning {
+    const { changes } = this.#deps.destinations;
+    let routes = this.#routes.get(lane);
+    if (routes?.partitions !== partitions || routes.changes !== changes) {
+      routes = { partitions, changes, byGroup: new Map() };
+      this.#routes.set(lane, routes);
+    }
+    const partitioning = routes.byGroup.get(group) ?? {
+      goesElsewhere: (copy) => this.offerOf(group, copy) === "omitted",
+      searchedThrough: 0,
+    };
+    routes.byGroup.set(group, partitioning);
+    return partitioning;
   }
 
   #isCovered(entry: number): boolean {

@@ -16,8 +16,9 @@ import {
   type RequestId,
   sequence,
 } from "@kqueuey/queue";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../../queue/test/commands.ts";
+import { publish } from "../../../queue/test/topic-commands.ts";
 import { AdmissionBench, PROPOSED_BYTES_MAX, QUEUE } from "../../test/admission-bench.ts";
 import { jobOf, RAISE_TO_JOBS, sendJobsOf } from "../../test/job-commands.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
@@ -165,6 +166,17 @@ describe("a command", () => {
     expect(bench.command(SEND)).toBe("STORAGE_FULL");
     bench.proposed[2]?.settled(DONE);
     expect(bench.command(SEND)).toBe("STORAGE_FULL");
+  });
+
+  test("on a full disk, a new publish is refused and a retry is admitted", () => {
+    const data = new AdmissionBench(groupId(1));
+    const [first, second] = [publish([{ to: [2] }], { id: "first" }), publish([{ to: [2] }])];
+    vi.spyOn(data.log.machine, "isKnownRequest").mockImplementation((command) => command === first);
+    data.log.write(
+      commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 6 })),
+    );
+    data.isFull = true;
+    expect([data.command(second), data.command(first)]).toEqual(["STORAGE_FULL", undefined]);
   });
 
   test("on a full disk, a new delivery from another group is refused and a repeated one gets its results", () => {

@@ -1,6 +1,12 @@
-/** The replies that the router makes itself, and its rules for the replies of leaders. */
-import { type EngineReply, failure } from "../api/engine-request.ts";
+/** The replies that the router makes itself, and its rules for requests and for the replies of leaders. */
+import { COMMAND } from "@kqueuey/queue";
+import { type EngineReply, type EngineRequest, failure } from "../api/engine-request.ts";
+import type { Urgency } from "../api/ports.ts";
+import { isUndoGrant } from "../receives/undo-grant.ts";
 import { encodeReply } from "../wire/reply.ts";
+
+/** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
+const URGENT_BYTES_MAX = 64 * 1_024;
 
 /** Encoded once, because a broken connection may leave thousands of requests without a response. */
 export const RETRY_REPLY: Uint8Array = encodeReply({ kind: "not-leader", leader: 0 });
@@ -16,6 +22,26 @@ export const METADATA_BEHIND: EngineReply = failure(
   "UNAVAILABLE",
   "this node has not caught up with the cluster's metadata: retry shortly or on another node",
 );
+
+/** Returns the priority of the frame of a request or a reply. */
+export function urgencyOf(frame: readonly Uint8Array[]): Urgency {
+  let length = 0;
+  for (const chunk of frame) length += chunk.length;
+  return length > URGENT_BYTES_MAX ? "deferrable" : "urgent";
+}
+
+/** Whether a request undoes a grant that did not reach its caller. */
+export function isUndo(request: EngineRequest): boolean {
+  return request.kind === "command" && isUndoGrant(request.command);
+}
+
+/**
+ * Whether a request delivers a shipment. It is exempt from the limits on calls, because the calls that have reached a
+ * limit may all be waiting for it. Each pair of groups has only one shipment in flight.
+ */
+export function isDelivery(request: EngineRequest): boolean {
+  return request.kind === "command" && request.command[0] === COMMAND.deliver;
+}
 
 /** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */
 export function isResult(reply: EngineReply | undefined): reply is EngineReply {

@@ -17,7 +17,7 @@ import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../placement/layout.ts";
-import { isUndoGrant, undoGrantCommand } from "../receives/undo-grant.ts";
+import { undoGrantCommand } from "../receives/undo-grant.ts";
 import type { Replica } from "../replica.ts";
 import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
@@ -31,7 +31,16 @@ import {
   type MetadataBarrierDeps,
 } from "./metadata-barrier.ts";
 import { ResponseBacklog } from "./response-backlog.ts";
-import { asUncertain, BUSY, isResult, METADATA_BEHIND, RETRY_REPLY } from "./router-replies.ts";
+import {
+  asUncertain,
+  BUSY,
+  isDelivery,
+  isResult,
+  isUndo,
+  METADATA_BEHIND,
+  RETRY_REPLY,
+  urgencyOf,
+} from "./router-replies.ts";
 
 /** The range of the random delay before retrying a request that found no leader or the wrong one. */
 const RETRY_DELAY_MS = { from: 5, to: 25 };
@@ -41,9 +50,6 @@ const FEATURES_WITHIN_MS = 1_000;
 
 /** A call to group 0 waits this long even at an isolated node, because the outage may be brief. */
 const CUT_OFF_WAIT_MS = 2_000;
-
-/** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
-const URGENT_BYTES_MAX = 64 * 1_024;
 
 /** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
 const REJECTIONS_MAX = 1_000;
@@ -200,7 +206,7 @@ export class Router {
     this.#serial += 1;
     const serial = this.#serial;
     const isFull = this.#calls.size + this.#barrier.size >= this.#callsMax;
-    if (isFull && !isUndo(request)) {
+    if (isFull && !isUndo(request) && !isDelivery(request)) {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
     }
@@ -280,6 +286,7 @@ export class Router {
     const sinceMs = this.#nowMs;
     const request = decodeRequest(frame.request, frame.precondition);
     const replica = this.#deps.replica(frame.group);
+    const isFull = this.#forwarded.size >= this.#callsMax;
     if (request === undefined) {
       this.#reply(
         requester,
@@ -288,7 +295,7 @@ export class Router {
           `the leader could not decode the request that node ${from} forwarded: please report this bug`,
         ),
       );
-    } else if (replica === undefined || this.#forwarded.size >= this.#callsMax) {
+    } else if (replica === undefined || (isFull && !isDelivery(request))) {
       this.#reply(requester, { kind: "not-leader", leader: 0 });
     } else {
       const ticket: Ticket = {
@@ -606,14 +613,4 @@ export class Router {
     this.#calls.delete(call.serial);
     this.#waiting.delete(call);
   }
-}
-
-function isUndo(request: TracedRequest): boolean {
-  return request.kind === "command" && isUndoGrant(request.command);
-}
-
-function urgencyOf(frame: readonly Uint8Array[]): Urgency {
-  let length = 0;
-  for (const chunk of frame) length += chunk.length;
-  return length > URGENT_BYTES_MAX ? "deferrable" : "urgent";
 }
