@@ -21,9 +21,10 @@ import {
 } from "../transfer/outbox.ts";
 import type { OutboxLane } from "../transfer/outbox-lane.ts";
 import { overflows, updateBacklogMemory } from "./backlog-limits.ts";
-import { causeOf, subscriptionOf, type UndeliverableCause, withCause } from "./copy-tag.ts";
+import { causeOf, subscriptionOf, withCause } from "./copy-tag.ts";
 import { readDiscardCopies } from "./publish-commands.ts";
 import type { CopyTotals, TopicState } from "./topic-state.ts";
+import type { UndeliverableCause } from "./undeliverable-cause.ts";
 
 /** How a copy has ended. One that has a cause and was stored is a dead letter. */
 interface CopyEnd {

@@ -8,11 +8,7 @@
 import type { Envelope } from "../commands/transfer-commands.ts";
 import type { Slot } from "../transfer/outbox.ts";
 import { PURPOSES } from "../transfer/transfer-state.ts";
-
-/** Why a copy does not reach its queue. The order must not change, because the index is persisted. */
-const CAUSES = [undefined, "target-gone", "discarded", "forbidden", "full", "unsuitable"] as const;
-/** Why a copy is dead-lettered or dropped. */
-export type UndeliverableCause = NonNullable<(typeof CAUSES)[number]>;
+import { CAUSES, type UndeliverableCause } from "./undeliverable-cause.ts";
 
 const COPY = PURPOSES.indexOf("copy") * 2;
 const CAUSE_SHIFT = 4;

@@ -3,7 +3,7 @@
  * counters of a topic, it knows the causes, and it outlives subscriptions and topics. It is not replicated.
  */
 import { topicNameOf } from "../catalogue/topic-names.ts";
-import type { UndeliverableCause } from "./copy-tag.ts";
+import type { UndeliverableCause } from "./undeliverable-cause.ts";
 
 /** The number of subscriptions that are told apart between two calls of `take`. */
 const SUBSCRIPTIONS_MAX = 1_000;

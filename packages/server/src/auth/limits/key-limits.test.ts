@@ -147,6 +147,8 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     consumeRateLimit: () => undefined,
     recordAudit: () => undefined,
     visibilityFilter: () => undefined,
+    topicFilter: () => () => true,
+    policyAllowsCopies: () => false,
     queueQuotaOf: () => ({
       id: "shop",
       max: 2,
