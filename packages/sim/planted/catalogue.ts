@@ -18,6 +18,7 @@ import { REPLICA_BUGS } from "./catalogue/replica.ts";
 import { SCHEDULE_BUGS } from "./catalogue/schedules.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
+import { TOPIC_BUGS } from "./catalogue/topics.ts";
 import { TRANSIT_BUGS } from "./catalogue/transit.ts";
 
 /** All planted bugs. */
@@ -40,4 +41,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SCHEDULE_BUGS,
   ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,
+  ...TOPIC_BUGS,
 ];

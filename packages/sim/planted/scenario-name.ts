@@ -35,4 +35,6 @@ export type ScenarioName =
   | "overloaded-leader"
   | "old-layout"
   | "recovered-configuration"
+  | "recovered-topic"
+  | "shared-body"
   | "grant-without-replica";

@@ -25,11 +25,13 @@ import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
 import { outdatedMetadata } from "./scenarios/outdated-metadata.ts";
 import { recoveredConfiguration } from "./scenarios/recovered-configuration.ts";
+import { recoveredTopic } from "./scenarios/recovered-topic.ts";
 import { corruptEntryReplicated, lateRepairResponse } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
 import { rollingStaleDisks } from "./scenarios/rolling-stale-disks.ts";
 import { sameId } from "./scenarios/same-id.ts";
+import { sharedBody } from "./scenarios/shared-body.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
 import { unevenDisks } from "./scenarios/uneven-disks.ts";
 
@@ -60,6 +62,8 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "repeated-restores": repeatedRestores,
   "outdated-metadata": outdatedMetadata,
   "recovered-configuration": recoveredConfiguration,
+  "recovered-topic": recoveredTopic,
+  "shared-body": sharedBody,
   "old-layout": oldLayout,
   "cut-link": cutLink,
   "killed-leader": killedLeader,

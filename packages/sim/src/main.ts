@@ -2,6 +2,7 @@
  * Entry point of `npm run sim`, which runs campaigns of simulations. Exit codes: 0 no violations, 1 the simulator
  * crashed, 2 invalid command line, 3 a checker found a violation. See `--help` for the options.
  */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { planOfCode } from "./campaign/plan-code.ts";
 import { PlanError, readPlan } from "./campaign/plan-file.ts";
 import { ProgressPrinter } from "./campaign/progress-printer.ts";
 import { readRegressions } from "./campaign/regressions.ts";
+import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
 import { describeTally } from "./report/progress.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -52,6 +54,8 @@ async function runCampaign(options: CampaignOptions): Promise<number> {
   const result = await campaign.run(trials, total);
   for (const line of describeTally(result.tally, result.elapsedMs, result.processorMs))
     printer.print(line);
+  for (const name of options.topics === true ? SITUATION_NAMES : [])
+    printer.print(`${String(result.tally.situations[name] ?? 0).padStart(6)} plans: ${name}`);
   printer.print(describeVerdict(result));
   if (options.json) console.log(JSON.stringify({ commit, ...result }, undefined, 2));
   return result.failures.length > 0 ? EXIT.violation : EXIT.ok;

@@ -2,6 +2,7 @@
  * A plan describes a whole run as plain data: the cluster, its clocks, network and disks, the workload and the fault
  * schedule. It is generated from a seed alone, and a saved plan reproduces the same run.
  */
+
 import type { Prng } from "@kqueuey/base";
 import type { ClockPlan } from "./cluster/clocks.ts";
 import type { NetworkFaults } from "./cluster/network.ts";
@@ -14,6 +15,7 @@ import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
 import { drawWorkload, type WorkloadPlan } from "./workload/plan.ts";
 import { drawRare } from "./workload/rare-plan.ts";
+import type { TopicsPlan } from "./workload/topics/topic-plan.ts";
 
 /** The latencies of a healthy disk. */
 export interface DiskPlan {
@@ -69,6 +71,8 @@ export interface Plan {
   readonly groups?: GroupsPlan;
   /** A second workload, which uses job control. It requires data groups. */
   readonly jobs?: WorkloadPlan;
+  /** A further workload, which publishes to topics. It requires data groups. */
+  readonly topics?: TopicsPlan;
 }
 
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */

@@ -1,11 +1,14 @@
 /** Runs a few fixed seeds and all recorded regressions through the full simulator. */
+
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { withJobLoad } from "../planted/job-tuning.ts";
+import { SITUATION_PLANS } from "../planted/topic-tuning.ts";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
 import { sizedJobPlanOf, sizedPlanOf } from "./campaign/sizes.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
+import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
 import { type Plan, planOf } from "./plan.ts";
 
 /**
@@ -15,6 +18,10 @@ const SEEDS = [11, 12, 13, 14];
 const DATA_GROUP_SEEDS = [2, 4, 5];
 const PARTITION_SEED = 6;
 const JOB_SEEDS = [1, 2, 3];
+/** The plan of this situation runs twice, to check that the topic workload is deterministic. */
+const REPEATED_SITUATION = 7;
+/** A change of timing may move a situation out of the first seed of its plan. */
+const SITUATION_SEEDS_MAX = 6;
 const FAULTY_MS = 4_000;
 const RUN_LIMIT_MS = 110_000;
 
@@ -68,6 +75,23 @@ describe("simulation of job control", () => {
     const result = await run(sizedJobPlanOf(seed), seed === JOB_SEEDS[0]);
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
+  });
+});
+
+describe("simulation of topics", () => {
+  const rows = new Set(SITUATION_NAMES.map((name) => Number.parseInt(name, 10)));
+
+  test.each([...rows])("every form of situation %i occurs without a violation", async (row) => {
+    const missing = new Set(SITUATION_NAMES.filter((name) => name.startsWith(`${row}.`)));
+    for (let seed = 1; seed <= SITUATION_SEEDS_MAX && missing.size > 0; seed++) {
+      for (const tune of SITUATION_PLANS[row] ?? []) {
+        const plan = tune(planOf(seed, { faultyMs: FAULTY_MS }));
+        const { violations, situations } = await run(plan, row === REPEATED_SITUATION);
+        expect(violations).toEqual([]);
+        for (const name of situations) missing.delete(name);
+      }
+    }
+    expect([...missing]).toEqual([]);
   });
 });
 

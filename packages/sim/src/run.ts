@@ -3,6 +3,7 @@
  * faults. Then the faults are healed and the cluster must finish all pending work. Finally the checkers report their
  * violations.
  */
+
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Violation } from "./checkers/checker.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -13,12 +14,15 @@ import type { Fault } from "./nemesis/fault.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import type { Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
+import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
 /** The violations, statistics and trace of a run. */
 export interface RunResult {
   readonly plan: Plan;
   readonly violations: readonly Violation[];
+  /** The rare situations of topics that occurred. See checkers/topics/situations.ts. */
+  readonly situations: readonly string[];
   /** The number of messages whose send the cluster acknowledged. */
   readonly acknowledged: number;
   /** The number of messages that consumers deleted (tombstoned). */
@@ -75,7 +79,8 @@ class Run {
   readonly #nemesis: Nemesis;
   readonly #workload: Workload;
   readonly #jobWorkload: Workload | undefined;
-  readonly #workloads: readonly Workload[];
+  readonly #topicWorkload: TopicWorkload | undefined;
+  readonly #workloads: readonly (Workload | TopicWorkload)[];
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
@@ -90,12 +95,14 @@ class Run {
         hasGroups: groups !== undefined,
         hasPartitions: partitions !== undefined,
         hasJobs: plan.jobs !== undefined,
+        hasTopics: plan.topics !== undefined,
         hasFullDisks: plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
       },
       {
         cluster: () => this.#cluster,
         hasLostData: (id) => this.#nemesis.hasLostData(id),
         isFaultFree: () => this.#nemesis.isFaultFree,
+        isSpared: (group) => this.#nemesis.spares(group),
         onViolation: (violation) => onViolation?.(violation),
       },
     );
@@ -123,7 +130,8 @@ class Run {
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
-    this.#workloads = [this.#workload, this.#jobWorkload ?? []].flat();
+    this.#topicWorkload = plan.topics && new TopicWorkload(this.#cluster, plan.topics, partitions);
+    this.#workloads = [this.#workload, this.#jobWorkload ?? [], this.#topicWorkload ?? []].flat();
   }
 
   execute(scenario: Scenario | undefined): RunResult {
@@ -139,9 +147,13 @@ class Run {
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
+    const violations = [...seen, ...this.#check(drained)];
+    const ofTopics =
+      this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {
       plan: this.#plan,
-      violations: [...seen, ...this.#check(drained)],
+      violations: [...violations, ...(ofTopics?.violations ?? [])],
+      situations: ofTopics?.situations ?? [],
       acknowledged: this.#workloads.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
       tombstones: this.#workloads.reduce((sum, { tombstones }) => sum + tombstones, 0),
       faults: this.#nemesis.injected,

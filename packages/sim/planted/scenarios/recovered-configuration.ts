@@ -12,10 +12,10 @@ import {
   NO_REQUEST_ID,
   type QueueId,
 } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { GROUP, SimCluster } from "../../src/cluster/cluster.ts";
+import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
+import { engineAtLeader, recoverAfterLoss, startCluster } from "./group-recovery.ts";
 import { NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const LIMIT_MS = 60_000;
@@ -32,22 +32,12 @@ const COMMON = {
 export function recoveredConfiguration(on: SimCluster): readonly Violation[] {
   const cluster = startCluster(on.random.nextU32());
   const { world } = cluster;
-  const { id: group, nodes } = must(cluster.layout?.groups[0], "a data group");
-  const survivor = must(
-    nodes.find((id) => id !== cluster.leader()),
-    "a follower of group 0",
-  );
+  const { id: group } = must(cluster.layout?.groups[0], "a data group");
   const queueId = createQueue(cluster, group);
-  cluster.crash(survivor, "process");
-  configure(cluster, queueId);
-  world.runFor(TICKS * TICK_MS);
-  for (const id of nodes) cluster.crash(id, "process");
-  cluster.start(survivor);
-  for (let tries = 0; cluster.leader(group) === undefined; tries++) {
-    assert(tries < 20, "the group is recovered");
-    engineAtLeader(cluster).recovery.request({ group, from: survivor }, () => undefined);
-    world.runFor(2_000);
-  }
+  recoverAfterLoss(cluster, group, () => {
+    configure(cluster, queueId);
+    world.runFor(TICKS * TICK_MS);
+  });
   const { machine } = must(cluster.leadingReplica(group), "a recovered group");
   const depth = (): number => machine.describe(queueId)?.available ?? 0;
   const expected = depth() + TICKS;
@@ -62,25 +52,6 @@ export function recoveredConfiguration(on: SimCluster): readonly Violation[] {
     "recovery keeps configuration",
     `the ${lost} of the recovered queue has no effect`,
   );
-}
-
-/** With three of five nodes in each data group, group 0 outlives the quorum of any of them. */
-function startCluster(seed: number): SimCluster {
-  const groups = { configOf: () => ({}), observersOf: () => [] };
-  const cluster = new SimCluster({ seed, nodes: 5, groups });
-  cluster.startAll();
-  assert(
-    cluster.world.runUntil(() => cluster.activeGroups.length > 1, LIMIT_MS),
-    "a data group is founded",
-  );
-  engineAtLeader(cluster).configurePlanner({ replicas: 3 }, () => undefined);
-  const isPlaced = (): boolean =>
-    cluster.layout?.groups.every(({ nodes, leaving }) => nodes.length + leaving.length === 3) ===
-    true;
-  assert(cluster.world.runUntil(isPlaced, LIMIT_MS), "every data group has three replicas");
-  engineAtLeader(cluster).configurePlanner({ isStopped: true }, () => undefined);
-  cluster.world.runFor(1_000);
-  return cluster;
 }
 
 function createQueue(cluster: SimCluster, group: GroupId): QueueId {
@@ -137,8 +108,4 @@ function commit(cluster: SimCluster, encode: (writer: ByteWriter) => void): void
     cluster.world.runUntil(() => isApplied, LIMIT_MS),
     "the command is applied",
   );
-}
-
-function engineAtLeader(cluster: SimCluster): NodeEngine {
-  return must(cluster.process(cluster.awaitLeader(LIMIT_MS)), "a running leader").engine;
 }

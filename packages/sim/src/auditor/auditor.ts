@@ -34,7 +34,9 @@ import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { callerKeyOf, hasUnclaimedKey, RequestTable } from "./request-table.ts";
 import { Rules } from "./rules.ts";
-import { carriesOptions, Transfers } from "./transfers.ts";
+import type { Subscriptions } from "./topics/subscriptions.ts";
+import { TopicRules } from "./topics/topic-rules.ts";
+import { needsUniformLevel, Transfers } from "./transfers.ts";
 
 /** The effect of one log entry according to the model. */
 export interface AuditedIndex {
@@ -107,7 +109,8 @@ type QueueCommand = Extract<
 export class Auditor {
   readonly rules: Rules = new Rules();
   readonly moves: MoveTasks = new MoveTasks(this.rules);
-  readonly #transfers = new Transfers(this.rules, this.moves);
+  readonly topics: TopicRules = new TopicRules(this.rules);
+  readonly #transfers = new Transfers(this.rules, this.moves, this.topics);
   readonly #fifoRules = new FifoRules(this.rules);
   readonly #jobOperations = new JobOperations(this.rules);
   readonly #limitRules = new LimitRules(this.rules);
@@ -136,6 +139,7 @@ export class Auditor {
   /** The label of each queue by id. Group 0 assigns the labels, and the data groups share its map. */
   readonly #labels: Map<number, string>;
   readonly #remote = new RemoteQueues(this.catalogue, (id, name) => this.#assignLabel(id, name));
+  readonly subscriptions: Subscriptions = this.#remote.subscriptions;
   #isInitialised = false;
   #level = 1;
   #now = 0;
@@ -144,6 +148,7 @@ export class Auditor {
   constructor(group = 0, metadata?: Auditor) {
     this.rules.group = group;
     this.rules.hasDataGroups = group !== 0;
+    this.rules.topicIds = (metadata ?? this).rules.topicIds;
     this.#offeredTo = (metadata ?? this).schedules.offeredTo;
     this.#labels = metadata === undefined ? new Map() : metadata.#labels;
   }
@@ -232,6 +237,8 @@ export class Auditor {
     }
     if (previous === undefined) {
       const outcome = this.#dispatch(command, at);
+      if (kind === "setQueue" && outcome.kind === "done")
+        this.catalogue.recordTexts(queueId, command.texts, at.index);
       const isRetryable =
         outcome.kind === "rejected" || (outcome.kind === "granted" && outcome.grants.length === 0);
       if (!isRetryable) this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
@@ -264,9 +271,15 @@ export class Auditor {
       case "schedule":
         return this.schedules.execute(command, at.index, this.rules.wallMs);
       case "transfer":
-        if (carriesOptions(command)) this.#raiseLevel(UNIFORM_LEVEL);
+        if (needsUniformLevel(command)) this.#raiseLevel(UNIFORM_LEVEL);
         this.#transfers.execute(command, at);
         return done(true);
+      case "subscription":
+        return this.#remote.changeTopic(command, at);
+      case "topic":
+        return this.topics.execute(command, at);
+      case "finishPartition":
+        return this.#remote.finishPartition(command.queueId);
       case "confirmSync":
       case "removePartition":
       case "noQueueChange":
@@ -315,6 +328,8 @@ export class Auditor {
 
   #reserve(command: Extract<AuditedCommand, { readonly kind: "reserveQueue" }>): AuditedOutcome {
     if (command.partitions > 0 && command.isWide) return rejected("wrong-kind");
+    if (!this.catalogue.isTaken(command.name) && this.#remote.awaitsDeletion(command.name))
+      return rejected("wrong-state");
     const id = this.catalogue.reserve(command.name);
     if (id !== undefined && command.isRemote) this.#remote.reserve(id, command);
     return done(id !== undefined);
@@ -449,8 +464,9 @@ export class Auditor {
     queue.attributes = { ...queue.attributes, jobs: NO_JOB_ATTRIBUTES };
     this.#update(queue, attributes, at);
     queue.synced = { version, purges };
+    if (wanted.isTopic) this.topics.sync(queue, version, wanted.texts);
     queue.isPaused = wanted.isPaused;
-    queue.isSealed ||= partition?.isSealed === true;
+    if (partition?.isSealed === true) queue.sealedAt ||= at.index;
     queue.keepsGroups ||= partition?.keepsGroups === true;
     return done(true);
   }
@@ -496,6 +512,7 @@ export class Auditor {
     const queue = this.rules.queues.get(id);
     if (queue === undefined) return done(false);
     this.rules.purge(queue, fate, at);
+    this.topics.remove(id, at);
     queue.isDeleted = true;
     this.moves.forget(queue);
     this.rules.queues.delete(id);

@@ -2,11 +2,13 @@
  * The auditor's model of the queue catalogue, which Raft group 0 keeps to map queue names to ids. A name passes through
  * the states reserved, active and deleting, and is then free again.
  */
+import { must } from "@kqueuey/base";
+import type { TextsByName } from "./attribute-reader.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 
 interface CatalogueEntry {
   readonly id: number;
-  readonly name: string;
+  name: string;
   state: "reserved" | "active" | "deleting";
 }
 
@@ -14,12 +16,15 @@ interface CatalogueEntry {
 export interface NameChange {
   readonly index: number;
   readonly isActive: boolean;
+  readonly id: number;
 }
 
 /** Tracks the lifecycle of queue names. */
 export class AuditedCatalogue {
   readonly #byName = new Map<string, CatalogueEntry>();
   readonly #byId = new Map<number, CatalogueEntry>();
+  /** The string attributes that each update of a queue has set, by the queue's id. */
+  readonly #texts = new Map<number, { readonly index: number; readonly texts: TextsByName }[]>();
   #nextId = 1;
   /** For each name, the indexes at which it started or stopped resolving to a usable queue, in ascending order. */
   readonly changes: Map<string, NameChange[]> = new Map();
@@ -45,13 +50,44 @@ export class AuditedCatalogue {
     return this.#byId.get(id)?.state === "active";
   }
 
+  /** Returns the id of the queue that a name resolved to after the entry at `index`. */
+  idAt(name: string, index: number): number | undefined {
+    const change = this.changes.get(name)?.findLast((each) => each.index <= index);
+    return change?.isActive === true ? change.id : undefined;
+  }
+
+  recordTexts(id: number, texts: TextsByName, index: number): void {
+    if (texts.size > 0) this.#texts.set(id, [...(this.#texts.get(id) ?? []), { index, texts }]);
+  }
+
+  /** Returns the value that updates had given a string attribute of a queue after the entry at `index`. */
+  textAt(id: number, name: string, index: number): string | undefined {
+    const updates = this.#texts.get(id);
+    return updates
+      ?.findLast((each) => each.index <= index && each.texts.has(name))
+      ?.texts.get(name);
+  }
+
+  isTaken(name: string): boolean {
+    return this.#byName.has(name);
+  }
+
+  /** Frees the name of a deleted topic, whose entry stays until it has drained, and returns that name. */
+  releaseName(id: number): string {
+    const entry = must(this.#byId.get(id), "the entry of the topic");
+    const { name } = entry;
+    this.#byName.delete(name);
+    entry.name = `#${name}#${id}`;
+    return name;
+  }
+
   confirm(id: number, index: number): AuditedOutcome {
     const entry = this.#byId.get(id);
     if (entry === undefined) return rejected("queue-not-found");
     if (entry.state === "deleting") return rejected("wrong-state");
     const changed = entry.state === "reserved";
     entry.state = "active";
-    if (changed) this.#recordChange(entry.name, { index, isActive: true });
+    if (changed) this.#recordChange(entry.name, { index, id, isActive: true });
     return done(changed);
   }
 
@@ -59,7 +95,7 @@ export class AuditedCatalogue {
     const entry = this.#byId.get(id);
     if (entry === undefined) return rejected("queue-not-found");
     const changed = entry.state !== "deleting";
-    if (entry.state === "active") this.#recordChange(entry.name, { index, isActive: false });
+    if (entry.state === "active") this.#recordChange(entry.name, { index, id, isActive: false });
     entry.state = "deleting";
     return done(changed);
   }

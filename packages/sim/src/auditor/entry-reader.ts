@@ -16,6 +16,7 @@ import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import type { LocatedBody } from "./located-body.ts";
+import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {
@@ -127,6 +128,7 @@ export type AuditedCommand =
           }
         | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
+        | TopicFields
         | (ScheduleCommand & { readonly kind: "schedule" })
         | (JobCommand & { readonly kind: "job" })
         | {
@@ -165,6 +167,7 @@ const NO_GROUP = "00".repeat(KEY_BYTES);
 const HAS_TRACE = 1;
 const HAS_GROUP = 2;
 const HAS_DEDUPLICATION_ID = 4;
+const HAS_TOPIC = 8;
 const PADDING = ".";
 
 /** Decodes an entry, or returns a description of why it cannot be decoded. */
@@ -290,7 +293,8 @@ function readOther(
   if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };
   const ofSchedules = readScheduleCommand(kind, { reader, data }, readBody);
   if (ofSchedules !== undefined) return { kind: "schedule", ...common, ...ofSchedules };
-  const ofGroups = readGroupCommand(kind, reader, readBody);
+  const ofGroups =
+    readGroupCommand(kind, reader, readBody) ?? readTopicCommand(kind, reader, readBody);
   return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
 }
 
@@ -423,6 +427,7 @@ export function textOfRecord(record: Uint8Array): string {
   const reader = new ByteReader(record, BODY_FIXED_BYTES + 6 + 16);
   const flags = reader.u8();
   reader.text();
+  if ((flags & HAS_TOPIC) !== 0) reader.skip(reader.u16());
   for (const flag of [HAS_TRACE, HAS_GROUP, HAS_DEDUPLICATION_ID]) {
     if ((flags & flag) !== 0) reader.text();
   }

@@ -1,6 +1,6 @@
 /**
  * The auditor's model of the list of partitions that group 0 keeps for one queue. It decides when a name becomes active
- * or free, and whether the queue may be partitioned again. The stages of draining after the seal affect neither.
+ * or free, and whether the queue may be partitioned again. It also tells which version all partitions have.
  */
 
 interface ListedPartition {
@@ -8,6 +8,8 @@ interface ListedPartition {
   stage: "creating" | "open" | "sealing" | "sealed";
   /** The version of the queue that the partition's group is known to have. */
   confirmed: number;
+  /** True once the partition has drained. It then needs no further versions. */
+  isFinished?: true;
 }
 
 const GENERATIONS_MAX = 4;
@@ -34,6 +36,18 @@ export class Generations {
     if (this.#inStage("creating").length + this.#inStage("sealing").length > 0)
       return "wrong-state";
     return this.#generations.length >= GENERATIONS_MAX ? "limit-reached" : undefined;
+  }
+
+  /** The version that all partitions have, or undefined during a change of generation. */
+  get confirmed(): number | undefined {
+    if (this.obstacle === "wrong-state") return undefined;
+    const needed = this.#generations.flat().filter(({ isFinished }) => isFinished !== true);
+    return Math.min(...needed.map(({ confirmed }) => confirmed));
+  }
+
+  /** Records that a sealed partition has drained. */
+  finish(id: number): void {
+    for (const each of this.#inStage("sealed")) if (each.id === id) each.isFinished = true;
   }
 
   add(ids: readonly number[]): void {

@@ -1,10 +1,19 @@
 /** Decodes the commands of feature levels 3 and 4 for the auditor, independently of the state machine's decoders. */
 
-import { type ByteReader, toHex } from "@kqueuey/base";
-import type { AttributeChanges } from "./attribute-reader.ts";
+import { type ByteReader, must, toHex } from "@kqueuey/base";
+import type { AttributeChanges, TextsByName } from "./attribute-reader.ts";
 import { readAttributes, readTexts } from "./attribute-reader.ts";
-import { readShippedJob, type ShippedJob } from "./jobs/job-commands.ts";
+import { choose, readShippedJob, type ShippedJob } from "./jobs/job-commands.ts";
 import type { LocatedBody } from "./located-body.ts";
+import {
+  type Matches,
+  namesTopic,
+  readCopies,
+  readIds,
+  readMatches,
+  type ShippedCopy,
+} from "./topics/topic-commands.ts";
+import { RECALL_REASONS } from "./topics/topic-model.ts";
 
 /** Copies a version of a queue from group 0 to the queue's data group. */
 export interface SyncQueue {
@@ -17,6 +26,8 @@ export interface SyncQueue {
 /** The state to which a `syncQueue` brings a queue or a partition. */
 export interface Definition {
   readonly attributes: AttributeChanges;
+  readonly texts: TextsByName;
+  readonly isTopic: boolean;
   /** Counts all purges of the queue so far. */
   readonly purges: number;
   readonly isPaused: boolean;
@@ -43,6 +54,13 @@ export interface OutboxItem {
   readonly target: number;
 }
 
+/** Up to `count` copies from the head of a lane. */
+export interface LaneRun {
+  readonly topic: number;
+  readonly lane: number;
+  readonly count: number;
+}
+
 /** A message as it arrives from another Raft group. */
 export interface Envelope extends LocatedBody {
   readonly target: number;
@@ -58,6 +76,8 @@ export interface Envelope extends LocatedBody {
   readonly failure: string;
   readonly job: ShippedJob | undefined;
   readonly isRetry: boolean;
+  /** Set for a follow-up message to a topic. */
+  readonly publish: Matches | undefined;
 }
 
 /** Identifies a shipment by the other group and its number between the two groups. */
@@ -68,8 +88,16 @@ interface ShipmentId {
 
 /** One step of a transfer between two Raft groups. */
 export type TransferCommand =
-  | (ShipmentId & { readonly step: "ship"; readonly items: readonly OutboxItem[] })
-  | (ShipmentId & { readonly step: "deliver"; readonly envelopes: readonly Envelope[] })
+  | (ShipmentId & {
+      readonly step: "ship";
+      readonly items: readonly OutboxItem[];
+      readonly runs: readonly LaneRun[];
+    })
+  | (ShipmentId & {
+      readonly step: "deliver";
+      readonly envelopes: readonly Envelope[];
+      readonly copies: readonly ShippedCopy[];
+    })
   | (ShipmentId & { readonly step: "settle"; readonly results: Uint8Array })
   | {
       readonly step: "reportRoom";
@@ -79,7 +107,9 @@ export type TransferCommand =
     }
   | {
       readonly step: "recall";
-      readonly isDiscarded: boolean;
+      readonly reason: (typeof RECALL_REASONS)[number];
+      /** Whether copies pass to their dead-letter lanes. */
+      readonly deadLetters: boolean;
       readonly items: readonly OutboxItem[];
     };
 
@@ -91,6 +121,8 @@ export type GroupCommand =
   | PartitionQueue
   /** Deletes a drained partition in its own group. */
   | { readonly kind: "retirePartition" }
+  /** Marks a partition as drained in group 0. */
+  | { readonly kind: "finishPartition" }
   /** Removes a deleted partition from the list in group 0. */
   | { readonly kind: "removePartition" }
   /** A new layout, the start or end of a backup's hold, or the progress of a draining partition. */
@@ -100,9 +132,11 @@ const IS_FIFO = 2;
 const HAS_GROUP = 4;
 const HAS_JOB = 8;
 const IS_RETRY = 16;
+const IS_PUBLISH = 64;
 const KEY_BYTES = 16;
 const SYNC_FORM = { deletion: 0, partition: 2, retirement: 3 };
-const STEP_REMOVED = 2;
+const DRAIN_STEPS = ["noQueueChange", "finishPartition", "removePartition"] as const;
+const DEAD_LETTERS = 128;
 
 /** Returns undefined if the kind does not belong to these levels. `readBody` reads a body record from `reader`. */
 export function readGroupCommand(
@@ -114,6 +148,7 @@ export function readGroupCommand(
     case 25:
     case 32:
     case 33:
+    case 104:
       return { kind: "noQueueChange" };
     case 26:
       return readSync(reader);
@@ -125,6 +160,7 @@ export function readGroupCommand(
         step: "ship",
         ...readShipmentId(reader),
         items: readItems(reader),
+        runs: readRuns(reader),
       };
     case 29: {
       const id = readShipmentId(reader);
@@ -133,6 +169,7 @@ export function readGroupCommand(
         step: "deliver",
         ...id,
         envelopes: readEnvelopes(reader, readBody),
+        copies: readCopies(reader, readBody),
       };
     }
     case 30: {
@@ -140,8 +177,10 @@ export function readGroupCommand(
       return { kind: "transfer", step: "settle", ...id, results: reader.raw(reader.u16()) };
     }
     case 31: {
-      const isDiscarded = reader.u8() === 1;
-      return { kind: "transfer", step: "recall", isDiscarded, items: readItems(reader) };
+      const byte = reader.u8();
+      const reason = must(RECALL_REASONS[byte % DEAD_LETTERS], "a known reason");
+      const deadLetters = byte >= DEAD_LETTERS;
+      return { kind: "transfer", step: "recall", reason, deadLetters, items: readItems(reader) };
     }
     case 35: {
       const [count, flags] = [reader.u8(), reader.u8()];
@@ -153,7 +192,7 @@ export function readGroupCommand(
       };
     }
     case 36:
-      return { kind: reader.u8() === STEP_REMOVED ? "removePartition" : "noQueueChange" };
+      return { kind: choose(reader, DRAIN_STEPS) };
     case 62: {
       const [source, target, room] = [reader.u48(), reader.u48(), reader.u32()];
       return { kind: "transfer", step: "reportRoom", source, target, room };
@@ -175,6 +214,14 @@ function readItems(reader: ByteReader): OutboxItem[] {
   }));
 }
 
+function readRuns(reader: ByteReader): LaneRun[] {
+  return Array.from({ length: reader.remaining > 0 ? reader.u16() : 0 }, () => ({
+    topic: reader.u48(),
+    lane: reader.u48(),
+    count: reader.u16(),
+  }));
+}
+
 /** Skips the positions of the shipment whose message was omitted. */
 function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelope[] {
   const envelopes: Envelope[] = [];
@@ -191,7 +238,8 @@ function readEnvelopes(reader: ByteReader, readBody: () => LocatedBody): Envelop
     const route = { target, originQueue, originSequence, source, ...kind };
     const failure = reader.text();
     const job = (flags & HAS_JOB) === 0 ? undefined : readShippedJob(reader);
-    envelopes.push({ ...route, count, ageMs, group, failure, job, ...readBody() });
+    const publish = (flags & IS_PUBLISH) === 0 ? undefined : readMatches(reader);
+    envelopes.push({ ...route, count, ageMs, group, failure, job, publish, ...readBody() });
   }
   return envelopes;
 }
@@ -204,15 +252,17 @@ function readSync(reader: ByteReader): GroupCommand {
   if (form === SYNC_FORM.retirement) return { kind: "retirePartition" };
   if (form === SYNC_FORM.deletion) return { kind: "syncQueue", version, wanted: undefined };
   reader.skip(4);
-  reader.text();
+  const isTopic = namesTopic(reader.text());
   const attributes = readAttributes(reader);
-  readTexts(reader);
+  const texts = readTexts(reader);
   readTexts(reader);
   // Skip the times of creation, modification and pausing.
   reader.skip(12);
   const isPaused = reader.u8() === 1;
   if (isPaused) reader.skip(6);
-  const wanted = { attributes, isPaused, purges: reader.u48() };
+  const wanted = { attributes, texts, isTopic, isPaused, purges: reader.u48() };
+  // Skip the two lists of subscriptions, which only decide which counters a topic shows.
+  for (let lists = isTopic ? 2 : 0; lists > 0; lists--) readIds(reader);
   if (form !== SYNC_FORM.partition) return { kind: "syncQueue", version, wanted };
   const [parent, firstNumber] = [reader.u48(), reader.u48()];
   // Skip the offset of the counters after a restore.

@@ -238,8 +238,8 @@ export class Queue {
   readonly name: string;
   /** The first sequence number and fencing token. */
   firstNumber = 1;
-  /** True for a partition whose place a newer generation has taken. */
-  isSealed = false;
+  /** The index of the entry in which a newer generation took the place of this partition, or 0. */
+  sealedAt = 0;
   /** True for a sealed partition that keeps the message groups which have messages, a token bucket or a hold. */
   keepsGroups = false;
   isPaused = false;
@@ -284,6 +284,10 @@ export class Queue {
 
   number(attribute: string): number {
     return this.attributes.numbers.get(attribute) ?? 0;
+  }
+
+  get isSealed(): boolean {
+    return this.sealedAt > 0;
   }
 
   /** The counters that a read returns. */

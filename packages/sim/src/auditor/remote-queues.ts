@@ -3,6 +3,7 @@
  * version number. A name becomes active, or free again, only when the data group has confirmed the latest version.
  * A partitioned queue needs the confirmations of all its partitions.
  */
+
 import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { Generations } from "./generations.ts";
@@ -10,6 +11,7 @@ import type { PartitionQueue } from "./group-commands.ts";
 import { type JobAttributes, limitsGroups, NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
 import type { Moment, Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
+import { Subscriptions } from "./topics/subscriptions.ts";
 
 interface RemoteQueue {
   /** 0 while the name is only reserved. */
@@ -31,6 +33,7 @@ interface RemoteQueue {
 
 /** Applies the administrative commands for remote queues in group 0. */
 export class RemoteQueues {
+  readonly subscriptions: Subscriptions;
   readonly #catalogue: AuditedCatalogue;
   readonly #created: (id: number, name: string) => void;
   readonly #queues = new Map<number, RemoteQueue>();
@@ -40,6 +43,34 @@ export class RemoteQueues {
   constructor(catalogue: AuditedCatalogue, created: (id: number, name: string) => void) {
     this.#catalogue = catalogue;
     this.#created = created;
+    this.subscriptions = new Subscriptions(catalogue);
+  }
+
+  /** Whether a deleted topic of this name may still accept publishes, so that the name cannot be reused yet. */
+  awaitsDeletion(name: string): boolean {
+    return this.subscriptions.deletedAs(name).some((id) => {
+      const topic = this.#queues.get(id);
+      return topic?.isDeleting === false && topic.confirmed < topic.version;
+    });
+  }
+
+  /** Applies a command that changes the subscriptions of a topic. */
+  changeTopic(
+    command: Extract<AuditedCommand, { readonly kind: "subscription" }>,
+    at: Moment,
+  ): AuditedOutcome {
+    const { queueId: id } = command;
+    const topic = this.#catalogue.isActive(id) ? this.#queues.get(id) : undefined;
+    return this.subscriptions.execute(command, topic, at.index);
+  }
+
+  /** Records that a sealed partition has drained. */
+  finishPartition(id: number): AuditedOutcome {
+    const queue = this.#queues.get(this.#parents.get(id) ?? id);
+    if (queue?.generations === undefined) return done(false);
+    queue.generations.finish(id);
+    queue.confirmed = queue.generations.confirmed ?? queue.confirmed;
+    return done(true);
   }
 
   /** Records that a name was reserved for a queue in data groups. `partitions` is 0 if it has none. */
@@ -149,6 +180,7 @@ export class RemoteQueues {
         queue.version = generations.open(queue.version);
         this.#catalogue.confirm(id, at.index);
       }
+      queue.confirmed = generations.confirmed ?? queue.confirmed;
       return done(true);
     }
     if (version <= queue.confirmed) return done(false);

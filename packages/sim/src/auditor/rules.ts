@@ -88,6 +88,8 @@ export class Rules {
   isUniform = false;
   /** The leader's wall clock in the current entry. */
   wallMs = 0;
+  /** The ids of the topics and their partitions. The models of all groups share one set. */
+  topicIds: Set<number> = new Set();
   /** The deleted queues that had messages in transit. */
   readonly remnants: Map<number, Queue> = new Map();
   /** The ids of the queues that were deleted. A retired partition is not among them. */

@@ -2,6 +2,7 @@
  * The reference implementation of transfers between Raft groups. The source group ships messages from its outboxes, the
  * target group stores each shipment once, and the source group then acts on the target's result for each message.
  */
+import { must } from "@kqueuey/base";
 import { messageIdOf } from "../workload/response.ts";
 import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
 import { carriedJob } from "./jobs/job-model.ts";
@@ -11,6 +12,9 @@ import type { Moment } from "./model.ts";
 import { type Departure, leave } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
 import type { Rules } from "./rules.ts";
+import { divert, settleCopies } from "./topics/lane-rules.ts";
+import { type Copy, RESULTS, type Result } from "./topics/topic-model.ts";
+import type { TopicRules } from "./topics/topic-rules.ts";
 
 /** The target's results for a message. The model's FIFO queues never reach their limit, which is the fourth result. */
 const STORED = 0;
@@ -21,20 +25,22 @@ const QUEUE_FULL = 4;
 interface Shipment {
   readonly number: number;
   /** Empty once the results are logged. */
-  readonly departures: readonly Departure[];
+  readonly departures: readonly (Departure | Copy)[];
 }
 
 /** Applies the transfer commands of one group, in which it is both a source and a target. */
 export class Transfers {
   readonly #rules: Rules;
   readonly #moves: MoveTasks;
+  readonly #topics: TopicRules;
   readonly #jobStore: JobStore;
   /** The last shipment to each group. */
   readonly #outgoing = new Map<number, Shipment>();
   /** The number of the last shipment from each group. */
   readonly #incoming = new Map<number, number>();
 
-  constructor(rules: Rules, moves: MoveTasks) {
+  constructor(rules: Rules, moves: MoveTasks, topics: TopicRules) {
+    this.#topics = topics;
     this.#rules = rules;
     this.#moves = moves;
     this.#jobStore = new JobStore(rules);
@@ -48,7 +54,11 @@ export class Transfers {
       case "deliver":
         if (command.number <= (this.#incoming.get(command.group) ?? 0)) return;
         this.#incoming.set(command.group, command.number);
-        for (const envelope of command.envelopes) this.#store(envelope, at);
+        for (const envelope of command.envelopes) {
+          if (this.#rules.topicIds.has(envelope.target)) this.#topics.publishFollowUp(envelope, at);
+          else this.#store(envelope, at);
+        }
+        for (const copy of command.copies) this.#topics.offer(copy, at);
         return;
       case "settle":
         this.#settleShipment(command, at);
@@ -57,23 +67,39 @@ export class Transfers {
         this.#moves.reportRoom(command.source, command.target, command.room);
         return;
       case "recall":
-        for (const departure of this.#waiting(command.items)) {
-          this.#settle(departure, command.isDiscarded ? STORED : NO_QUEUE, at);
-        }
+        this.#recall(command, at);
         return;
     }
   }
 
-  #ship({ group, number, items }: Extract<TransferCommand, { readonly step: "ship" }>): void {
+  #recall(
+    { items, reason, deadLetters }: Extract<TransferCommand, { readonly step: "recall" }>,
+    at: Moment,
+  ): void {
+    const waiting = this.#waiting(items);
+    for (const each of waiting) {
+      if (!isCopy(each)) this.#settle(each, reason === "lost-body" ? STORED : NO_QUEUE, at);
+    }
+    divert(waiting.filter(isCopy), reason, deadLetters, at.index);
+  }
+
+  #ship({ group, number, items, runs }: Extract<TransferCommand, { readonly step: "ship" }>): void {
     const last = this.#outgoing.get(group) ?? { number: 0, departures: [] };
     if (last.departures.length > 0 || number !== last.number + 1) return;
     const departures = this.#waiting(items);
     for (const departure of departures) departure.state = "shipped";
+    for (const run of runs) {
+      const copies = this.#topics.findRun(run);
+      for (const copy of copies) copy.state = "shipped";
+      departures.push(...copies);
+    }
     if (departures.length > 0) this.#outgoing.set(group, { number, departures });
   }
 
-  #waiting(items: readonly OutboxItem[]): Departure[] {
-    return items.flatMap(({ queue, sequence, target }) => {
+  #waiting(items: readonly OutboxItem[]): (Departure | Copy)[] {
+    return items.flatMap<Departure | Copy>(({ queue, sequence, target }) => {
+      const copy = this.#topics.findWaiting(queue, sequence, target);
+      if (copy !== undefined) return [copy];
       const source = this.#rules.queues.get(queue) ?? this.#rules.remnants.get(queue);
       const departure = source?.live.get(sequence)?.departures.at(-1);
       return departure?.state === "waiting" && departure.target === target ? [departure] : [];
@@ -117,12 +143,18 @@ export class Transfers {
     const shipment = this.#outgoing.get(group);
     if (shipment?.number !== number || shipment.departures.length !== results.length) return;
     this.#outgoing.set(group, { number, departures: [] });
+    const copies = new Map<Copy, Result>();
     shipment.departures.forEach((departure, i) => {
-      this.#settle(departure, results[i] ?? OMITTED, at);
+      const result = results[i] ?? OMITTED;
+      if (isCopy(departure)) copies.set(departure, must(RESULTS[result], "a known result"));
+      else this.#settle(departure, result, at);
     });
+    settleCopies(copies, at.index);
     if (!this.#rules.isUniform) return;
     const refused = shipment.departures.filter((_, i) => results[i] === QUEUE_FULL);
-    for (const source of new Set(refused.map(({ message }) => message.queue)))
+    for (const source of new Set(
+      refused.flatMap((each) => (isCopy(each) ? [] : each.message.queue)),
+    ))
       this.#moves.waitForRoom(source, at);
   }
 
@@ -155,8 +187,14 @@ export class Transfers {
   }
 }
 
-/** Whether a delivery has a moved slot, which only a source at feature level 6 sends. */
-export function carriesOptions(command: TransferCommand): boolean {
+function isCopy(each: Departure | Copy): each is Copy {
+  return "publication" in each;
+}
+
+/** Whether a delivery has a moved slot or a copy, which only a source at feature level 6 sends. */
+export function needsUniformLevel(command: TransferCommand): boolean {
   if (command.step !== "deliver") return false;
-  return command.envelopes.some(({ job }) => job?.movedSlot !== undefined);
+  return (
+    command.copies.length > 0 || command.envelopes.some(({ job }) => job?.movedSlot !== undefined)
+  );
 }

@@ -10,11 +10,12 @@ import { planOf } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
 import { hasJobsByDefault, nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
+import { hasTopicsByDefault, nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
 import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
 import { type Shrunk, shrinkFailure } from "./shrink-failure.ts";
-import { sizedJobPlanOf, sizedPlanOf } from "./sizes.ts";
+import { sizedPlanOf } from "./sizes.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
 /** A plan to run, with its display name and its replay command. */
@@ -110,7 +111,10 @@ export class Campaign {
 
   #count(outcome: Outcome): void {
     const tally = this.#tally;
+    const situations = { ...tally.situations };
+    for (const name of outcome.situations) situations[name] = (situations[name] ?? 0) + 1;
     this.#tally = {
+      situations,
       plans: tally.plans + 1,
       runs: tally.runs + outcome.runs,
       failures: tally.failures + (outcome.violations.length > 0 ? 1 : 0),
@@ -167,28 +171,36 @@ export function* trialsOfSeeds(
   return undefined;
 }
 
-type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "groups" | "partitions" | "jobs">;
+type SeedOptions = Pick<
+  CampaignOptions,
+  "faultyMs" | "twice" | "groups" | "partitions" | "jobs" | "topics"
+>;
 
 function planOfSeed(seed: number, options: SeedOptions): Plan {
   const { faultyMs, partitions, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
-  const hasJobs = groups && (options.jobs ?? hasJobsByDefault(seed));
-  if (faultyMs === undefined)
-    return hasJobs ? sizedJobPlanOf(seed, partitions) : sizedPlanOf(seed, groups, partitions);
-  const plan = planOf(seed, { faultyMs });
-  if (!groups) return plan;
-  const nodes = hasJobs ? nodesWithJobs(seed) : undefined;
-  const grouped = withPartitions(withDataGroups(plan, faultyMs, nodes), partitions);
-  return hasJobs ? withJobs(grouped) : grouped;
+  if (!groups) return faultyMs === undefined ? sizedPlanOf(seed) : planOf(seed, { faultyMs });
+  // A run has both job control and topics only if both are requested.
+  const hasJobs = options.jobs ?? (options.topics !== true && hasJobsByDefault(seed));
+  const hasTopics = options.topics ?? (!hasJobs && hasTopicsByDefault(seed));
+  const topicNodes = hasTopics ? nodesWithTopics(seed) : undefined;
+  const nodes = hasJobs ? nodesWithJobs(seed) : topicNodes;
+  const grouped =
+    faultyMs === undefined
+      ? sizedPlanOf(seed, true, partitions, nodes)
+      : withPartitions(withDataGroups(planOf(seed, { faultyMs }), faultyMs, nodes), partitions);
+  const plan = hasJobs ? withJobs(grouped) : grouped;
+  return hasTopics ? withTopics(plan) : plan;
 }
 
 function trialOfSeed(seed: number, options: SeedOptions): Trial {
-  const { faultyMs, twice, groups, partitions, jobs } = options;
+  const { faultyMs, twice, groups, partitions, jobs, topics } = options;
   const plan = planOfSeed(seed, options);
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
   if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");
   if (partitions !== undefined) words.push(partitions ? "--partitions" : "--no-partitions");
   if (jobs !== undefined) words.push(jobs ? "--jobs" : "--no-jobs");
+  if (topics !== undefined) words.push(topics ? "--topics" : "--no-topics");
   if (twice) words.push("--twice");
   return { name: `seed ${seed}`, plan, replay: words.join(" ") };
 }

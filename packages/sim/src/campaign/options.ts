@@ -14,6 +14,8 @@ export interface CampaignOptions {
   readonly partitions: boolean | undefined;
   /** Whether generated plans with data groups use job control. If undefined, it depends on the seed. */
   readonly jobs: boolean | undefined;
+  /** Whether generated plans with data groups have topics. If undefined, it depends on the seed. */
+  readonly topics: boolean | undefined;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -73,6 +75,9 @@ with fault injection and checkers.
   --no-partitions    simulate no partitioned queues
   --jobs             simulate only runs that use job control (default: a third of those with data groups)
   --no-jobs          simulate no job control
+  --topics           simulate only runs with topics, and count their rare situations
+                     (default: a quarter of those with data groups have topics)
+  --no-topics        simulate no topics
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -104,6 +109,7 @@ export function parseOptions(
     groups: groupsOf(flags),
     partitions: choiceOf("partitions", flags),
     jobs: choiceOf("jobs", flags),
+    topics: choiceOf("topics", flags),
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -127,6 +133,8 @@ interface Flags {
   readonly "no-partitions": boolean;
   readonly jobs: boolean;
   readonly "no-jobs": boolean;
+  readonly topics: boolean;
+  readonly "no-topics": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -154,6 +162,8 @@ function parseFlags(args: readonly string[]): Flags {
         "no-partitions": { type: "boolean", default: false },
         jobs: { type: "boolean", default: false },
         "no-jobs": { type: "boolean", default: false },
+        topics: { type: "boolean", default: false },
+        "no-topics": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -169,14 +179,17 @@ function parseFlags(args: readonly string[]): Flags {
 }
 
 function groupsOf(flags: Flags): boolean | undefined {
-  const dependent = (["partitions", "jobs"] as const).find((name) => flags[name]);
+  const dependent = (["partitions", "jobs", "topics"] as const).find((name) => flags[name]);
   if (dependent !== undefined && flags["no-groups"])
     throw new UsageError(`--${dependent} needs data groups: omit --no-groups`);
   return dependent === undefined ? choiceOf("groups", flags) : true;
 }
 
 /** Reads a pair of flags such as `--jobs` and `--no-jobs`. Returns undefined if neither is given. */
-function choiceOf(name: "groups" | "partitions" | "jobs", flags: Flags): boolean | undefined {
+function choiceOf(
+  name: "groups" | "partitions" | "jobs" | "topics",
+  flags: Flags,
+): boolean | undefined {
   const [isWanted, isRefused] = [flags[name], flags[`no-${name}`]];
   if (isWanted && isRefused) throw new UsageError(`use only one of --${name} and --no-${name}`);
   return isWanted || isRefused ? isWanted : undefined;

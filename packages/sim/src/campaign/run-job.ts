@@ -10,11 +10,22 @@ export function runJob(job: Job): Outcome {
     const first = execute(job.plan);
     const violations = [...first.violations];
     if (job.twice) violations.push(...compare(first, execute(job.plan)));
-    const { acknowledged, tombstones, faults, virtualMs, steps } = first;
+    const { situations, acknowledged, tombstones, faults, virtualMs, steps } = first;
     const trace = job.trace ? first.trace : [];
     const ms = performance.now() - began;
     const runs = job.twice ? 2 : 1;
-    return { violations, acknowledged, tombstones, faults, virtualMs, steps, ms, runs, trace };
+    return {
+      violations,
+      situations,
+      acknowledged,
+      tombstones,
+      faults,
+      virtualMs,
+      steps,
+      ms,
+      runs,
+      trace,
+    };
   } catch (error) {
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const promise = "no assertion in the code fails";

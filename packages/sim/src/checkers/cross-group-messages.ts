@@ -34,9 +34,12 @@ export class CrossGroupMessages implements Checker {
   ended(): void {
     const audits = [...this.#groups.audits.values()];
     const journeys = audits.flatMap(({ auditor, log }) =>
-      auditor.rules.departures.map(
-        (departure): Journey => ({ departure, atMs: log.timeOf(departure.index), arrivals: [] }),
-      ),
+      // The checker `published-once` follows the messages for topics.
+      auditor.rules.departures
+        .filter(({ target }) => !auditor.rules.topicIds.has(target))
+        .map(
+          (departure): Journey => ({ departure, atMs: log.timeOf(departure.index), arrivals: [] }),
+        ),
     );
     journeys.sort((a, b) => a.atMs - b.atMs);
     const byMessage = new Map<string, Journey[]>();

@@ -4,6 +4,7 @@
  * bodies of the messages that are still queued in the reference model.
  */
 
+import type { QueueMachine } from "@kqueuey/queue";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Message } from "../auditor/model.ts";
 import type { MessageId } from "../history/event.ts";
@@ -89,22 +90,30 @@ export class MessageFate implements Checker {
   #checkBodies({ id, replica }: NodeView): void {
     const { machine } = replica;
     if (machine.appliedIndex !== this.#auditor.index) return;
-    const live = new Map<number, number>();
-    for (const queue of this.#auditor.allQueues.values()) {
-      for (const { entry } of queue.live.values()) live.set(entry, (live.get(entry) ?? 0) + 1);
-    }
-    machine.forEachLiveBody((entry, count) => {
-      live.set(entry, (live.get(entry) ?? 0) - count);
-    });
-    // An entry keeps its released bodies while a history waits for an excerpt from it. `history` checks those pins.
-    const { batches } = machine.history.pendingBodies();
-    const pinned = new Set<number>(batches.flatMap(({ refs }) => refs.map(({ entry }) => entry)));
-    for (const [entry, missing] of live) {
-      if (missing === 0 || (missing < 0 && pinned.has(entry))) continue;
-      this.#violations.report(
-        `node ${id} has ${-missing} more live bodies in entry ${entry} than the model`,
-      );
-    }
+    for (const what of bodyDifferences(this.#auditor, machine))
+      this.#violations.report(`node ${id} ${what}`);
+  }
+}
+
+/** Describes each entry to which a replica has more or fewer references than the model, at the same index. */
+export function* bodyDifferences(auditor: Auditor, machine: QueueMachine): Iterable<string> {
+  const live = new Map<number, number>();
+  for (const topic of auditor.topics.all.values()) {
+    for (const { publication } of topic.waiting)
+      live.set(publication.index, (live.get(publication.index) ?? 0) + 1);
+  }
+  for (const queue of auditor.allQueues.values()) {
+    for (const { entry } of queue.live.values()) live.set(entry, (live.get(entry) ?? 0) + 1);
+  }
+  machine.forEachLiveBody((entry, count) => {
+    live.set(entry, (live.get(entry) ?? 0) - count);
+  });
+  // An entry keeps its released bodies while a history waits for an excerpt from it. `history` checks those pins.
+  const { batches } = machine.history.pendingBodies();
+  const pinned = new Set<number>(batches.flatMap(({ refs }) => refs.map(({ entry }) => entry)));
+  for (const [entry, missing] of live) {
+    if (missing === 0 || (missing < 0 && pinned.has(entry))) continue;
+    yield `has ${-missing} more live bodies in entry ${entry} than the model`;
   }
 }
 

@@ -3,9 +3,11 @@
  * messages by the time of its response, and must not remove a message that was sent after its response.
  * `attribute-linearizability` checks the same for changes of attributes.
  */
+
 import type { Message } from "../auditor/model.ts";
 import type { History } from "../history/history.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
+import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import type { AppliedLog, ObservedGroups } from "./observed-groups.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -40,6 +42,7 @@ export class PurgeOnce implements Checker {
     const purges = purgesOf(history);
     for (const { auditor, log } of this.#groups.audits.values()) {
       for (const message of auditor.rules.messages) {
+        if (message.queue.name.startsWith(SUBSCRIBER_PREFIX)) continue;
         if (message.queue.name.startsWith(JOB_QUEUE_PREFIX) !== this.#isForJobs) continue;
         const what = check(message, log, purges.get(message.queue.name) ?? []);
         if (what !== undefined) this.#violations.report(`${message.body} ${what}`);

@@ -2,10 +2,12 @@
  * Restores one backup of the run onto a new cluster, usually of another size. Each group must start with the messages
  * that the model had at its snapshot. The cluster must then settle and complete the transfers between groups that were
  * in progress, without losing or duplicating a message. The messages of the job workload are not counted, because
- * its schedules, slots and times to live add and remove messages in the new cluster.
+ * its schedules, slots and times to live add and remove messages in the new cluster. The copies of topics are
+ * followed one by one, in topics/restored-copies.ts.
  */
+
 import { type GroupId, must } from "@kqueuey/base";
-import { type QueueMachine, SETTING_PREFIX } from "@kqueuey/queue";
+import { isTopicName, type QueueMachine, SETTING_PREFIX } from "@kqueuey/queue";
 import { LEAVING } from "@kqueuey/replica";
 import type { Message } from "../auditor/model.ts";
 import type { Backup } from "../cluster/backup.ts";
@@ -17,8 +19,10 @@ import type { MessageId } from "../history/event.ts";
 import { deleteSteps } from "../workload/commands.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import { RequestIds } from "../workload/request-ids.ts";
+import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
+import { liftMaximumLengths, RestoredCopies } from "./topics/restored-copies.ts";
 import { ViolationList } from "./violation-list.ts";
 
 const NODE_COUNTS = [1, 3, 3, 4, 5];
@@ -35,8 +39,9 @@ interface Expected {
   readonly counts: ReadonlyMap<GroupId, number>;
   /** The number of messages once all transfers have completed. */
   readonly total: number;
-  /** The number of messages that are still in an outbox although they have arrived in the other group. */
+  /** The number of messages that are still in an outbox although they have arrived, plus that of the waiting copies. */
   readonly unsettled: number;
+  readonly copies: RestoredCopies;
 }
 
 /** Starts a cluster from a backup at the end of the run. */
@@ -83,10 +88,12 @@ export class RestoredBackup implements Checker {
       }
     }
     const total = [...latest.values()].filter(({ isPresent }) => isPresent).length;
-    return { backup, counts, total, unsettled: sum([...counts.values()]) - total };
+    const copies = new RestoredCopies(this.#groups.audits, indexes);
+    const unsettled = sum([...counts.values()]) - total + copies.waiting;
+    return { backup, counts, total, unsettled, copies };
   }
 
-  #check({ backup, counts, total }: Expected): string | undefined {
+  #check({ backup, counts, total, copies }: Expected): string | undefined {
     const { random, world } = this.#groups.cluster;
     const nodes = random.pick(NODE_COUNTS);
     const first = new FirstStates();
@@ -113,7 +120,8 @@ export class RestoredBackup implements Checker {
     }
     const found = sum(leadingMachines(cluster).map((machine) => messagesOf(machine)));
     const isRight = found === total || (found < total && first.mayShrink);
-    return isRight ? undefined : `the restored cluster has ${found} messages, not ${total}`;
+    if (!isRight) return `the restored cluster has ${found} messages, not ${total}`;
+    return copies.findDifference(leadingMachines(cluster), first.hasPendingChanges);
   }
 }
 
@@ -122,6 +130,8 @@ class FirstStates {
   readonly counts = new Map<GroupId, number>();
   /** True if messages may expire, or if a purge or a deletion may not have reached its data group yet. */
   mayShrink = false;
+  /** True if a change of a queue had not reached its data group yet. */
+  hasPendingChanges = false;
 
   observerOf(group: GroupId): Checker {
     const stepped: Checker["stepped"] = ({ replica: { machine } }) => {
@@ -133,7 +143,9 @@ class FirstStates {
         .filter(isCounted)
         .map(({ attributes }) => attributes.retentionMs);
       this.mayShrink ||= Math.min(...retentions) < LASTING_RETENTION_MS;
-      this.mayShrink ||= machine.remoteQueues.unconfirmed.size + machine.unfinished(1).length > 0;
+      this.hasPendingChanges ||=
+        machine.remoteQueues.unconfirmed.size + machine.unfinished(1).length > 0;
+      this.mayShrink ||= this.hasPendingChanges;
     };
     return { name: "first-state", promise: "the state is recorded", violations: [], stepped };
   }
@@ -148,6 +160,7 @@ function settle(cluster: SimCluster): string | undefined {
     const [exit] = cluster.fatalExits;
     if (exit !== undefined) return `node ${exit.node} exited: ${exit.reason}`;
     cancelRemovals(cluster, ids);
+    liftMaximumLengths(cluster, ids);
     why = whyUnsettled(cluster);
     const isMoving = leadingMachines(cluster).some(({ transfers }) => !transfers.isIdle);
     if (isMoving) why ??= "messages stay in an outbox";
@@ -187,7 +200,9 @@ function messagesOf(machine: QueueMachine): number {
 }
 
 function isCounted({ name }: { readonly name: string }): boolean {
-  return !name.startsWith(JOB_QUEUE_PREFIX);
+  return (
+    !name.startsWith(JOB_QUEUE_PREFIX) && !name.startsWith(SUBSCRIBER_PREFIX) && !isTopicName(name)
+  );
 }
 
 function sum(values: readonly number[]): number {

@@ -98,6 +98,8 @@ export class SimCluster {
   readonly backups: TakenBackup[] = [];
   /** Called when a node stops by itself. Returns true if an injected fault explains it. */
   onFatalExit: ((exit: FatalExit) => boolean) | undefined;
+  /** Called within the step in which a leader has applied an entry. */
+  readonly commitListeners: Set<(group: GroupId, entry: Entry) => void> = new Set();
   /** One line per event, for reading and for comparing runs. */
   readonly trace: string[] = [];
   readonly #options: ClusterOptions;
@@ -403,6 +405,9 @@ export class SimCluster {
   }
 
   #notifyApplied(node: SimNode, group: GroupId, entry: Entry, machine: QueueMachine): void {
+    for (const listener of this.commitListeners) {
+      if (this.leader(group) === node.id) listener(group, entry);
+    }
     if (group !== GROUP) {
       const view = must(this.#dataViewOf(node, group), "the replica that applied an entry");
       this.#observersOf(group).applied(view, entry, machine);

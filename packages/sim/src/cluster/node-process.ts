@@ -2,6 +2,7 @@
  * One process of a simulated node: the real engine on a simulated disk, network and clock. The process can be paused,
  * and it can crash between any two effects (disk or network requests), in which case no later effect happens.
  */
+
 import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Prng, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type {
@@ -19,6 +20,7 @@ import type { World } from "../world.ts";
 import { CALENDAR } from "./calendar.ts";
 import type { NodeClocks } from "./clocks.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
+import { TOPIC_PORTS } from "./topic-ports.ts";
 
 /** The interval at which an idle engine is run with the current time, in ms. */
 const TICK_MS = 10;
@@ -107,6 +109,7 @@ export class NodeProcess {
             this.#passEffect() && host.network.send(config.id, to, channel, frame),
         },
         wake: () => this.#wake(),
+        ...TOPIC_PORTS,
       },
       this.#guarded(host.events),
     );

@@ -2,6 +2,7 @@
  * The checkers of a run. Each Raft group has its own auditor and its own checkers, which see that group's replicas and
  * the calls that were sent to it. The remaining checkers see the whole history, and with data groups the whole cluster.
  */
+
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { Auditor } from "../auditor/auditor.ts";
 import { CalmPeriods } from "../checkers/calm-periods.ts";
@@ -16,6 +17,8 @@ import {
 import { JobAudits } from "../checkers/jobs/job-audits.ts";
 import { OverdueSchedules } from "../checkers/jobs/overdue-schedules.ts";
 import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
+import { LaneProgress } from "../checkers/topics/lane-progress.ts";
+import { TopicAudits } from "../checkers/topics/topic-audits.ts";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { History } from "../history/history.ts";
 import { VIOLATION_PREFIX } from "../report/timeline.ts";
@@ -27,6 +30,8 @@ export interface GroupAuditsDeps {
   hasLostData(id: NodeId): boolean;
   /** Whether the nemesis has no fault in progress. */
   isFaultFree(): boolean;
+  /** Whether no fault in progress affects the group. */
+  isSpared(group: GroupId): boolean;
   /** Called after the step in which a checker detected a violation. */
   onViolation(violation: Violation): void;
 }
@@ -34,6 +39,8 @@ export interface GroupAuditsDeps {
 /** Creates the checkers of each group, and collects their violations at the end of the run. */
 export class GroupAudits implements ObservedGroups {
   readonly audits: Map<GroupId, GroupAudit> = new Map();
+  /** The checkers of the topic workload, which the run ends with that workload's history. */
+  readonly topics: TopicAudits | undefined;
   readonly #options: CheckerOptions;
   readonly #deps: GroupAuditsDeps;
   readonly #byGroup = new Map<GroupId, readonly Checker[]>();
@@ -45,6 +52,7 @@ export class GroupAudits implements ObservedGroups {
       readonly hasGroups: boolean;
       readonly hasPartitions: boolean;
       readonly hasJobs: boolean;
+      readonly hasTopics: boolean;
       readonly hasFullDisks: boolean;
     },
     deps: GroupAuditsDeps,
@@ -55,10 +63,12 @@ export class GroupAudits implements ObservedGroups {
     this.#global = [
       ...historyCheckers(),
       ...(options.hasGroups ? crossGroupCheckers(this) : []),
-      ...(options.hasPartitions || options.hasJobs ? [calm] : []),
+      ...(options.hasPartitions || options.hasJobs || options.hasTopics ? [calm] : []),
       ...(options.hasPartitions ? partitionCheckers(this, calm) : []),
       ...(options.hasJobs ? [new OverdueSchedules(this, calm, options.hasFullDisks)] : []),
+      ...(options.hasTopics ? [new LaneProgress(this, (group) => deps.isSpared(group))] : []),
     ];
+    this.topics = options.hasTopics ? new TopicAudits(this, calm) : undefined;
     this.#jobs = options.hasJobs ? new JobAudits(calm) : undefined;
   }
 
@@ -79,7 +89,8 @@ export class GroupAudits implements ObservedGroups {
     const own = checkersOfGroup(auditor, { ...this.#options, ...clock });
     this.#byGroup.set(group, own);
     const ofJobs = this.#jobs?.observersOf(group, { auditor, log }) ?? [];
-    const checkers = [...own, ...ofJobs, ...(group === GROUP ? this.#global : [])];
+    const ofTopics = this.topics?.observersOf(group, { auditor, log }) ?? [];
+    const checkers = [...own, ...ofJobs, ...ofTopics, ...(group === GROUP ? this.#global : [])];
     const tracer = new ViolationTracer(checkers, (id, violation) => {
       const { promise, checker, what } = violation;
       this.cluster.log(id, `${VIOLATION_PREFIX}${promise} (${checker}): ${what}`);

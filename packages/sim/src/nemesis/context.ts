@@ -28,6 +28,8 @@ export class NemesisContext {
   readonly joining: Set<NodeId> = new Set();
   /** The nodes that the operator is removing from such a cluster, or has removed. */
   readonly leaving: Set<NodeId> = new Set();
+  /** The group of each `cut-group` fault in progress. */
+  readonly cutGroups: GroupId[] = [];
   /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
   /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
@@ -90,6 +92,11 @@ export class NemesisContext {
   /** True if every fault that heals at a given time has healed. */
   get hasHealed(): boolean {
     return this.#undos.size === 0;
+  }
+
+  /** Like `hasHealed`, but disregards the cuts of other groups. */
+  spares(group: GroupId): boolean {
+    return this.#undos.size === this.cutGroups.filter((cut) => cut !== group).length;
   }
 
   /** Counts the node as faulty for `durationMs`, then runs `undo`. */

@@ -382,6 +382,18 @@ export interface Backup {
   readonly durationMs: number;
 }
 
+/** The commands by which a copy gets from its publisher to a queue, in order. */
+export const FAN_OUT_STEPS = ["publish", "ship", "deliver", "settle"] as const;
+
+/** If a leader applies the step within `durationMs`, the leader of the source or the target crashes right after it. */
+export interface StepCrash {
+  readonly kind: "step-crash";
+  readonly atMs: number;
+  readonly step: (typeof FAN_OUT_STEPS)[number];
+  readonly side: "source" | "target";
+  readonly durationMs: number;
+}
+
 /** The faults and operator actions that only clusters with data groups have. */
 export type GroupFault =
   | CutGroup
@@ -390,6 +402,7 @@ export type GroupFault =
   | FounderCrash
   | AdmissionCrash
   | LateCommands
+  | StepCrash
   | Upgrade
   | Backup;
 

@@ -26,7 +26,9 @@ export function cutGroup(context: NemesisContext, fault: CutGroup): boolean {
   if (victims.length === 0) return false;
   context.log(undefined, `group ${group} is cut at node ${victims.join(" ")}`);
   const undos = victims.map((id) => cluster.network.isolateInGroup(group, id, ids));
+  context.cutGroups.push(group);
   context.healLater(fault.durationMs, () => {
+    context.cutGroups.splice(context.cutGroups.indexOf(group), 1);
     context.log(undefined, `group ${group} is no longer cut at node ${victims.join(" ")}`);
     for (const undo of undos) undo();
   });

@@ -2,7 +2,8 @@
  * The nemesis is the simulator's fault injector. It injects the faults of a plan into a cluster at their scheduled
  * times and heals them afterwards. It skips faults that would exceed the fault budget (a minority of the voters).
  */
-import type { NodeId } from "@kqueuey/base";
+
+import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
@@ -38,6 +39,7 @@ import { Operator, transfer } from "./membership.ts";
 import { crash, pause, powerCut, rollingRestart, stall } from "./processes.ts";
 import { RecoveryTracker } from "./recovery-tracker.ts";
 import { StartupCrashInjector } from "./startup-crashes.ts";
+import { crashAfterStep } from "./step-crashes.ts";
 
 /** Schedules and dispatches faults, and heals the cluster at the end of the fault phase. */
 export class Nemesis {
@@ -130,6 +132,11 @@ export class Nemesis {
     return this.#context.hasHealed && this.#context.cluster.world.nowMs >= this.#backupUntilMs;
   }
 
+  /** Whether the only faults in progress are cuts of other Raft groups. */
+  spares(group: GroupId): boolean {
+    return this.#context.spares(group) && this.#context.cluster.world.nowMs >= this.#backupUntilMs;
+  }
+
   /** Whether the node has lost data and has not been readmitted yet. */
   hasLostData(id: NodeId): boolean {
     return this.#recoveries.has(id);
@@ -147,6 +154,7 @@ export class Nemesis {
     if (fault.kind === "founder-crash") return crashFounder(this.#context, fault);
     if (fault.kind === "admission-crash") return crashAfterAdmission(this.#context, fault);
     if (fault.kind === "late-commands") return delayCommands(this.#context, fault);
+    if (fault.kind === "step-crash") return crashAfterStep(this.#context, fault);
     if (fault.kind === "backup") {
       const untilMs = this.#context.cluster.world.nowMs + fault.durationMs;
       this.#backupUntilMs = Math.max(this.#backupUntilMs, untilMs);

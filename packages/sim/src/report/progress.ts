@@ -13,6 +13,8 @@ export interface Tally {
   readonly virtualMs: number;
   /** The number of simulated events, counting only the first run of each plan. */
   readonly steps: number;
+  /** The number of plans in which each rare situation of topics occurred. */
+  readonly situations: Readonly<Record<string, number>>;
 }
 
 /** The totals before the first run. */
@@ -25,6 +27,7 @@ export const NO_TALLY: Tally = {
   faults: 0,
   virtualMs: 0,
   steps: 0,
+  situations: {},
 };
 
 const HOUR_MS = 3_600_000;

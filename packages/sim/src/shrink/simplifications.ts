@@ -2,11 +2,13 @@
  * The steps by which shrinking simplifies a failing plan, other than removing faults: less time, fewer nodes, queues
  * and clients, smaller requests and an ideal environment.
  */
+
 import { TRUE_CLOCK } from "../cluster/clocks.ts";
 import { HEALTHY_NETWORK } from "../cluster/network.ts";
 import type { Fault, Victim } from "../nemesis/fault.ts";
 import type { Plan } from "../plan.ts";
 import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workload/plan.ts";
+import type { TopicsPlan } from "../workload/topics/topic-plan.ts";
 
 /** Returns simpler variants of a plan, the most aggressive first, or none if there are none left. */
 export type Simplification = (plan: Plan) => readonly Plan[];
@@ -20,6 +22,7 @@ export const SIMPLIFICATIONS: readonly Simplification[] = [
   simplerFair,
   simplerPartitions,
   simplerJobs,
+  simplerTopics,
   fewerClients,
   lowerRates,
   smallerRequests,
@@ -164,6 +167,24 @@ function simplerJobs({ jobs: workload, ...plan }: Plan): Plan[] {
     ...lowerRates(asOnly),
   ];
   return [plan, ...simpler.map((each) => ({ ...plan, jobs: each.workload }))];
+}
+
+/** Removes the topic workload, or one of its topics, subscribers, changes or optional behaviours. */
+function simplerTopics({ topics, ...plan }: Plan): Plan[] {
+  if (topics === undefined) return [];
+  const withoutOne = <Item>(items: readonly Item[], least: number): Item[][] =>
+    items.length > least ? items.map((_, at) => items.toSpliced(at, 1)) : [];
+  const rates = Object.entries(topics.rates).filter(([, rate]) => rate > 0);
+  const parts: Partial<TopicsPlan>[] = [
+    ...withoutOne(topics.topics, 1).map((fewer) => ({ topics: fewer })),
+    ...withoutOne(topics.subscribers, 1).map((subscribers) => ({ subscribers })),
+    ...withoutOne(topics.topicChanges, 0).map((topicChanges) => ({ topicChanges })),
+    ...withoutOne(topics.queueChanges, 0).map((queueChanges) => ({ queueChanges })),
+    ...rates.map(([name]) => ({ rates: { ...topics.rates, [name]: 0 } })),
+    ...smaller(topics.publishers, 1).map((publishers) => ({ publishers })),
+    ...smaller(topics.batchMax, 1).map((batchMax) => ({ batchMax })),
+  ];
+  return [plan, ...parts.map((part) => ({ ...plan, topics: { ...topics, ...part } }))];
 }
 
 function fewerClients(plan: Plan): Plan[] {

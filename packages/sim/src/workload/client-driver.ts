@@ -30,6 +30,8 @@ export interface CallSpec {
   readonly group?: GroupId;
   /** Set for a send, receive or description of a queue that may have partitions. It is the id of the queue. */
   readonly routedTo?: QueueId;
+  /** Makes each attempt of a routed call whose request depends on the node. The default is `callRouted`. */
+  readonly perform?: typeof callRouted;
   readonly requestKey?: string;
   /** True for a routed call whose caller gives no request id. The node makes one up, so the call cannot be retried. */
   readonly isAnonymous?: boolean;
@@ -163,7 +165,7 @@ export class ClientDriver {
     { spec, attempts }: PendingCall,
     done: (reply: EngineReply, group: GroupId) => void,
   ): () => void {
-    const { request, routedTo: queueId, group = GROUP } = spec;
+    const { request, routedTo: queueId, group = GROUP, perform = callRouted } = spec;
     if (queueId === undefined) {
       const handle = engine.call(group, request, (reply) => done(reply, group));
       return () => engine.cancel(handle);
@@ -171,7 +173,7 @@ export class ClientDriver {
     const route = spec.isAnonymous === true ? undefined : routeOf(request, this.#random);
     const isFirstTry = attempts === 1 && spec.marksFirstTry === true && route !== undefined;
     const isOutdated = this.#random.chance(1, 8);
-    return callRouted(
+    return perform(
       engine,
       { request, queueId, createdIn: group, isOutdated, route, isFirstTry },
       done,

@@ -14,6 +14,10 @@ import { FinishedHistory } from "../../src/checkers/jobs/history.ts";
 import { JOB_CHECKS } from "../../src/checkers/jobs/job-audits.ts";
 import { JobState } from "../../src/checkers/jobs/job-state.ts";
 import { OverdueSchedules } from "../../src/checkers/jobs/overdue-schedules.ts";
+import { LaneProgress } from "../../src/checkers/topics/lane-progress.ts";
+import { LaneState } from "../../src/checkers/topics/lane-state.ts";
+import { SharedBodies } from "../../src/checkers/topics/shared-bodies.ts";
+import { TOPIC_CHECKS } from "../../src/checkers/topics/topic-audits.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
@@ -37,6 +41,21 @@ describe("checker documentation", () => {
     expect(page).toContain(`\`${name}\``);
     expect(read(`packages/sim/src/checkers/${name}.ts`)).toContain(`"${name}"`);
   });
+
+  const topicNames = [
+    new LaneState(new Auditor()),
+    new SharedBodies(new Auditor(), () => 0),
+    new LaneProgress(groups, () => true),
+    ...TOPIC_CHECKS,
+  ].map((checker) => checker.name);
+
+  test.each(topicNames)(
+    "the topic checker %s is documented and has a file of the same name",
+    (name) => {
+      expect(page).toContain(`\`${name}\``);
+      expect(read(`packages/sim/src/checkers/topics/${name}.ts`)).toContain(`"${name}"`);
+    },
+  );
 
   const jobNames = [
     new JobState(new Auditor()),

@@ -145,10 +145,10 @@ export class JobOperations {
     return jobOutcome("completed", messageIds);
   }
 
-  /** Returns a queue that is in this Raft group and has not been partitioned. */
+  /** Returns a queue that is in this Raft group and has not been partitioned. A topic is never reached directly. */
   #reachable(id: number): Queue | undefined {
     const queue = this.#rules.queues.get(id);
-    return queue?.isSealed === false ? queue : undefined;
+    return queue?.isSealed === false && !this.#rules.topicIds.has(id) ? queue : undefined;
   }
 
   #addToOutbox(

@@ -1,0 +1,147 @@
+/** Decodes the commands of topics (feature level 6), independently of the state machine's decoders. */
+import { type ByteReader, must, toHex } from "@kqueuey/base";
+import { readOptions } from "../jobs/job-commands.ts";
+import type { LocatedBody } from "../located-body.ts";
+
+/** The settings of a subscription on which a rule depends. */
+export interface SubscriptionSettings {
+  readonly queue: string;
+  readonly filter: string;
+  /** Empty if undeliverable copies are dropped. */
+  readonly deadLetterQueue: string;
+  readonly isQueueTrusted: boolean;
+  readonly isDeadLetterTrusted: boolean;
+}
+
+/** A command of group 0 that changes the subscriptions of a topic. */
+export type SubscriptionCommand =
+  | {
+      readonly step: "put";
+      readonly expectedVersion: number;
+      readonly settings: SubscriptionSettings;
+    }
+  | { readonly step: "remove"; readonly subscription: number }
+  | { readonly step: "forget"; readonly subscriptions: readonly number[] }
+  | { readonly step: "deleteTopic" };
+
+/** The result of filtering one message with a version of its topic. */
+export interface Matches {
+  readonly version: number;
+  readonly matches: readonly { readonly id: number; readonly hasDeadLetterQueue: boolean }[];
+}
+
+/** A message to publish. Its keys are hashes in hex, or empty. */
+export interface PublishedMessage extends Matches {
+  readonly group: string;
+  readonly deduplicationId: string;
+  /** The log has no body for a message without matches. */
+  readonly body: string | undefined;
+}
+
+/** A command for a topic in its data group. */
+export type TopicCommand =
+  | { readonly step: "publish"; readonly messages: readonly PublishedMessage[] }
+  | { readonly step: "discard"; readonly subscription: number };
+
+/** A copy in a shipment. `topic` and `sequence` form its id. */
+export interface ShippedCopy extends LocatedBody {
+  readonly topic: number;
+  readonly sequence: number;
+  readonly target: number;
+  readonly group: string;
+  readonly ageMs: number;
+  readonly isDeadLetter: boolean;
+}
+
+/** The fields of a decoded command of either kind. */
+export type TopicFields =
+  | (SubscriptionCommand & { readonly kind: "subscription" })
+  | (TopicCommand & { readonly kind: "topic" });
+
+const KEY_BYTES = 16;
+const HAS_DEAD_LETTER_QUEUE = 2;
+const HAS_GROUP = 2;
+const IS_DEAD_LETTER = 0x8000;
+
+/** Whether a name in the catalogue is that of a topic. */
+export function namesTopic(name: string): boolean {
+  return name.startsWith("#");
+}
+
+/** Returns undefined if the kind does not belong to topics. `readBody` reads a body record from `reader`. */
+export function readTopicCommand(
+  kind: number,
+  reader: ByteReader,
+  readBody: () => LocatedBody,
+): TopicFields | undefined {
+  switch (kind) {
+    case 100: {
+      const expectedVersion = reader.u48();
+      return { kind: "subscription", step: "put", expectedVersion, settings: readSettings(reader) };
+    }
+    case 101:
+      return { kind: "subscription", step: "remove", subscription: reader.u48() };
+    case 102:
+      return { kind: "subscription", step: "deleteTopic" };
+    case 103:
+      return { kind: "subscription", step: "forget", subscriptions: readIds(reader) };
+    case 110:
+    case 111: {
+      const messages = Array.from({ length: reader.u16() }, () => {
+        const { group, deduplicationId } = readOptions(reader);
+        const filtered = readMatches(reader);
+        const body = filtered.matches.length > 0 ? readBody().body : undefined;
+        return { group, deduplicationId, body, ...filtered };
+      });
+      return { kind: "topic", step: "publish", messages };
+    }
+    case 112:
+      // The workload sets no bound on the outbox numbers of the copies that it discards.
+      return { kind: "topic", step: "discard", subscription: reader.u48() };
+    default:
+      return undefined;
+  }
+}
+
+/** Decodes a list of subscription ids. */
+export function readIds(reader: ByteReader): number[] {
+  return Array.from({ length: reader.u16() }, () => reader.u48());
+}
+
+/** Decodes a topic's version and the subscriptions that a message matches. */
+export function readMatches(reader: ByteReader): Matches {
+  const version = reader.u48();
+  const matches = Array.from({ length: reader.u16() }, () => ({
+    id: reader.u48(),
+    hasDeadLetterQueue: (reader.u8() & HAS_DEAD_LETTER_QUEUE) !== 0,
+  }));
+  return { version, matches };
+}
+
+/** Decodes the table of copies that may end a `deliver`. */
+export function readCopies(reader: ByteReader, readBody: () => LocatedBody): ShippedCopy[] {
+  if (reader.remaining === 0) return [];
+  const messages = Array.from({ length: reader.u16() }, () => {
+    const [flags, topic, sequence, ageMs] = [reader.u8(), reader.u48(), reader.u48(), reader.u48()];
+    const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
+    return { topic, sequence, ageMs, group, ...readBody() };
+  });
+  return Array.from({ length: reader.u16() }, () => {
+    // No rule of the target depends on the copy's position in the shipment, or on the subscription in its envelope.
+    reader.skip(2);
+    const message = must(messages[reader.u16()], "a message for each copy");
+    const [target, word] = [reader.u48(), reader.u16()];
+    reader.skip(6);
+    const sequence = message.sequence + (word % IS_DEAD_LETTER);
+    return { ...message, sequence, target, isDeadLetter: word >= IS_DEAD_LETTER };
+  });
+}
+
+function readSettings(reader: ByteReader): SubscriptionSettings {
+  const [queue, filter] = [reader.text(), reader.text()];
+  // Skip the scope of the filter and the form of the copies.
+  reader.skip(2);
+  const deadLetterQueue = reader.text();
+  const [isQueueTrusted, isDeadLetterTrusted] = [reader.u8() === 1, reader.u8() === 1];
+  return { queue, filter, deadLetterQueue, isQueueTrusted, isDeadLetterTrusted };
+}

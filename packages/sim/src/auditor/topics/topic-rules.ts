@@ -1,0 +1,156 @@
+/** The reference implementation of publishing to the topics of a Raft group, and of storing copies in its queues. */
+
+import type { MessageId } from "../../history/event.ts";
+import { messageIdOf } from "../../workload/response.ts";
+import { LIMITS_ATTRIBUTE } from "../../workload/topics/topic-plan.ts";
+import type { TextsByName } from "../attribute-reader.ts";
+import { MOVED } from "../fifo-rules.ts";
+import type { Envelope, LaneRun } from "../group-commands.ts";
+import { NO_OPTIONS } from "../jobs/job-commands.ts";
+import { JobStore } from "../jobs/job-store.ts";
+import type { Message, Moment, Queue } from "../model.ts";
+import { type AuditedOutcome, done, rejected } from "../outcome.ts";
+import type { Rules } from "../rules.ts";
+import { addCopy, divert } from "./lane-rules.ts";
+import type { PublishedMessage, ShippedCopy, TopicCommand } from "./topic-commands.ts";
+import { type Copy, type Result, Topic } from "./topic-model.ts";
+
+/** What a queue did with a copy in a new shipment. */
+export interface Offer {
+  readonly id: MessageId;
+  readonly index: number;
+  readonly result: Result;
+  readonly isDeadLetter: boolean;
+  /** The record in the queue, if the copy was stored. */
+  readonly message: Message | undefined;
+}
+
+const DEDUPLICATION_WINDOW_MS = 300_000;
+
+/** Holds the topics of one group. */
+export class TopicRules {
+  /** Every topic and partition that ever existed in this group, by id. */
+  readonly all: Map<number, Topic> = new Map();
+  readonly offers: Offer[] = [];
+  readonly #rules: Rules;
+  readonly #store: JobStore;
+
+  constructor(rules: Rules) {
+    this.#rules = rules;
+    this.#store = new JobStore(rules);
+  }
+
+  /** Brings the topic of a hidden queue to a version from group 0. */
+  sync(queue: Queue, version: number, texts: TextsByName): void {
+    const topic = this.all.get(queue.id) ?? new Topic(queue);
+    const [full, backlog] = texts.get(LIMITS_ATTRIBUTE)?.split(",").map(Number) ?? [];
+    if (full !== undefined && backlog !== undefined) topic.limits = { full, backlog };
+    topic.version = Math.max(topic.version, version);
+    this.all.set(queue.id, topic);
+    this.#rules.topicIds.add(queue.id).add(queue.publicId);
+  }
+
+  /** Records the loss of the copies that a topic or partition still has when it is removed. There must be none. */
+  remove(id: number, at: Moment): void {
+    divert([...(this.all.get(id)?.waiting ?? [])], "topic-removed", false, at.index);
+  }
+
+  /** Returns the copy with this sequence number if it is in the lane and is not shipped. */
+  findWaiting(topic: number, sequence: number, lane: number): Copy | undefined {
+    const copy = this.all
+      .get(topic)
+      ?.lane(lane)
+      .find((each) => each.sequence === sequence);
+    return copy?.state === "waiting" ? copy : undefined;
+  }
+
+  /** Returns the copies at the head of a lane, up to the first one that is shipped. */
+  findRun({ topic, lane, count }: LaneRun): Copy[] {
+    const head = this.all.get(topic)?.lane(lane).slice(0, count) ?? [];
+    const shipped = head.findIndex(({ state }) => state === "shipped");
+    return shipped < 0 ? head : head.slice(0, shipped);
+  }
+
+  execute(command: TopicCommand & { readonly queueId: number }, at: Moment): AuditedOutcome {
+    const topic = this.all.get(command.queueId);
+    if (topic === undefined || topic.queue.isDeleted) return rejected("queue-not-found");
+    if (command.step === "discard") {
+      const copies = [...topic.waiting].filter(
+        ({ subscription, state }) => subscription === command.subscription && state === "waiting",
+      );
+      divert(copies, "discarded", false, at.index);
+      return done(copies.length > 0);
+    }
+    const { messages } = command;
+    if (topic.queue.isSealed && topic.queue.fifo === undefined) return rejected("moved");
+    if (messages.some(({ version }) => version < topic.version)) return rejected("not-as-expected");
+    const isThrottled = (message: PublishedMessage): boolean =>
+      originalOf(topic, message, at) === undefined &&
+      !topic.turnsAway(message.group) &&
+      message.matches.some(({ id }) => topic.throttles(id) || topic.throttles(id + 1));
+    if (messages.some(isThrottled)) return rejected("queue-full");
+    return { kind: "sent", messageIds: this.#publish(topic, messages, at) };
+  }
+
+  /** Publishes a follow-up message from a new shipment, unless its matches are outdated. No backlog refuses it. */
+  publishFollowUp({ target, publish, job, body }: Envelope, at: Moment): void {
+    const topic = this.all.get(target);
+    if (topic?.queue.isDeleted !== false || publish === undefined) return;
+    const { group, deduplicationId } = job?.followUp ?? NO_OPTIONS;
+    if (topic.turnsAway(group) || publish.version < topic.version) return;
+    this.#publish(topic, [{ group, deduplicationId, body, ...publish }], at);
+  }
+
+  /** Stores a copy from a new shipment, unless its queue refuses it. */
+  offer(copy: ShippedCopy, at: Moment): void {
+    const { body, bytes, offset, group, ageMs, isDeadLetter } = copy;
+    const id = messageIdOf(copy.topic, copy.sequence);
+    const queue = this.#rules.queues.get(copy.target);
+    const result = queue === undefined ? "no-queue" : this.#resultIn(queue, copy, at);
+    const position = this.#rules.messages.length;
+    if (queue !== undefined && result === "stored")
+      this.#store.store(queue, { ...NO_OPTIONS, id, body, bytes, offset, group, ageMs }, at);
+    const message = this.#rules.messages[position];
+    this.offers.push({ id, index: at.index, result, isDeadLetter, message });
+  }
+
+  #resultIn(queue: Queue, copy: ShippedCopy, at: Moment): Result {
+    if (queue.turnsAway(copy, at)) return "no-queue";
+    if (copy.bytes > queue.number("maximumMessageBytes")) return "unsuitable";
+    return this.#rules.roomIn(queue) > 0 ? "stored" : "queue-full";
+  }
+
+  /** The messages take their sequence numbers before any of their copies does. */
+  #publish(topic: Topic, messages: readonly PublishedMessage[], at: Moment): MessageId[] {
+    const { queue, publications } = topic;
+    const first = publications.length;
+    const ids = messages.map((message) => {
+      topic.version = Math.max(topic.version, message.version);
+      const original = originalOf(topic, message, at);
+      if (original !== undefined || topic.turnsAway(message.group)) return original ?? MOVED;
+      const sequence = queue.nextSequence;
+      const id = messageIdOf(queue.id, sequence);
+      queue.nextSequence += 1;
+      queue.fifo?.sends.set(keyOf(message), { id, atMs: at.now });
+      publications.push({ ...message, id, topic, sequence, index: at.index, copies: [] });
+      return id;
+    });
+    for (const publication of publications.slice(first)) {
+      for (const match of publication.matches) addCopy(publication, match);
+    }
+    this.#rules.touched.add(queue);
+    return ids;
+  }
+}
+
+function originalOf(topic: Topic, message: PublishedMessage, at: Moment): MessageId | undefined {
+  const known = topic.queue.fifo?.sends.get(keyOf(message));
+  return known !== undefined && at.now - known.atMs < DEDUPLICATION_WINDOW_MS
+    ? known.id
+    : undefined;
+}
+
+/** The workload's FIFO topics deduplicate within each message group. */
+function keyOf({ group, deduplicationId }: PublishedMessage): string {
+  return `${group} ${deduplicationId}`;
+}

@@ -1,0 +1,43 @@
+/**
+ * Checks the reply to a publish while the cluster is calm. It comes after the copies have arrived in all queues that
+ * have no maximum length, so the next receive sees them, and no subscriber delays it for long.
+ */
+import type { Publication } from "../../auditor/topics/topic-model.ts";
+import { describeCopy, type TopicCheck, type TopicFacts } from "./topic-facts.ts";
+
+/** No reply waits for a lane that an earlier fault has stalled. The courier has resumed after this much calm. */
+const RESUME_MS = 600;
+/** This is far more than the commits of a publish take, and less than the wait for a lane that stalls. */
+const REPLY_MS_MAX = 1_500;
+
+/** Compares the time of each confirmation with the arrivals of its copies. */
+export const publishBarrier: TopicCheck = {
+  name: "publish-barrier",
+  promise: "a publish is confirmed promptly, and after its copies have reached the healthy queues",
+  *check(facts) {
+    for (const call of facts.publishes) {
+      const { invoked, completed } = call;
+      if (completed?.response.kind !== "sent") continue;
+      const period = { fromMs: invoked.atMs - RESUME_MS, untilMs: completed.atMs };
+      if (!facts.calm.coversAllNodes(period)) continue;
+      if (completed.atMs - (completed.attemptAtMs ?? 0) > REPLY_MS_MAX)
+        yield `call ${invoked.call} waited from ${completed.attemptAtMs} to ${completed.atMs}`;
+      for (const publication of facts.confirmedBy(call))
+        yield* lateCopies(facts, publication, completed.atMs);
+    }
+  },
+};
+
+function* lateCopies(
+  facts: TopicFacts,
+  publication: Publication | undefined,
+  confirmedMs: number,
+): Iterable<string> {
+  for (const copy of publication?.copies ?? []) {
+    const [arrival] = facts.arrivalsOf(copy);
+    if (arrival === undefined || arrival.atMs <= confirmedMs) continue;
+    // A queue with a maximum length is the only kind in this workload that has job attributes.
+    if (arrival.message.queue.jobs.isUsed || arrival.isDeadLetter) continue;
+    yield `${describeCopy(copy)} was confirmed at ${confirmedMs}, but arrived at ${arrival.atMs}`;
+  }
+}

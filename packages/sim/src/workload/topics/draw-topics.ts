@@ -1,0 +1,117 @@
+/**
+ * Adds topics to a plan with data groups (`npm run sim -- --topics`). The additions are a further workload on queues of
+ * its own, and faults that are aimed at it. They are drawn from their own random streams.
+ */
+import type { Prng } from "@kqueuey/base";
+import { FAN_OUT_STEPS, type Fault } from "../../nemesis/fault.ts";
+import type { Plan } from "../../plan.ts";
+import { stream } from "../../random-streams.ts";
+import {
+  QUEUE_CHANGES,
+  SUBSCRIBER_PREFIX,
+  type SubscriberPlan,
+  TOPIC_CHANGES,
+  type TopicsPlan,
+} from "./topic-plan.ts";
+
+/** Lower seeds have topics only on request, so that the fixed seeds of the test suite keep their plans. */
+const FIRST_SEED_WITH_TOPICS = 10_000;
+/** An entry may take half a segment, and one shipment can carry the backlogs of all lanes. */
+const WAL_SEGMENT_BYTES_MIN = 256 * 1024;
+const ORDINARY_PAUSE_MS_MIN = 600;
+/** Topics can be created only after an upgrade from level 2, which takes a few seconds. */
+const UPGRADE_MS = 2_000;
+
+/** Whether a seed with data groups and without job control has topics by default, which is true of two in five. */
+export function hasTopicsByDefault(seed: number): boolean {
+  return seed >= FIRST_SEED_WITH_TOPICS && stream(seed, "has topics").chance(2, 5);
+}
+
+/** Draws the number of nodes of a run with topics. With four nodes, each group has a node without a replica. */
+export function nodesWithTopics(seed: number): number {
+  return stream(seed, "topic nodes").pick([3, 3, 4]);
+}
+
+/** Adds the topic workload, and thins out the ordinary one so that the run costs about as much as before. */
+export function withTopics(plan: Plan): Plan {
+  const { workload, seed, sizes } = plan;
+  const faultyMs = plan.faultyMs + (plan.groups?.startsAtLevel2 === true ? UPGRADE_MS : 0);
+  const aimed = drawAimedFaults(stream(seed, "topic faults"), faultyMs);
+  const { partitions } = workload;
+  return {
+    ...plan,
+    sizes: { ...sizes, walSegmentBytes: Math.max(sizes.walSegmentBytes, WAL_SEGMENT_BYTES_MIN) },
+    faultyMs,
+    faults: [...plan.faults, ...aimed].sort((a, b) => a.atMs - b.atMs),
+    workload: {
+      ...workload,
+      senders: 1,
+      workers: 1,
+      readers: 0,
+      pauseMs: Math.max(workload.pauseMs, ORDINARY_PAUSE_MS_MIN),
+      otherPauseMs: Math.max(workload.otherPauseMs, ORDINARY_PAUSE_MS_MIN),
+      sendMax: Math.min(workload.sendMax, 3),
+      ...(partitions !== undefined && { partitions: { ...partitions, changePauseMs: 3_000 } }),
+    },
+    topics: drawTopics(stream(seed, "topics"), partitions !== undefined),
+  };
+}
+
+function drawTopics(random: Prng, hasPartitions: boolean): TopicsPlan {
+  const rate = (most: number): number => (random.chance(3, 4) ? random.between(1, most) : 0);
+  const isEnabled = (change: string): boolean =>
+    change.startsWith("partition") ? hasPartitions : random.chance(1, 2);
+  const isFifo = random.chance(1, 2);
+  const names = random.chance(2, 3) ? ["orders"] : ["orders", "refunds"];
+  const length = random.between(2, 4);
+  return {
+    topics: names.map((name) => ({ name, group: random.between(1, 3) })),
+    isFifo,
+    subscribers: Array.from({ length }, (_, at) => drawSubscriber(random, at, isFifo)),
+    limits: { full: random.pick([3, 6, 30]), backlog: random.pick([8, 16, 30]) },
+    publishers: random.between(2, 3),
+    pauseMs: random.pick([100, 250, 500]),
+    batchMax: random.pick([1, 3, 5]),
+    topicChanges: TOPIC_CHANGES.filter(isEnabled),
+    queueChanges: QUEUE_CHANGES.filter(isEnabled),
+    changePauseMs: random.pick([150, 500, 1_200]),
+    rates: {
+      filter: rate(10_000),
+      deadLetter: rate(10_000),
+      large: rate(2_000),
+      reusedId: rate(4_000),
+      cached: rate(10_000),
+      followUp: rate(2_000),
+      hangUp: rate(1_500),
+      repeat: rate(3_000),
+    },
+  };
+}
+
+function drawSubscriber(random: Prng, position: number, mayBeFifo: boolean): SubscriberPlan {
+  return {
+    name: `${SUBSCRIBER_PREFIX}${position + 1}`,
+    isFifo: mayBeFifo && random.chance(4, 5),
+    maxMessages: random.pick([0, 0, 0, 2, 6]),
+    delayMs: random.pick([0, 0, 0, 200]),
+    isSmall: random.chance(1, 6),
+    group: random.pick([0, 1, 1, 2, 2, 3, 3]),
+    pauseMs: random.pick([100, 400, 1_500]),
+  };
+}
+
+/** Draws failovers between the steps of a fan-out, stale catalogues, and unavailable subscribers. */
+function drawAimedFaults(random: Prng, faultyMs: number): Fault[] {
+  const times = (counts: readonly number[]): number[] =>
+    Array.from({ length: random.pick(counts) }, () => random.between(1, faultyMs - 1));
+  const crashes = times([0, 1, 3]).map((atMs): Fault => {
+    const [step, side] = [random.pick(FAN_OUT_STEPS), random.pick(["source", "target"] as const)];
+    return { kind: "step-crash", atMs, step, side, durationMs: faultyMs };
+  });
+  const cuts = times([0, 1, 2]).map((atMs): Fault => {
+    const group = random.pick([0, 0, 1, 2, 3]);
+    const side = group === 0 ? "follower" : "all";
+    return { kind: "cut-group", atMs, group, side, durationMs: random.between(300, 3_000) };
+  });
+  return [...crashes, ...cuts];
+}

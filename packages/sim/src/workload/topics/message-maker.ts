@@ -1,0 +1,35 @@
+/** Makes the messages that one client publishes. The text of each is unique, and ends with its category. */
+import { CATEGORIES } from "../../cluster/topic-ports.ts";
+import type { Client } from "../context.ts";
+import type { TopicMessage } from "./publish-request.ts";
+import type { TopicsPlan } from "./topic-plan.ts";
+
+const GROUPS = ["a", "b", "c"];
+/** No size is near the limit of small queues, so the auditor need not know which bytes that limit counts. */
+const BYTES = [0, 40, 400];
+const LARGE_BYTES = 1_400;
+
+/** Numbers the messages of a client. */
+export class MessageMaker {
+  readonly #plan: TopicsPlan;
+  readonly #client: Client;
+  #made = 0;
+
+  constructor(plan: TopicsPlan, client: Client) {
+    this.#plan = plan;
+    this.#client = client;
+  }
+
+  /** Makes a message whose text starts with `prefix`. It may reuse the deduplication id of `previous`. */
+  make(prefix: string, previous?: TopicMessage): TopicMessage {
+    const { random, number } = this.#client;
+    const { rates, isFifo } = this.#plan;
+    this.#made += 1;
+    const body = `${prefix}-${number}-${this.#made}:${random.pick(CATEGORIES)}`;
+    const bytes = random.chance(rates.large, 10_000) ? LARGE_BYTES : random.pick(BYTES);
+    const group = random.pick(GROUPS);
+    if (!isFifo) return { body, bytes, ...(random.chance(1, 8) && { group }) };
+    const reused = random.chance(rates.reusedId, 10_000) ? previous?.deduplicationId : undefined;
+    return { body, bytes, group, deduplicationId: reused ?? body };
+  }
+}

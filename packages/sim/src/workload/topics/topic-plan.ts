@@ -1,0 +1,84 @@
+/** The plan of the topic workload, as plain data. Rates are probabilities in 10,000. */
+
+/** The names of the topic workload's queues start with this, so that the checkers of other workloads skip them. */
+export const SUBSCRIBER_PREFIX = "sub-";
+/** The size limit of a small queue. */
+export const SMALL_MESSAGE_BYTES_MAX = 1_024;
+/** The string attribute of a topic that replaces its backlog limits. */
+export const LIMITS_ATTRIBUTE = "kqueuey.backlogLimits";
+
+/** The changes that the workload makes to topics and subscriptions while messages are published. */
+export const TOPIC_CHANGES = [
+  "filter",
+  "subscription",
+  "dead-letter-queue",
+  "recreate-topic",
+  "partition-topic",
+  "discard",
+] as const;
+/** The changes that it makes to the subscribed queues. */
+export const QUEUE_CHANGES = ["policy", "recreate-queue", "partition-queue", "purge"] as const;
+/** One of `TOPIC_CHANGES`. */
+export type TopicChange = (typeof TOPIC_CHANGES)[number];
+/** One of `QUEUE_CHANGES`. */
+export type QueueChange = (typeof QUEUE_CHANGES)[number];
+
+/** A queue that subscribes to the topics, and may also get the dead letters of other subscriptions. */
+export interface SubscriberPlan {
+  readonly name: string;
+  /** A FIFO queue needs FIFO topics. */
+  readonly isFifo: boolean;
+  /** The maximum length, or 0. */
+  readonly maxMessages: number;
+  readonly delayMs: number;
+  /** Whether the queue's size limit is below the size of large messages. */
+  readonly isSmall: boolean;
+  /** A position in the list of active groups, which wraps around. Position 0 is group 0. */
+  readonly group: number;
+  /** The longest pause of the queue's consumer between two receives. */
+  readonly pauseMs: number;
+}
+
+/** A topic. */
+export interface TopicPlan {
+  readonly name: string;
+  /** A position in the list of active data groups, starting at 1, which wraps around. */
+  readonly group: number;
+}
+
+/** The topics, their subscribers and the behaviour of their clients. */
+export interface TopicsPlan {
+  readonly topics: readonly TopicPlan[];
+  readonly isFifo: boolean;
+  readonly subscribers: readonly SubscriberPlan[];
+  /** The number of copies at which a full lane overflows, and at which any other lane throttles publishes. */
+  readonly limits: { readonly full: number; readonly backlog: number };
+  readonly publishers: number;
+  /** The longest pause of a publisher between two publishes. */
+  readonly pauseMs: number;
+  readonly batchMax: number;
+  /** A change that is listed several times is more frequent. Partitions need a plan with partitioned queues. */
+  readonly topicChanges: readonly TopicChange[];
+  readonly queueChanges: readonly QueueChange[];
+  /** The longest pause between two changes of each list. */
+  readonly changePauseMs: number;
+  readonly rates: TopicRates;
+}
+
+/** The probabilities of the clients' optional behaviours. */
+export interface TopicRates {
+  /** A subscription has a filter. */
+  readonly filter: number;
+  /** A subscription has a dead-letter queue. */
+  readonly deadLetter: number;
+  /** A message exceeds the size limit of small queues. */
+  readonly large: number;
+  /** A message of a FIFO topic has the deduplication id of the previous one, in the same or another message group. */
+  readonly reusedId: number;
+  /** An attempt is filtered with the subscriptions that its publisher saw last, as an edge would do. */
+  readonly cached: number;
+  /** A consumer publishes a message with its acknowledgement. */
+  readonly followUp: number;
+  readonly hangUp: number;
+  readonly repeat: number;
+}

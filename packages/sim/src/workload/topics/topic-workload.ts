@@ -1,0 +1,186 @@
+/** Creates the clients of the topic workload, which has its own queues and its own history. */
+import { assert, type Prng } from "@kqueuey/base";
+import {
+  encodeRaiseLevel,
+  isTopicName,
+  NO_REQUEST_ID,
+  type Partition,
+  type QueueMachine,
+  UNIFORM_LEVEL,
+} from "@kqueuey/queue";
+import { GROUP, type SimCluster } from "../../cluster/cluster.ts";
+import { History } from "../../history/history.ts";
+import { ClientDriver } from "../client-driver.ts";
+import { commandOf, setRequest } from "../commands.ts";
+import type { Client } from "../context.ts";
+import { type PartitionsPlan, plainWorkload } from "../plan.ts";
+import { RequestIds } from "../request-ids.ts";
+import { Consumer } from "./consumer.ts";
+import { Publisher } from "./publisher.ts";
+import { SubscriberOperator } from "./subscriber-operator.ts";
+import { type Action, TopicContext } from "./topic-context.ts";
+import { TopicOperator } from "./topic-operator.ts";
+import { SUBSCRIBER_PREFIX, type TopicsPlan } from "./topic-plan.ts";
+
+const CREATION_LIMIT_MS = 120_000;
+const UPGRADE_POLL_MS = 50;
+/** A long backlog passes slowly through a short queue, so maximum lengths end after this much draining. */
+const LIFT_AFTER_MS = 1_500;
+
+/** Controls the clients through the phases of a run, as `Workload` does. */
+export class TopicWorkload {
+  readonly history: History = new History();
+  readonly #context: TopicContext;
+  readonly #random: Prng;
+  readonly #subscriberOperator: SubscriberOperator;
+  readonly #topicOperator: TopicOperator;
+  readonly #publishers: readonly Publisher[];
+  readonly #consumers: readonly Consumer[];
+  #clients = 0;
+
+  constructor(cluster: SimCluster, topics: TopicsPlan, partitions: PartitionsPlan | undefined) {
+    const random = cluster.random.fork();
+    const plain = plainWorkload(0);
+    const plan = {
+      ...plain,
+      otherPauseMs: topics.changePauseMs,
+      rates: { ...plain.rates, hangUp: topics.rates.hangUp, repeat: topics.rates.repeat },
+      ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),
+    };
+    const driver = new ClientDriver(cluster, this.history, random.fork());
+    const context = new TopicContext(topics, { cluster, plan, driver, random: random.fork() });
+    this.#random = random;
+    this.#context = context;
+    this.#subscriberOperator = new SubscriberOperator(context, this.#newClient());
+    this.#topicOperator = new TopicOperator(context, this.#newClient());
+    const length = topics.publishers;
+    this.#publishers = Array.from({ length }, () => new Publisher(context, this.#newClient()));
+    this.#consumers = topics.subscribers.map(
+      (each) => new Consumer(context, this.#newClient(), each),
+    );
+  }
+
+  /** Creates the queues, and the topics unless the cluster has to be upgraded first. */
+  createQueues(): void {
+    this.#complete((done) => this.#subscriberOperator.setUp(done));
+    if (this.#context.catalogue.level >= UNIFORM_LEVEL)
+      this.#complete((done) => this.#topicOperator.setUp(done));
+  }
+
+  start(): void {
+    this.#context.isSending = true;
+    this.#context.isWellBehaved = false;
+    this.#startWhenUpgraded();
+  }
+
+  stopSending(): void {
+    this.#context.isSending = false;
+  }
+
+  drain(): void {
+    const context = this.#context;
+    const client = this.#newClient();
+    context.isWellBehaved = true;
+    context.later(LIFT_AFTER_MS, () => {
+      for (const { name } of context.topics.subscribers) {
+        const queue = context.findQueue(name);
+        const limit = queue && context.catalogue.attributes(queue.id)?.jobs?.maxMessages;
+        if (queue === undefined || (limit ?? 0) === 0) continue;
+        const request = setRequest(queue, { jobs: { maxMessages: 0 } }, client.ids.next());
+        context.call(client, request, () => undefined);
+      }
+    });
+  }
+
+  /** True when no publisher or operator is waiting for a response. */
+  get quiet(): boolean {
+    return this.#context.busy === 0;
+  }
+
+  get acknowledged(): number {
+    return this.#publishers.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
+  }
+
+  get tombstones(): number {
+    return this.#consumers.reduce((sum, { tombstones }) => sum + tombstones, 0);
+  }
+
+  /** Whether the machine's group has no copy, no message in a subscribed queue and no draining subscription. */
+  isEmpty(machine: QueueMachine): boolean {
+    return pendingIn(machine).length === 0;
+  }
+
+  /** Returns the sealed partitions of topics and subscribed queues that short drain windows must eventually retire. */
+  unretired(machine: QueueMachine): Partition[] {
+    if (this.#context.plan.partitions?.drainWindows === undefined) return [];
+    const { remoteQueues } = machine;
+    return [...remoteQueues.draining.values()].filter(({ queueId }) => {
+      const name = machine.catalogueEntry(remoteQueues.parentOf(queueId) ?? queueId)?.name ?? "";
+      return isTopicName(name) || name.startsWith(SUBSCRIBER_PREFIX);
+    });
+  }
+
+  /** Describes the remaining work, for the report of a liveness violation. */
+  describePending(): string {
+    const { cluster, catalogue } = this.#context;
+    const inGroups = cluster.activeGroups.flatMap((group) => {
+      const machine = cluster.leadingReplica(group)?.machine;
+      return machine === undefined
+        ? []
+        : pendingIn(machine).map((what) => `group ${group} ${what}`);
+    });
+    const partitions = this.unretired(catalogue).map(
+      ({ queueId, stage }) => `partition ${queueId} is still ${stage}`,
+    );
+    return [`topic clients idle: ${this.quiet}`, ...inGroups, ...partitions].join(", ");
+  }
+
+  /** The clients start as soon as group 0 has feature level 6, which the data groups may still lack. */
+  #startWhenUpgraded(): void {
+    const { cluster, catalogue, isSending } = this.#context;
+    if (!isSending) return;
+    if (catalogue.level >= UNIFORM_LEVEL) {
+      const operators = [this.#topicOperator, this.#subscriberOperator];
+      for (const client of [...operators, ...this.#publishers, ...this.#consumers]) client.run();
+      return;
+    }
+    const leader = cluster.leader();
+    if (leader !== undefined && cluster.activeGroups.length > 1) {
+      const raise = { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL };
+      const request = commandOf((writer) => encodeRaiseLevel(writer, raise));
+      cluster.engine(leader)?.call(GROUP, request, () => undefined);
+    }
+    this.#context.later(UPGRADE_POLL_MS, () => this.#startWhenUpgraded());
+  }
+
+  #complete(action: Action): void {
+    let isDone = false;
+    action(() => {
+      isDone = true;
+    });
+    const { world } = this.#context.cluster;
+    assert(
+      world.runUntil(() => isDone, CREATION_LIMIT_MS),
+      "the topic workload was not set up within the time limit",
+    );
+  }
+
+  #newClient(): Client {
+    this.#clients += 1;
+    const random = this.#random.fork();
+    return { number: this.#clients, ids: new RequestIds(random.nextU32()), random };
+  }
+}
+
+function pendingIn(machine: QueueMachine): string[] {
+  const queues = machine.queueIds().flatMap((id) => machine.describe(id) ?? []);
+  const used = queues.filter(
+    ({ name, available, inFlight, delayed }) =>
+      name.startsWith(SUBSCRIBER_PREFIX) && available + inFlight + delayed > 0,
+  );
+  return [
+    ...(machine.transfers.isIdle ? [] : ["has messages in an outbox"]),
+    ...used.map(({ name }) => `has messages in ${name}`),
+    ...machine.subscriptions.drainingTopics().map(({ entry }) => `still drains ${entry.name}`),
+  ];
+}
