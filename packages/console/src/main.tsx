@@ -4,6 +4,7 @@ import { type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { connectionState } from "./api/clients.ts";
 import { ClusterContext, useClusterStatus } from "./api/cluster.ts";
+import { HasTopicsContext, useTopicProbe } from "./api/topics.ts";
 import { Link } from "./components/link.tsx";
 import { Empty } from "./components/notice.tsx";
 import { Toasts } from "./components/toasts.tsx";
@@ -14,6 +15,8 @@ import { Page } from "./pages/page.tsx";
 import { Queue } from "./pages/queue/queue.tsx";
 import { Queues } from "./pages/queues/queues.tsx";
 import { AllSchedules } from "./pages/schedules/all-schedules.tsx";
+import { Topic } from "./pages/topics/topic.tsx";
+import { Topics } from "./pages/topics/topics.tsx";
 import { currentPath, parseRoute, type Route } from "./routes.ts";
 import { Shell } from "./shell/shell.tsx";
 import { SignIn } from "./shell/sign-in.tsx";
@@ -27,10 +30,13 @@ function Console(): ReactNode {
 function Pages(): ReactNode {
   const route = parseRoute(useStore(currentPath));
   const cluster = useClusterStatus();
+  const hasTopics = useTopicProbe();
   return (
     <ClusterContext value={cluster}>
       <Toast.Provider>
-        <Shell route={route}>{pageOf(route)}</Shell>
+        <HasTopicsContext value={hasTopics}>
+          <Shell route={route}>{pageOf(route)}</Shell>
+        </HasTopicsContext>
         <Toasts />
       </Toast.Provider>
     </ClusterContext>
@@ -47,6 +53,10 @@ function pageOf(route: Route): ReactNode {
       return <Queue key={route.queue} {...route} />;
     case "message":
       return <Message key={`${route.queue} ${route.id}`} {...route} />;
+    case "topics":
+      return <Topics />;
+    case "topic":
+      return <Topic key={route.topic} topic={route.topic} />;
     case "schedules":
       return <AllSchedules />;
     case "cluster":

@@ -20,6 +20,8 @@ export type Route =
       readonly filters?: Partial<MessageFilters>;
     }
   | { readonly page: "message"; readonly queue: string; readonly id: string }
+  | { readonly page: "topics" }
+  | { readonly page: "topic"; readonly topic: string }
   | { readonly page: "schedules" }
   | { readonly page: "cluster" }
   | { readonly page: "not-found" };
@@ -33,9 +35,12 @@ export function pathOf(route: Route): string {
     case "not-found":
       return ROOT;
     case "queues":
+    case "topics":
     case "schedules":
     case "cluster":
       return `${ROOT}/${route.page}`;
+    case "topic":
+      return `${ROOT}/topics/${encodeURIComponent(route.topic)}`;
     case "queue": {
       const address = `${ROOT}/queues/${encodeURIComponent(route.queue)}`;
       return route.tab === "now"
@@ -67,6 +72,8 @@ export function parseRoute(path: string): Route {
     const known = QUEUE_TABS.find((name) => name === tab);
     return known === undefined ? { page: "not-found" } : { page: "queue", queue, tab: known };
   }
+  if (page === "topics" && parts.length <= 2)
+    return parts[1] === undefined ? { page } : { page: "topic", topic: parts[1] };
   if (parts.length > 1) return { page: "not-found" };
   return page === "overview" || page === "queues" || page === "schedules" || page === "cluster"
     ? { page }

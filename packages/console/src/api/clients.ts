@@ -8,6 +8,7 @@ import {
   InspectService,
   JobService,
   QueueService,
+  TopicService,
 } from "@kqueuey/contract";
 import { createStore, type Store } from "../store.ts";
 import { createAccessKeyStore } from "./access-key.ts";
@@ -60,5 +61,7 @@ export const queueApi = createClient(QueueService, transport);
 export const inspectApi = createClient(InspectService, transport);
 /** The client for actions on single messages, results and schedules. */
 export const jobApi = createClient(JobService, transport);
+/** The client for topics and subscriptions. */
+export const topicApi = createClient(TopicService, transport);
 /** The client for the cluster status. */
 export const clusterApi = createClient(ClusterService, transport);

@@ -6,7 +6,7 @@ import { type RepeatHandle, repeat } from "./repeat.ts";
 
 /** Data that refreshes itself. */
 export interface Live<T> {
-  /** The last response. It is kept when a later call fails, unless the queue is gone or access is denied. */
+  /** The last response. It is kept when a later call fails, unless its subject is gone or access is denied. */
   readonly value: T | undefined;
   /** The error of the last call, if it failed. */
   readonly problem: Problem | undefined;
@@ -78,9 +78,9 @@ export async function consumeStream<Item>(
   }
 }
 
-/** Returns the value to keep showing after an error: none if the queue was deleted or access is now denied. */
+/** Returns the value to keep showing after an error: none if its subject was deleted or access is now denied. */
 export function valueAfterError<T>({ kind }: Problem, value: T | undefined): T | undefined {
-  return kind === "no-queue" || kind === "denied" ? undefined : value;
+  return kind === "no-queue" || kind === "no-topic" || kind === "denied" ? undefined : value;
 }
 
 function useRefreshing<T>(

@@ -15,6 +15,8 @@ export type ProblemKind =
   | "denied"
   /** The queue does not exist. */
   | "no-queue"
+  /** The topic does not exist. */
+  | "no-topic"
   /** The node's version does not support the call. */
   | "unsupported"
   | "rejected";
@@ -90,6 +92,8 @@ function kindOf(code: string, retryable: boolean): ProblemKind {
   switch (code) {
     case "QUEUE_NOT_FOUND":
       return "no-queue";
+    case "TOPIC_NOT_FOUND":
+      return "no-topic";
     case "UNAUTHENTICATED":
       return "sign-in";
     case "ACCESS_DENIED":

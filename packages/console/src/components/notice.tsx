@@ -70,6 +70,7 @@ const TITLES: Partial<Record<Problem["kind"], string>> = {
   retry: "Temporarily unavailable",
   unreachable: "No response",
   "no-queue": "Queue not found",
+  "no-topic": "Topic not found",
   denied: "Access denied",
   unsupported: "Not supported by this node",
 };

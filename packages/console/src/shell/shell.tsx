@@ -4,6 +4,7 @@ import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { ReactNode } from "react";
 import { accessKey } from "../api/clients.ts";
 import { useCluster } from "../api/cluster.ts";
+import { useHasTopics } from "../api/topics.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { Link } from "../components/link.tsx";
 import type { Route } from "../routes.ts";
@@ -27,6 +28,7 @@ const SECTIONS: readonly Section[] = [
     icon: "queues",
     pages: ["queues", "queue", "message"],
   },
+  { route: { page: "topics" }, name: "Topics", icon: "topics", pages: ["topics", "topic"] },
   { route: { page: "schedules" }, name: "Schedules", icon: "clock", pages: ["schedules"] },
   { route: { page: "cluster" }, name: "Cluster", icon: "cluster", pages: ["cluster"] },
 ];
@@ -39,6 +41,10 @@ interface ShellProps {
 /** Renders the navigation, the cluster id, the theme switch and the connection banner around a page. */
 export function Shell({ route, children }: ShellProps): ReactNode {
   const { value: status } = useCluster();
+  const hasTopics = useHasTopics();
+  const sections = SECTIONS.filter(
+    ({ route: to, pages }) => to.page !== "topics" || hasTopics || pages.includes(route.page),
+  );
   return (
     <div className="shell">
       <a className="skip" href="#main">
@@ -51,7 +57,7 @@ export function Shell({ route, children }: ShellProps): ReactNode {
           <span className="shell__cluster">{status?.clusterId}</span>
         </Link>
         <nav aria-label="Console" className="shell__nav">
-          {SECTIONS.map(({ route: to, name, icon, pages }) => (
+          {sections.map(({ route: to, name, icon, pages }) => (
             <Link key={name} to={to} aria-current={pages.includes(route.page) ? "page" : undefined}>
               <Icon name={icon} />
               {name}

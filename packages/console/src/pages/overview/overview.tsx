@@ -17,6 +17,7 @@ import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
+import { useTopicFindings } from "../../health/topic-findings.ts";
 import { ALL_QUEUES, recordSample } from "../../stats/history.ts";
 import { count, duration, plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
@@ -24,6 +25,7 @@ import { ClusterDiagram } from "./cluster-diagram.tsx";
 
 const OLDEST_SHOWN = 6;
 const QUEUE_FINDINGS_SHOWN = 8;
+const TOPIC_FINDINGS_SHOWN = 4;
 
 /** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
 export function Overview(): ReactNode {
@@ -94,6 +96,8 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
   const findings = queueFindings(backlogs?.urgent ?? [], backlogs?.deadLetterQueues);
   const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
   const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
+  const ofTopics = useTopicFindings();
+  const moreOfTopics = ofTopics.length - TOPIC_FINDINGS_SHOWN;
   const hasQueueWarning = findings.some(({ severity }) => severity !== "info");
   return (
     <>
@@ -108,7 +112,13 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
       {isCurrent && problems.length === 0 && (
         <Healthy status={status} hasQueueWarning={hasQueueWarning} />
       )}
-      <Notices findings={[...problems, ...shown]} />
+      <Notices findings={[...problems, ...ofTopics.slice(0, TOPIC_FINDINGS_SHOWN), ...shown]} />
+      {moreOfTopics > 0 && (
+        <p className="quiet">
+          The <Link to={{ page: "topics" }}>topics</Link> have{" "}
+          {plural(moreOfTopics, "more problem")}.
+        </p>
+      )}
       {more > 0 && (
         <p className="quiet">
           Messages are also not being delivered in{" "}

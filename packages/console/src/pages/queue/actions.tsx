@@ -5,8 +5,9 @@ import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
+import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
-import { Icon, type IconName } from "../../components/icon.tsx";
+import { Icon } from "../../components/icon.tsx";
 import { goTo } from "../../routes.ts";
 import { SendMessage } from "./send-message.tsx";
 
@@ -44,33 +45,24 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         <Icon name="send" />
         Send message
       </button>
-      <Menu.Root>
-        <Menu.Trigger className="button button--square" aria-label={`More actions for ${queue}`}>
-          <Icon name="more" />
-        </Menu.Trigger>
-        <Menu.Portal>
-          <Menu.Positioner sideOffset={6} align="end">
-            <Menu.Popup className="menu">
-              <Item icon={isPaused ? "play" : "pause"} onChoose={() => void togglePause()}>
-                {isPaused ? "Resume" : "Pause"}
-              </Item>
-              <Item icon="clock" onChoose={() => goTo({ page: "queue", queue, tab: "schedules" })}>
-                Schedules
-              </Item>
-              <Item icon="edit" onChoose={() => goTo({ page: "queue", queue, tab: "settings" })}>
-                Settings
-              </Item>
-              <Menu.Separator className="menu__line" />
-              <Item icon="empty" onChoose={() => setOpen("purge")} isDangerous>
-                Purge …
-              </Item>
-              <Item icon="trash" onChoose={() => setOpen("delete")} isDangerous>
-                Delete …
-              </Item>
-            </Menu.Popup>
-          </Menu.Positioner>
-        </Menu.Portal>
-      </Menu.Root>
+      <ActionMenu label={`More actions for ${queue}`}>
+        <MenuItem icon={isPaused ? "play" : "pause"} onChoose={() => void togglePause()}>
+          {isPaused ? "Resume" : "Pause"}
+        </MenuItem>
+        <MenuItem icon="clock" onChoose={() => goTo({ page: "queue", queue, tab: "schedules" })}>
+          Schedules
+        </MenuItem>
+        <MenuItem icon="edit" onChoose={() => goTo({ page: "queue", queue, tab: "settings" })}>
+          Settings
+        </MenuItem>
+        <Menu.Separator className="menu__line" />
+        <MenuItem icon="empty" onChoose={() => setOpen("purge")} isDangerous>
+          Purge …
+        </MenuItem>
+        <MenuItem icon="trash" onChoose={() => setOpen("delete")} isDangerous>
+          Delete …
+        </MenuItem>
+      </ActionMenu>
       <SendMessage
         description={description}
         isOpen={open === "send"}
@@ -104,24 +96,5 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         }}
       />
     </>
-  );
-}
-
-interface ItemProps {
-  readonly icon: IconName;
-  readonly onChoose: () => void;
-  readonly isDangerous?: boolean;
-  readonly children: ReactNode;
-}
-
-function Item({ icon, onChoose, isDangerous = false, children }: ItemProps): ReactNode {
-  return (
-    <Menu.Item
-      className={`menu__item ${isDangerous ? "menu__item--danger" : ""}`}
-      onClick={onChoose}
-    >
-      <Icon name={icon} />
-      {children}
-    </Menu.Item>
   );
 }

@@ -25,8 +25,7 @@ export type SendForm = (
  * stored twice.
  */
 export function createSender(queue: string): SendForm {
-  const random = crypto.getRandomValues(new Uint32Array(4));
-  const requestId = `console-${random.join("-")}`;
+  const requestId = newRequestId();
   return async (form) => {
     const message = messageIn(form, isFifoQueueName(queue));
     if (typeof message === "string") return { error: message };
@@ -35,6 +34,11 @@ export function createSender(queue: string): SendForm {
     if (result?.messageId !== undefined) return { messageId: result.messageId };
     return { error: sentence(result?.error?.message ?? "the message was rejected") };
   };
+}
+
+/** Returns a random request id. */
+export function newRequestId(): string {
+  return `console-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
 }
 
 /** Returns the message that the form describes, or an error message. */

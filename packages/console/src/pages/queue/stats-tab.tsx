@@ -9,6 +9,7 @@ import { JobStatus } from "./job-status.tsx";
 import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
+import { QueueTopics } from "./queue-topics.tsx";
 import { TimingCharts } from "./timing-charts.tsx";
 
 interface StatsTabProps {
@@ -33,6 +34,7 @@ export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
+      {description.topics && <QueueTopics queue={queue} totals={description.topics} />}
       {mayRead && hasHistory && <TimingCharts queue={queue} />}
       <JobStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
       {mayRead ? (

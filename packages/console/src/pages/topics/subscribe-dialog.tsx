@@ -1,0 +1,140 @@
+/** The dialog that subscribes a queue to a topic, or edits a subscription. */
+import { Toast } from "@base-ui/react/toast";
+import type { Subscription } from "@kqueuey/contract";
+import { type InputHTMLAttributes, type ReactNode, useCallback, useId, useState } from "react";
+import { queueApi, topicApi } from "../../api/clients.ts";
+import { usePolling } from "../../api/live.ts";
+import { Dialog } from "../../components/dialog.tsx";
+import { Check, Field, Form, textIn } from "../../components/form.tsx";
+import { useDebounced } from "../../components/search-field.tsx";
+
+const SUGGESTIONS_MAX = 20;
+const SUGGESTIONS_REFRESH_MS = 60_000;
+
+interface SubscribeDialogProps {
+  readonly topic: string;
+  readonly subscriptions: readonly Subscription[];
+  /** Undefined for a new subscription. */
+  readonly edited: Subscription | undefined;
+  readonly onClose: () => void;
+}
+
+/** Edits the settings of one subscription. It refuses to replace a subscription that the user did not open. */
+export function SubscribeDialog({
+  topic,
+  subscriptions,
+  edited,
+  onClose,
+}: SubscribeDialogProps): ReactNode {
+  const toasts = Toast.useToastManager();
+  const subscribe = async (form: FormData): Promise<string | undefined> => {
+    const queue = edited?.queue ?? textIn(form, "queue").trim();
+    if (
+      edited === undefined &&
+      subscriptions.some((each) => each.queue === queue && !each.isDraining)
+    ) {
+      return `${queue} is already subscribed. Choose Edit in its menu to change the subscription.`;
+    }
+    await topicApi.subscribe({
+      topic,
+      queue,
+      filter: textIn(form, "filter").trim(),
+      filterScope: textIn(form, "scope"),
+      deadLetterQueue: textIn(form, "dead-letter-queue").trim(),
+      envelope: form.has("envelope"),
+    });
+    toasts.add({ title: edited === undefined ? `${queue} subscribed` : "Subscription saved" });
+    onClose();
+    return undefined;
+  };
+  const title = edited === undefined ? `Subscribe to ${topic}` : `Subscription of ${edited.queue}`;
+  return (
+    <Dialog
+      isOpen
+      onClose={onClose}
+      title={title}
+      text="It applies to the messages that are published from now on."
+    >
+      <Form
+        action={edited === undefined ? "Subscribe" : "Save"}
+        onSubmit={subscribe}
+        onCancel={onClose}
+      >
+        {edited === undefined && (
+          <Field label="Queue">
+            <QueueInput name="queue" />
+          </Field>
+        )}
+        <Fields edited={edited} />
+      </Form>
+    </Dialog>
+  );
+}
+
+function Fields({ edited }: Pick<SubscribeDialogProps, "edited">): ReactNode {
+  return (
+    <>
+      <Field
+        label="Filter"
+        hint={
+          'The accepted values, such as {"country": ["DE", "FR"]}. Leave it empty for all messages.'
+        }
+      >
+        <textarea
+          name="filter"
+          rows={4}
+          spellCheck={false}
+          className="code"
+          defaultValue={edited?.filter}
+        />
+      </Field>
+      <Field label="Apply the filter to">
+        <select name="scope" defaultValue={edited?.filterScope ?? "body"}>
+          <option value="body">The JSON body</option>
+          <option value="attributes">The attributes</option>
+        </select>
+      </Field>
+      <Field
+        label="Dead-letter queue"
+        hint="Without one, the copies that cannot be delivered are dropped."
+      >
+        <QueueInput name="dead-letter-queue" defaultValue={edited?.deadLetterQueue} />
+      </Field>
+      <Check
+        name="envelope"
+        label="SNS envelope"
+        hint="Wraps each message in the JSON document that consumers of Amazon SNS expect."
+        isChecked={edited?.envelope ?? false}
+      />
+    </>
+  );
+}
+
+/** A text field that suggests the queues whose names start with its text. */
+function QueueInput(props: InputHTMLAttributes<HTMLInputElement>): ReactNode {
+  const id = useId();
+  const [typed, setTyped] = useState("");
+  const prefix = useDebounced(typed.trim());
+  const load = useCallback(
+    (signal: AbortSignal) => queueApi.listQueues({ prefix, limit: SUGGESTIONS_MAX }, { signal }),
+    [prefix],
+  );
+  const { value } = usePolling(load, SUGGESTIONS_REFRESH_MS);
+  return (
+    <>
+      <input
+        {...props}
+        list={id}
+        onChange={({ target }) => setTyped(target.value)}
+        autoComplete="off"
+        autoCapitalize="none"
+        spellCheck={false}
+      />
+      <datalist id={id}>
+        {value?.queues.map((queue) => (
+          <option key={queue} value={queue} />
+        ))}
+      </datalist>
+    </>
+  );
+}
