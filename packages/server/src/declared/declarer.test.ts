@@ -43,6 +43,7 @@ function declarerOf(
         listTopics: (...args) => broker.listTopics(...args),
         createTopic: (...args) => broker.createTopic(...args),
         subscribe: (...args) => broker.subscribe(...args),
+        describeSubscription: (...args) => broker.describeSubscription(...args),
         ...changes,
       },
       logger,
@@ -169,8 +170,10 @@ topics:
   );
   await broker.setTopicAttributes(call, "t.fifo", { contentBasedDeduplication: false });
   await broker.changeSubscription(call, "t.fifo", { queue: "a", filter: '{"n":[2]}' });
-  const second = declarerOf(broker, {}, undefined, file);
+  const subscribe = vi.fn<Broker["subscribe"]>((...args) => broker.subscribe(...args));
+  const second = declarerOf(broker, { subscribe }, undefined, file);
   await second.declarer.run();
+  expect(subscribe).not.toHaveBeenCalled();
   expect(second.log.at(-1)).toMatchObject({ created: 0, existing: 5 });
   expect(await broker.describeTopic(call, "t.fifo", { withStats: false })).toMatchObject({
     attributes: { fifo: { contentBasedDeduplication: false } },

@@ -28,6 +28,7 @@ export interface DeclarerDeps {
     | "putSchedule"
     | "createTopic"
     | "listTopics"
+    | "describeSubscription"
     | "subscribe"
   >;
   readonly conditions: Pick<Conditions, "set">;
@@ -224,6 +225,13 @@ export class Declarer {
   }
 
   async #subscribe(topic: string, { queue, settings }: DeclaredSubscription): Promise<boolean> {
+    // Even with equal settings, subscribing again would give a client's subscription the node's right to the queue.
+    try {
+      await this.#deps.broker.describeSubscription(this.#context, topic, { queue });
+      return false;
+    } catch (error) {
+      if (!KQueueyError.is(error) || error.code !== "SUBSCRIPTION_NOT_FOUND") throw error;
+    }
     const { envelope, ...others } = settings;
     const options = { queue, ifDifferent: "fail", isRaw: !envelope, ...others } as const;
     return wasCreated(
