@@ -56,7 +56,7 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   },
   "declare.incomplete": {
     severity: "warning",
-    summary: "cannot create a queue or schedule of its --declare file",
+    summary: "cannot create an entry of its --declare file",
     advice:
       "see declare.failed in its log output: remove the cause, or correct the file and restart the node",
   },

@@ -27,7 +27,7 @@ export interface LaunchOptions {
   /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly json: boolean;
-  /** The queues and schedules that the nodes create. */
+  /** The queues, schedules and topics that the nodes create. */
   readonly declarations?: Declarations | undefined;
 }
 
@@ -141,7 +141,7 @@ async function whenReady(
       return "ready";
     const logged = rejected && lastLineWith(rejected.node.logFile, " declare.failed ");
     if (logged !== undefined) {
-      const text = `a queue or schedule of --declare cannot be created. Correct the file, or start without it to change the cluster:\n  ${logged}`;
+      const text = `an entry of --declare cannot be created. Correct the file, or start without it to change the cluster:\n  ${logged}`;
       throw new KQueueyError("CONFIG_INVALID", text);
     }
     await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));

@@ -65,8 +65,9 @@ Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fre
 /** Confirms that the declared queues exist. It is empty without `--declare`. */
 function declaredText({ declarations }: WelcomeFacts, flag: string): string {
   if (declarations === undefined) return "";
+  const kinds = `queues${declarations.topics.length > 0 ? ", topics" : ""} and schedules`;
   return `
-The queues${declarations.topics.length > 0 ? ", topics" : ""} and schedules of ${declarations.file} exist. Those that existed before were not changed. To update them:
+The ${kinds} of ${declarations.file} exist. Those that existed before were not changed. To update them:
 
   npx kqueuey apply ${shellWord(declarations.file)}${flag}
 `;

@@ -16,7 +16,7 @@ const FIELD =
 const BURST_FIELD = /^(limit|group_limit|group_overrides\[".*"\])\.rate\.burst\b/;
 
 /** Advice that is meant for users of the client library. The command line prints its own. */
-const LIBRARY_ADVICE = /: ensureQueue .*$/s;
+const LIBRARY_ADVICE = /: ensureQueue .*$|, such as \{ data: …[^}]*\}/s;
 
 /** Replaces each API field name in the message with the matching flag, if the command has one. */
 export function withFlagNames(message: string, command: Command): string {

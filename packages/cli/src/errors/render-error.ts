@@ -9,7 +9,7 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
   QUEUE_EXISTS:
     "Compare it with `kqueuey queue show NAME`, or change it with `kqueuey queue set NAME`.",
   TOPIC_NOT_FOUND:
-    "Create it with `kqueuey topic create NAME`, or list the topics with `kqueuey topic list`.",
+    "See `kqueuey topic list` and `kqueuey topic create NAME`. To send to a queue, use `kqueuey send`.",
   TOPIC_EXISTS:
     "Compare it with `kqueuey topic show NAME`, or change it with `kqueuey topic set NAME`.",
   SUBSCRIPTION_NOT_FOUND: "See `kqueuey topic show NAME`.",

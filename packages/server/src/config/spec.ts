@@ -434,7 +434,7 @@ const shape = {
     argument: "<path>",
     fallback: undefined,
     form: "the path of a YAML file with queues and schedules, as for kqueuey apply",
-    doc: "Create the queues and schedules of this file that do not exist yet. Existing ones are never changed. The file is read at startup, and the node is ready only after all of them exist.",
+    doc: "Create the queues, schedules and topics of this file that do not exist yet. Existing ones are never changed. The file is read at startup, and the node is ready only after all of them exist.",
   }),
   edges: key(parseEdges, {
     argument: "<auto|number>",

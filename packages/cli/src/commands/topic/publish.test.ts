@@ -46,7 +46,12 @@ test("publish reports a duplicate in a FIFO topic", async () => {
   const line = "publish t.fifo hello --group g --key k".split(" ");
   const { out } = await run(...line);
   expect((await run(...line)).out).toBe(out.replace("published", "dropped as a duplicate of"));
-  expect((await run("publish", "t.fifo", "hello")).code).toBe(2);
+  for (const verb of ["publish", "send"]) {
+    expect(await run(verb, "t.fifo", "hello")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("needs a --group: "),
+    });
+  }
 });
 
 test("a dry run gives every reason for a mismatch, escapes it, and publishes nothing", async () => {

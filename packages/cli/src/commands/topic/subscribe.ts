@@ -1,5 +1,11 @@
 /** `kqueuey topic subscribe`: subscribes a queue, or replaces the settings of its subscription. */
-import { compileFilter, decodeText, errorMessage, type FilterScope } from "@kqueuey/contract";
+import {
+  compileFilter,
+  decodeText,
+  errorMessage,
+  type FilterScope,
+  KQueueyError,
+} from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { readInput } from "../../args/input/input-file.ts";
 import { UsageError } from "../../args/usage-error.ts";
@@ -70,7 +76,7 @@ async function subscribe(
   };
   // The earlier state reveals a mistyped topic name, and a setting that the command has removed.
   const { before, outcome } = await withClient(context, options, async (client) => ({
-    before: await subscriptionsOf(client, { topic, queue, signal }).catch(ignoreMissingTopic),
+    before: await subscriptionsOf(client, { topic, queue, signal }).catch(ignoreUnreadable),
     ...(await client.topic(topic).subscribe(queue, { signal, ...settings })),
   }));
   const summaries = {
@@ -88,6 +94,11 @@ async function subscribe(
   }
   const text = lines.map((line) => `${escapeControls(line)}\n`).join("");
   print(context, options, { json: { topic, queue, outcome, createdTopic }, text });
+}
+
+/** A topic's policy may let a key subscribe without letting it read the subscriptions. */
+function ignoreUnreadable(error: unknown): readonly never[] | undefined {
+  return KQueueyError.is(error) && error.code === "ACCESS_DENIED" ? [] : ignoreMissingTopic(error);
 }
 
 /** An empty filter is refused, because an unset shell variable would otherwise subscribe to every message. */

@@ -100,6 +100,16 @@ test("subscribe says when it creates the topic or replaces settings, and escapes
   });
 });
 
+test("subscribe does not need the right to read the subscriptions", async () => {
+  const cli = setUp();
+  await cli.client("q");
+  cli.spy.stubs.listSubscriptions = () =>
+    Promise.reject(new KQueueyError("ACCESS_DENIED", "denied"));
+  expect((await cli.run("topic", "subscribe", "t", "q")).out).toBe(
+    "subscribed queue q to topic t\n",
+  );
+});
+
 test("a backlog shows in the topic and in its queue, and is discarded only after confirmation", async () => {
   const prompts: string[] = [];
   const ask = async (prompt: string): Promise<string> => {
