@@ -32,9 +32,9 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
     options: SubscribeOptions & { readonly filterScope: "attributes" },
   ): Promise<{ readonly outcome: "created" | "updated" | "unchanged" }>;
   /**
-   * Subscribes a queue, given by its handle or its name, and creates the topic if it is missing. If the queue is already
-   * subscribed, the options replace its settings, so every process may make this call at startup. Rejects with
-   * `QUEUE_NOT_FOUND` if the queue does not exist. `subscribe<unknown>` accepts a filter on any properties.
+   * Subscribes a queue, given by its handle or its name, and creates the topic if it is missing. If the queue is
+   * already subscribed, the options replace its settings, so every process may make this call at startup. Rejects
+   * with `QUEUE_NOT_FOUND` if the queue does not exist. `subscribe<unknown>` accepts a filter on any properties.
    */
   subscribe<Filtered = Data>(
     queue: string | { readonly name: string },

@@ -133,13 +133,13 @@ test("a handler publishes its follow-up message only in the attempt that succeed
 test("a backlog waits through a day of virtual time, and arrives once its queue has room", async () => {
   const { kq, client, queue } = await startJobCluster({ maxMessages: 1 });
   await client.topic("t").subscribe(queue);
-  await client.topic("t").publishBatch(["a", "b", "c"]);
+  await client.topic("t").publishBatch(numbers(20).map(String));
   await kq.advance("24h");
   const { topics } = await client.describeQueue("q");
-  expect(topics).toMatchObject({ subscriptions: 1, waiting: { count: 2 } });
+  expect(topics).toMatchObject({ subscriptions: 1, waiting: { count: 19 } });
   expect(topics?.waiting.oldestAgeMs).toBeGreaterThan(86_000_000);
   const handled: string[] = [];
   queue.work(({ text }) => void handled.push(text));
-  await kq.until(() => handled.length === 3, "30s");
-  expect(handled).toEqual(["a", "b", "c"]);
+  await kq.advance("10m");
+  expect(handled).toEqual(numbers(20).map(String));
 });

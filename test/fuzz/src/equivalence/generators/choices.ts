@@ -47,7 +47,7 @@ export interface Generator {
   readonly generate: (choices: Choices) => readonly Step[];
 }
 
-/** A kind of program. Each kind draws from its own generators, so changing one leaves the others' programs as they are. */
+/** A kind of program. Each kind has its own generators, so changing one leaves the others' programs as they are. */
 export interface ProgramKind {
   readonly name: string;
   /** Every generator, by the name of its operation, action or scenario. */

@@ -60,7 +60,7 @@ export class CopyLedger {
     this.deliver();
   }
 
-  /** Delivers, dead-letters or drops each backlog that no longer waits for a full queue. Returns true if there was one. */
+  /** Delivers, dead-letters or drops each backlog that no longer waits for a full queue. Returns true if any moved. */
   deliver(): boolean {
     let hasMoved = false;
     for (const { queue, settings, hasEnded, backlog } of this.#subscriptions) {
