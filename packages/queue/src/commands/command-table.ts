@@ -526,10 +526,8 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
   discardCopies: {
     version: 7,
     target: "queue",
-    walk: (reader) => {
-      readDiscardCopies(reader);
-      return ENTRY_OPERATIONS_MAX;
-    },
+    // No copy precedes the outbox number 0, so that form only records its request id.
+    walk: (reader) => (readDiscardCopies(reader).before === 0 ? 1 : ENTRY_OPERATIONS_MAX),
     bodies: "none",
     replay: "done",
   },

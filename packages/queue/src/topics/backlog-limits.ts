@@ -101,3 +101,10 @@ export function estimateBacklogMemory(queue: QueueState): BacklogMemory {
   for (const id of queue.topic?.fullLanes ?? []) fullCopies += queue.lanes?.get(id)?.length ?? 0;
   return { all, full: Math.floor((all * fullCopies) / copies) };
 }
+
+const FOLLOW_UP_MEMORY_BYTES_MAX = 256 * 1024 * 1024;
+
+/** Whether the lanes of the Raft group use so much memory that follow-up messages must wait in their sources. */
+export function refusesFollowUps(core: Core): boolean {
+  return core.backlogMemory.all >= FOLLOW_UP_MEMORY_BYTES_MAX;
+}

@@ -8,6 +8,9 @@
  *     match    u48 subscription · u8 flags
  *
  * Each message repeats the version, so that a publish can be divided among partitions like a send.
+ *
+ * On a standard topic, the deduplication key of a message is the request id of a `publish` with only that message. If
+ * the options repeat the key, the message is a follow-up message, to which the backlog limits do not apply.
  */
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
 import { type BodyRecord, encodeBodyRecord, walkBodyRecord } from "../commands/body-record.ts";
@@ -29,7 +32,7 @@ export type MatchedSubscription = Pick<Subscription, "id" | "isRaw" | "deadLette
 
 /** Publishes 1 to 1,000 messages, which together have at most 10,000 matches. */
 export interface PublishCommand extends QueueCommand {
-  /** If true, every message needs both keys. Otherwise no message may have a deduplication key. */
+  /** If true, every message needs both keys. Otherwise only a single follow-up message may have a deduplication key. */
   readonly isFifo: boolean;
   /** The version of the topic whose subscriptions were matched. */
   readonly version: number;
@@ -89,7 +92,8 @@ export function walkPublish(reader: ByteReader, isFifo: boolean): number {
   const messages = readPublish(reader);
   for (const { options, version } of messages) {
     if (version === 0 || version !== messages[0]?.version) reader.fail();
-    if (isFifo !== (options.deduplicationKey !== undefined)) reader.fail();
+    const hasKey = options.deduplicationKey !== undefined;
+    if (isFifo ? !hasKey : hasKey && messages.length > 1) reader.fail();
     if (isFifo && options.groupKey === undefined) reader.fail();
   }
   const copies = countMatches(messages);

@@ -10,10 +10,8 @@ import { readComplete } from "../commands/job-commands.ts";
 import { DELIVERY, type LocatedMessage } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueState } from "../queue.ts";
+import { refusesFollowUps } from "./backlog-limits.ts";
 import { isStale, publishMessages } from "./publish.ts";
-
-/** With this much memory in the lanes of a Raft group, follow-up messages wait in their sources. */
-const BACKLOG_MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Returns the `DELIVERY` result. Each refusal also applies to the later messages of the shipment for this topic. */
 export function publishFollowUp(core: Core, queue: QueueState, message: LocatedMessage): number {
@@ -21,7 +19,7 @@ export function publishFollowUp(core: Core, queue: QueueState, message: LocatedM
   const options = envelope.job?.followUp?.options;
   if (publish === undefined || options === undefined) return DELIVERY.noQueue;
   if (isStale(queue, publish.version)) return DELIVERY.omitted;
-  if (core.backlogMemory.all >= BACKLOG_MEMORY_BYTES_MAX) return DELIVERY.full;
+  if (refusesFollowUps(core)) return DELIVERY.full;
   core.touch(queue);
   if (envelope.isFifo && options.deduplicationKey !== undefined) queue.isFollowUpTarget = true;
   const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };

@@ -8,6 +8,7 @@
 import type { Original } from "../commands/outcome.ts";
 import { type Core, STEP } from "../core.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
+import { isKeyHash } from "../dedup/request-hash.ts";
 import { sequence as asSequence } from "../ids.ts";
 import { exceedsHardLimits, findDuplicate, findOriginalId } from "../jobs/store-message.ts";
 import { type Call, reject } from "../operations/call.ts";
@@ -18,7 +19,14 @@ import { appendMessage, openPage, skipPosition } from "../pages/state-transition
 import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { enterLane } from "../transfer/outbox.ts";
-import { limitsOf, overflows, refusesAnyPublish, refusesPublishes, updateBacklogMemory } from "./backlog-limits.ts";
+import {
+  limitsOf,
+  overflows,
+  refusesAnyPublish,
+  refusesFollowUps,
+  refusesPublishes,
+  updateBacklogMemory,
+} from "./backlog-limits.ts";
 import { addressedTopic, countEnd, topicOf } from "./copy-lanes.ts";
 import { copyTag, withCause } from "./copy-tag.ts";
 import {
@@ -48,6 +56,8 @@ export function applyPublish(core: Core, call: Call): void {
   else {
     const newFrom = asSequence(queue.nextSequence);
     const sequences = publishMessages(core, queue, messages);
+    // A sealed partition stays until its keys have expired. The tag of a request id precedes the hash.
+    if (call.requestId !== undefined && isKeyHash(call.requestId, 1)) queue.keyedAtMs = core.now;
     const areAllNew = sequences.at(-1) === newFrom + messages.length - 1;
     const duplicates = areAllNew
       ? undefined
@@ -79,6 +89,9 @@ function exceedsBacklog(
   queue: QueueState,
   messages: readonly LocatedPublish[],
 ): boolean {
+  const isFollowUp =
+    queue.fifo === undefined && messages[0]?.options.deduplicationKey !== undefined;
+  if (isFollowUp) return refusesFollowUps(core);
   const limits = limitsOf(queue);
   // A batch usually has many more copies than the topic has lanes.
   const hasFewLanes = (queue.lanes?.size ?? 0) < countMatches(messages);
@@ -134,7 +147,7 @@ function numberMessage(
   expected: number,
 ): number {
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
-  const key = options.deduplicationKey;
+  const key = queue.fifo && options.deduplicationKey;
   const keys = key && { group: groupKey, deduplication: deduplicationKey, origin, ageMs };
   if (key !== undefined && keys !== undefined) {
     readKey(key, 0, deduplicationKey);

@@ -115,6 +115,7 @@ export class Courier {
     this.#keyed = new KeyedSender({
       node: deps.node,
       duplicates: deps.duplicates,
+      followUps: deps.followUps,
       isStopped: () => this.#isStopped,
       partitionsOf: (queue) => this.#target(queue)?.partitions,
       call: (group, request, done) => this.#call(group, request, done),

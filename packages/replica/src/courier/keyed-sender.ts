@@ -1,6 +1,7 @@
 /**
  * Delivers the follow-up messages that have a deduplication key for a standard queue. Each becomes an ordinary send,
  * and leaves the outbox once that send has succeeded. The key makes the send safe to repeat after any failure.
+ * A message for a standard topic becomes a publish in the same way.
  *
  * A lane keeps its order: a shipment ends before a keyed message, and only the keyed messages at its head are sent.
  */
@@ -19,6 +20,7 @@ import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
+import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** The collaborators of {@link KeyedSender}. */
 interface KeyedSenderDeps {
@@ -28,6 +30,7 @@ interface KeyedSenderDeps {
     later(task: () => void): void;
   };
   readonly duplicates: DroppedDuplicates;
+  readonly followUps: TopicFollowUps | undefined;
   isStopped(): boolean;
   partitionsOf(queue: number): readonly Partition[] | undefined;
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
@@ -64,8 +67,9 @@ export class KeyedSender {
   }
 
   /** Sends messages from the head of a lane, whose target is in `group`. */
-  start(lane: Lane, group: GroupId, messages: readonly OutboxMessage[]): void {
-    const { node } = this.#deps;
+  start(lane: Lane, group: GroupId, planned: readonly OutboxMessage[]): void {
+    const { node, followUps } = this.#deps;
+    const messages = followUps?.limit(planned) ?? planned;
     this.#busy.add(lane);
     node.readResponseBodies(
       messages,
@@ -103,8 +107,17 @@ export class KeyedSender {
         this.#remove(lane, delivered);
       };
       if (record === LOST_BODY) onSent(undefined);
+      else if (this.#deps.followUps?.isForTopic(message))
+        this.#publish(group, message, record, onSent);
       else this.#send({ group, target, command: encodeKeyedFollowUp(envelope, record) }, onSent);
     }
+  }
+
+  /** A publish cannot be cancelled, so its key is never reused. */
+  #publish(group: GroupId, message: OutboxMessage, record: Uint8Array, done: OnSent): void {
+    const command = this.#deps.followUps?.encodeKeyed(message, record);
+    if (command === undefined) done(undefined);
+    else this.#send({ group, target: message.target, command }, done, false);
   }
 
   #send(send: Send, done: OnSent, mayReuseKey = true): void {

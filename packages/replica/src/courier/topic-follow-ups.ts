@@ -5,7 +5,7 @@
  * that replica was stale. Once the topic has stored it, its copies are still on their way, so the leader keeps a
  * *watch* open at the topic's barrier, and replies about the source queue wait for that too.
  */
-import { ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
+import { ByteWriter, type Crc32, type GroupId, must } from "@kqueuey/base";
 import type {
   BodyRecord,
   DeliveredMessage,
@@ -16,6 +16,7 @@ import type {
 import {
   DELIVERY,
   encodeBodyRecord,
+  encodePublish,
   followUpTargets,
   PUBLISH_COPIES_MAX,
   queueId,
@@ -75,7 +76,7 @@ export class TopicFollowUps {
 
   /** Returns the function that adds the matches to one delivery. The subscriptions may have changed since its plan. */
   prepareDelivery(): PrepareMessage {
-    const { filterMessage, crc32 } = this.#deps.node();
+    const { crc32 } = this.#deps.node();
     let copies = 0;
     return (message, record) => {
       const { envelope } = message;
@@ -85,12 +86,39 @@ export class TopicFollowUps {
       const decoded = readBodyRecord(record);
       copies += subscriptions.length;
       if (isDeleted || decoded === undefined || copies > PUBLISH_COPIES_MAX) return undefined;
-      const matches = filterMessage ? subscriptions.filter(filterMessage(decoded)) : subscriptions;
+      const matches = this.#match(topic, decoded);
       const named = matches.every(({ isRaw }) => isRaw)
         ? undefined
         : withId(decoded, message, crc32);
       return { envelope, record: named ?? record, publish: { version, matches } };
     };
+  }
+
+  /** Whether a message is a follow-up message for a topic. */
+  isForTopic(message: OutboxMessage): boolean {
+    return this.#topicOf(message) !== undefined;
+  }
+
+  /**
+   * Returns the `publish` of a keyed follow-up message (see keyed-sender.ts), or undefined if its topic is gone. The
+   * message needs no watch, because the reply to that command waits at the topic's barrier.
+   */
+  encodeKeyed(message: OutboxMessage, record: Uint8Array): Uint8Array | undefined {
+    const topic = this.#topicOf(message);
+    const decoded = readBodyRecord(record);
+    if (topic === undefined || topic.isDeleted || decoded === undefined) return undefined;
+    const { groupKey, deduplicationKey } = message.envelope.job?.followUp?.options ?? {};
+    const matches = this.#match(topic, decoded);
+    const command = {
+      requestId: { kind: "hash", hash: must(deduplicationKey, "a deduplication key") },
+      queueId: topic.entry.queueId,
+      isFifo: false,
+      version: topic.version,
+      messages: [{ record: decoded, groupKey, deduplicationKey, matches }],
+    } as const;
+    const writer = new ByteWriter(record.length + 256);
+    encodePublish(writer, command, this.#deps.node().crc32);
+    return writer.take();
   }
 
   /** Watches the topics that have stored messages of the shipment in flight to a group. */
@@ -120,6 +148,11 @@ export class TopicFollowUps {
   /** Returns the open watches of a queue, or undefined if it has none. It is cheap enough for every request. */
   watchesOf(source: number): ReadonlySet<CopyWatch> | undefined {
     return this.#watches.size === 0 ? undefined : this.#watches.get(source);
+  }
+
+  #match({ subscriptions }: TopicEntry, record: BodyRecord): TopicEntry["subscriptions"] {
+    const { filterMessage } = this.#deps.node();
+    return filterMessage ? subscriptions.filter(filterMessage(record)) : subscriptions;
   }
 
   #topicOf({ envelope, target }: OutboxMessage): TopicEntry | undefined {

@@ -2,7 +2,7 @@
 import type { CallContext } from "./call-context.ts";
 import type { NewMessage, SendResult } from "./new-message.ts";
 
-/** A message to be published. A delay and job options are refused, and so is a deduplication id on a standard topic. */
+/** A message to be published. A delay and job options are refused. */
 export interface PublishedMessage extends NewMessage {
   /** Only the SNS envelope shows the subject. */
   readonly subject?: string | undefined;

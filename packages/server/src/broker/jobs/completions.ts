@@ -130,8 +130,7 @@ export class Completions {
           const topic = topicFieldsOf(message, addressOf(this.#deps, queue), sentAtMs, true);
           return {
             topic,
-            ...(await found),
-            ...toJobMessage(message, sentAtMs, call.context.principal),
+            ...addressed(toJobMessage(message, sentAtMs, call.context.principal), await found),
           };
         }
         const target = targets.get(queue) ?? this.#checkTarget(call, queue, messages);
@@ -219,7 +218,7 @@ export class Completions {
   }
 }
 
-/** The key of a message for a standard queue is the request id with which a send would store it. */
+/** The key of a message for a standard queue or topic is the request id with which a send would store it. */
 function addressed(message: JobMessage, to: Target): FollowUp {
   const { deduplicationId, groupId } = message;
   if (to.isFifo || deduplicationId === undefined) return { ...to, ...message };

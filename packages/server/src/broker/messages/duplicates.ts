@@ -7,10 +7,12 @@
 import { ByteWriter, RecentMap } from "@kqueuey/base";
 import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import {
+  encodeDiscardCopies,
   encodeTombstone,
   fencingToken,
   hashAtPartition,
   ID_END,
+  isTopicName,
   keyReleaseOf,
   routeOfKey,
   type StoredMessage,
@@ -30,6 +32,7 @@ import { deduplicationRequestId } from "../request-ids.ts";
 /** One attempt of a send call. */
 export interface SendCall {
   readonly context: CallContext;
+  /** The name of the queue, or the stored name of a topic. */
   readonly queue: string;
   readonly location: QueueLocation;
   readonly requestId: RequestId;
@@ -81,10 +84,13 @@ export class DuplicateDetector {
     const answers = holdersOnRoute(location, route).map(({ group, queueId }) => {
       const writer = new ByteWriter(64);
       const hash = hashAtPartition(marker, location.queueId, queueId);
-      encodeTombstone(writer, { requestId: { kind: "hash", hash }, queueId, leases: [NO_LEASE] });
+      const header = { requestId: { kind: "hash", hash }, queueId } as const;
+      if (isTopicName(queue))
+        encodeDiscardCopies(writer, { subscription: 0, before: 0, ...header });
+      else encodeTombstone(writer, { leases: [NO_LEASE], ...header });
       // If the marker fails, the messages report their own errors or results.
       return this.#calls.command(context, { group, queue }, writer.view()).then(
-        (outcome) => outcome.kind === "settled" && !outcome.replayed,
+        (outcome) => (outcome.kind === "settled" || outcome.kind === "done") && !outcome.replayed,
         () => false,
       );
     });

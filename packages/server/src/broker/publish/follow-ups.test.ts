@@ -84,40 +84,74 @@ test.each([1, 3])(
   },
 );
 
-test("a follow-up waits while the courier has not applied a confirmed subscription", async () => {
-  const { bench, complete, replicaAt } = await open();
-  const view = replicaAt("jobs", METADATA_GROUP).subscriptions;
-  const stale = view.topic("t");
-  await bench.create("late");
-  await bench.subscribe("t", "late");
-  const spy = vi.spyOn(view, "topicById").mockReturnValue(stale);
-  await complete([message(A)]);
-  expect((await bench.describe("jobs")).inTransit).toMatchObject({ count: 1 });
-  spy.mockRestore();
-  bench.awaitTransfers();
-  expect(bodiesOf([...(await bench.drain("q")), ...(await bench.drain("late"))])).toEqual([A, A]);
-});
+test.each([1, 3])(
+  "a standard topic with %i partitions shares its keys between follow-ups and publishes",
+  async (partitions) => {
+    const { bench, complete } = await open("t", 3, { partitions });
+    await bench.create("wrapped");
+    await bench.subscribe("t", "wrapped", { isRaw: false, ...ONLY_A });
+    const keyed = (body: string) => message(body, { deduplicationId: body });
+    const [before] = await bench.publish("t", [keyed(B)]);
+    const { messageIds } = await complete([keyed(B), message("plain"), keyed(A), keyed(A)]);
+    expect((await bench.receive("wrapped")).map(envelopeOf)).toMatchObject([
+      { MessageId: messageIds[2] },
+    ]);
+    const [repeat] = await bench.publish("t", [keyed(A)]);
+    expect(messageIds).toEqual([
+      before?.messageId,
+      expect.any(String),
+      repeat?.messageId,
+      repeat?.messageId,
+    ]);
+    expect(bodiesOf(await bench.drain("q")).toSorted()).toEqual(["plain", A, B]);
+  },
+);
 
-test("a follow-up whose topic is deleted on the way counts as undeliverable", async () => {
-  const { bench, complete, replicaAt } = await open();
-  const spy = vi
-    .spyOn(replicaAt("jobs", METADATA_GROUP).transfers, "locate")
-    .mockReturnValue("unknown");
-  await complete([message(A)]);
-  await bench.deleteTopic("t");
-  spy.mockRestore();
-  bench.awaitTransfers();
-  const { queueId } = must(bench.metadata.findQueue("jobs"), "the queue");
-  expect(replicaAt("jobs").jobs.events(queueId)).toMatchObject({ undeliverable: 1 });
-});
+const KEYS = [{}, { deduplicationId: "key" }];
 
-test("the acknowledgement returns only after slow copies have arrived", async () => {
-  const { bench, complete, replicaAt } = await open();
-  const spy = vi.spyOn(replicaAt("#t").transfers, "isIdle", "get").mockReturnValue(true);
-  bench.cluster.time.after(500, () => spy.mockRestore());
-  await complete([message(A)]);
-  expect(bodiesOf(await bench.receive("q"))).toEqual([A]);
-});
+test.each(KEYS)(
+  "a follow-up with %j waits while the courier has not applied a confirmed subscription",
+  async (key) => {
+    const { bench, complete, replicaAt } = await open();
+    const view = replicaAt("jobs", METADATA_GROUP).subscriptions;
+    const stale = view.topic("t");
+    await bench.create("late");
+    await bench.subscribe("t", "late");
+    const spy = vi.spyOn(view, "topicById").mockReturnValue(stale);
+    await complete([message(A, key)]);
+    expect((await bench.describe("jobs")).inTransit).toMatchObject({ count: 1 });
+    spy.mockRestore();
+    bench.awaitTransfers();
+    expect(bodiesOf([...(await bench.drain("q")), ...(await bench.drain("late"))])).toEqual([A, A]);
+  },
+);
+
+test.each(KEYS)(
+  "a follow-up with %j whose topic is deleted on the way counts as undeliverable",
+  async (key) => {
+    const { bench, complete, replicaAt } = await open();
+    const spy = vi
+      .spyOn(replicaAt("jobs", METADATA_GROUP).transfers, "locate")
+      .mockReturnValue("unknown");
+    await complete([message(A, key)]);
+    await bench.deleteTopic("t");
+    spy.mockRestore();
+    bench.awaitTransfers();
+    const { queueId } = must(bench.metadata.findQueue("jobs"), "the queue");
+    expect(replicaAt("jobs").jobs.events(queueId)).toMatchObject({ undeliverable: 1 });
+  },
+);
+
+test.each(KEYS)(
+  "the acknowledgement returns only after slow copies with %j have arrived",
+  async (key) => {
+    const { bench, complete, replicaAt } = await open();
+    const spy = vi.spyOn(replicaAt("#t").transfers, "isIdle", "get").mockReturnValue(true);
+    bench.cluster.time.after(500, () => spy.mockRestore());
+    await complete([message(A, key)]);
+    expect(bodiesOf(await bench.receive("q"))).toEqual([A]);
+  },
+);
 
 test("an acknowledgement that is repeated at a new leader still waits for the copies", async () => {
   const { bench, complete, replicaAt } = await open();
@@ -141,4 +175,24 @@ test("follow-ups exceed the backlog limit and the copies of one delivery", async
   const bodies = numbered("m", 100);
   await complete(bodies.map((body) => message(body)));
   expect(bodiesOf(await bench.receive("q", { maxMessages: 200 }))).toEqual(bodies);
+});
+
+test("a full backlog refuses a keyed publish without using up its key, and takes keyed follow-ups", async () => {
+  const { bench, complete, replicaAt } = await open("t", 3, {
+    extra: { "kqueuey.backlogLimits": "1,1" },
+  });
+  const keyed = (body: string) => message(body, { deduplicationId: body });
+  const spy = vi.spyOn(replicaAt("#t").transfers, "inFlight", "get").mockReturnValue(new Set());
+  const lanes = vi.spyOn(replicaAt("#t").transfers, "isIdle", "get").mockReturnValue(true);
+  await expect(bench.publish("t", [keyed("m0"), keyed("m2")])).rejects.toMatchObject({
+    code: "UNAVAILABLE",
+  });
+  await expect(bench.publish("t", [keyed("m2")])).rejects.toMatchObject({ code: "THROTTLED" });
+  await complete([keyed("m1")]);
+  expect((await bench.describe("jobs")).inTransit).toBeUndefined();
+  spy.mockRestore();
+  lanes.mockRestore();
+  bench.awaitTransfers();
+  await bench.publish("t", [keyed("m0"), keyed("m2")]);
+  expect(bodiesOf(await bench.drain("q"))).toEqual(numbered("m", 3));
 });

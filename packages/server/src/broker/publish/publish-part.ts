@@ -14,15 +14,18 @@ import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
 import { recordOf } from "../messages/message-records.ts";
 import type { SenderDeps } from "../messages/sender.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
+import { deduplicationRequestId } from "../request-ids.ts";
 import { filterMessage } from "./message-filter.ts";
 import { topicFieldsOf } from "./published-message.ts";
 import type { TopicRoute } from "./topic-source.ts";
 
-/** The valid messages of one call. */
+/** The valid messages of one call. On a standard topic, each message with a key is a batch of its own. */
 export interface Batch {
   /** It is equal for all attempts of the call. */
   readonly id: string;
   readonly messages: readonly PublishedMessage[];
+  /** The deduplication key of such a message, from which its request id is derived. */
+  readonly key?: string;
   readonly sender: string;
   readonly address: TopicAddress;
 }
@@ -35,7 +38,7 @@ export interface PartDeps extends SenderDeps {
 type Matches = readonly Subscription[];
 
 /** Filtering yields to the event loop after this time, because the engine may run on the same thread. */
-const FILTER_SLICE_MS = 10;
+export const FILTER_SLICE_MS = 10;
 const REQUEST_ID_BYTES = 16;
 
 /** Returns the command for the part that starts at the message `from`. */
@@ -67,7 +70,10 @@ export async function encodePart(
     };
   });
   const part = `${batch.id} ${queueId} ${from} ${isFifo ? messages.length : 0}`;
-  const requestId = { kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) } as const;
+  const requestId =
+    batch.key === undefined
+      ? ({ kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) } as const)
+      : deduplicationRequestId(queueId, batch.key);
   const writer = new ByteWriter(bytes);
   encodePublish(writer, { requestId, queueId, isFifo, version, messages }, deps.crc32);
   return writer.view();

@@ -75,7 +75,5 @@ function unsupportedOption(message: PublishedMessage, isFifo: boolean): string |
     return "a published message cannot have a priority, time to live, slot or result: send it to a queue instead";
   if (isFifo && message.groupId === undefined)
     return "a message for a FIFO topic must have a group id (MessageGroupId)";
-  if (!isFifo && message.deduplicationId !== undefined)
-    return "a standard topic accepts no deduplication id (MessageDeduplicationId): use a FIFO topic";
   return undefined;
 }

@@ -71,7 +71,7 @@ test("an invalid message fails alone, or fails an all-or-nothing batch before an
   const batch = [
     message(A, { delayMs: 1 }),
     message(A, { job: { priority: "high" } }),
-    message(A, { deduplicationId: "key" }),
+    message(A, { job: { slot: "s" } }),
     message("x".repeat(1_048_577)),
     message(B),
   ];

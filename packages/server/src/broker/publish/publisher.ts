@@ -10,8 +10,8 @@ import {
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { RejectionReason, SentOutcome } from "@kqueuey/queue";
-import { messageId, sequence, sequenceNumberOf } from "@kqueuey/queue";
+import type { RejectionReason } from "@kqueuey/queue";
+import { messageId, sequenceNumberOf } from "@kqueuey/queue";
 import type { SentMessage } from "@kqueuey/replica";
 import type { CallContext, SendResult } from "../broker.ts";
 import { rejectionError, throwAsPartial, unexpectedReply } from "../engine-call.ts";
@@ -20,6 +20,8 @@ import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishApi, PublishedMessage, PublishOptions } from "../publish-api.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfMessages, contentOfValues, isFirstTryAt } from "../request-ids.ts";
+import { KeyedPublisher } from "./keyed-publisher.ts";
+import { messagesOf, type PartReply } from "./part-reply.ts";
 import { type Batch, encodePart, type PartDeps } from "./publish-part.ts";
 import {
   type AddressDeps,
@@ -47,11 +49,19 @@ export class Publisher implements PublishApi {
   readonly #calls: MessageCalls;
   readonly #topics: TopicSource;
   readonly #deps: PublisherDeps;
+  readonly #keyed: KeyedPublisher;
 
   constructor(calls: MessageCalls, topics: TopicSource, deps: PublisherDeps) {
     this.#calls = calls;
     this.#topics = topics;
     this.#deps = deps;
+    this.#keyed = new KeyedPublisher({
+      calls,
+      topics,
+      monotonicMs: () => deps.monotonicMs(),
+      publishAll: (context, topic, batch) => this.#publishAll(context, topic, batch),
+      publishOne: (context, topic, batch) => this.#publishPart(context, topic, batch, 0),
+    });
   }
 
   async publish(
@@ -67,30 +77,45 @@ export class Publisher implements PublishApi {
     const refusal =
       (isFifo || isAllOrNothing ? errors.find(Boolean) : undefined) ?? validateSize(messages);
     if (refusal !== undefined) throw refusal;
-    const id = this.#idOf(context, topic, messages);
-    const batch = { id, messages, address, sender: context.principal };
-    const published: SentMessage[] = [];
-    while (published.length < messages.length) {
-      const part = this.#publishPart(context, topic, batch, published.length);
-      published.push(...(await (published.length === 0 ? part : part.catch(throwAsPartial))));
-    }
+    const hash = this.#idOf(context, topic, messages);
+    const batch = { id: toHex(hash), messages, address, sender: context.principal };
+    const isKeyed =
+      !isFifo && messages.some(({ deduplicationId }) => deduplicationId !== undefined);
+    const published = await (isKeyed
+      ? this.#keyed.publish(context, topic, batch, hash)
+      : this.#publishAll(context, topic, batch));
     let next = 0;
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };
       return resultOf(must(published[next++], "a result for each message"), secret, isFifo);
     });
-    return isFifo ? markRepeats(results) : results;
+    return isFifo || isKeyed ? markRepeats(results) : results;
   }
 
   /** The id covers neither the version nor the matches, so that a retry is recognised after the topic has changed. */
-  #idOf(context: CallContext, topic: string, messages: readonly PublishedMessage[]): string {
+  #idOf(context: CallContext, topic: string, messages: readonly PublishedMessage[]): Uint8Array {
     const id = this.#calls.ids.make(context, "publish", topic, (crc) => {
       const content = contentOfMessages(messages, crc);
       const subjects = messages.map(({ subject }) => subject);
       return subjects.some(Boolean) ? contentOfValues(subjects, crc, content) : content;
     });
     assert(id.kind === "hash", "the broker gives every publish a hashed request id");
-    return toHex(id.hash);
+    return id.hash;
+  }
+
+  async #publishAll(
+    context: CallContext,
+    topic: string,
+    batch: Batch,
+  ): Promise<readonly SentMessage[]> {
+    const published: SentMessage[] = [];
+    while (published.length < batch.messages.length) {
+      const part = this.#publishPart(context, topic, batch, published.length);
+      published.push(
+        ...messagesOf(await (published.length === 0 ? part : part.catch(throwAsPartial))),
+      );
+    }
+    return published;
   }
 
   async #publishPart(
@@ -98,7 +123,7 @@ export class Publisher implements PublishApi {
     topic: string,
     batch: Batch,
     from: number,
-  ): Promise<readonly SentMessage[]> {
+  ): Promise<PartReply> {
     let route =
       this.#topics.local(topic) ?? (await this.#topics.refresh(context, topic, undefined));
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
@@ -122,15 +147,16 @@ export class Publisher implements PublishApi {
     context: CallContext,
     { group }: TopicRoute,
     command: Uint8Array,
-  ): Promise<readonly SentMessage[] | RejectionReason> {
+  ): Promise<PartReply | RejectionReason> {
     const { signal: caller, isRetry } = context;
     const isFirstTry = isFirstTryAt(group, context);
     const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
     const reply = await this.#calls.callMessages(context, group, request);
-    if (reply.kind === "sentEach") return reply.messages;
-    const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
-    if (outcome?.kind === "sent") return messagesOf(outcome);
-    if (outcome?.kind === "rejected") return outcome.reason;
+    if (reply.kind === "sentEach") return reply;
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    const { outcome, wasResent } = reply;
+    if (outcome.kind === "sent") return wasResent === true ? { wasResent, ...outcome } : outcome;
+    if (outcome.kind === "rejected") return outcome.reason;
     throw unexpectedReply(reply);
   }
 }
@@ -144,22 +170,11 @@ function validateSize(messages: readonly PublishedMessage[]): KQueueyError | und
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-function messagesOf(outcome: SentOutcome): readonly SentMessage[] {
-  const { queueId, count, sequences, firstSequence, replayed, newFrom = 0 } = outcome;
-  return Array.from({ length: count }, (_, at) => {
-    const number = sequence(sequences?.[at] ?? firstSequence + at);
-    const sent = { queueId, sequence: number, isDuplicate: !replayed && number < newFrom };
-    const original = outcome.originals?.find(({ position }) => position === at);
-    return original === undefined ? sent : { original, ...sent };
-  });
-}
-
 function resultOf(sent: SentMessage, secret: Uint8Array, isFifo: boolean): SendResult {
   const { original = sent } = sent;
   const id = messageId(secret, original.queueId, original.sequence);
   const result = { ok: true, messageId: id, sequence: sent.sequence } as const;
-  if (!isFifo) return result;
-  const numbered = { sequenceNumber: sequenceNumberOf(sent.sequence), ...result };
+  const numbered = isFifo ? { sequenceNumber: sequenceNumberOf(sent.sequence), ...result } : result;
   return sent.isDuplicate ? { duplicate: true, ...numbered } : numbered;
 }
 

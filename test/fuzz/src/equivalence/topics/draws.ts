@@ -66,7 +66,7 @@ export function plainPublication(choices: Choices, topic: string): Publication {
 export function anyPublications(choices: Choices, topic: string, max = 4): Publication[] {
   return choices.several(max, () => ({
     ...plainPublication(choices, topic),
-    ...(choices.uses("keys", isFifoQueueName(topic) ? 3 : 10) && {
+    ...(choices.uses("keys", isFifoQueueName(topic) ? 3 : 5) && {
       key: choices.random.pick(["k1", "k2"]),
     }),
   }));
