@@ -8,16 +8,18 @@ import type { QueueState } from "./queue.ts";
 
 /** The name of the attribute that holds the archive, which no API uses. */
 export const FATE_ARCHIVE_ATTRIBUTE = "kqueuey.fates";
-/** The number of runs in an archive, which then has at most 4.3 KB. */
+/** The number of runs in an archive, which then has at most 4.7 KB. */
 export const ARCHIVED_RUNS_MAX = 128;
 /** The number of runs of follow-up messages that a queue remembers in each direction. */
 const FOLLOW_UP_RUNS_MAX = 1_024;
+/** The same for copies. It is lower because one publish can reach a thousand queues. */
+const COPY_RUNS_MAX = 128;
 /** The order must not change, because it is that of the archive. */
 const LISTS = ["expired", "ttlExpired", "sent", "arrived", "forwarded"] as const;
 
 /**
  * Lists of message ids. Those in `sent` were assigned by the queue, and those in `arrived` belong to follow-up messages
- * from an outbox. Both lists have only messages whose expiry would be on record. The ids in `forwarded` were assigned
+ * and copies. Both lists have only messages whose expiry would be on record. The ids in `forwarded` were assigned
  * to follow-up messages that only passed through the queue's outbox.
  */
 export type Fates = Record<(typeof LISTS)[number], readonly IdRun[]>;
@@ -33,16 +35,22 @@ export function recordFollowUp(
   addId(queue.followUpIds[list], origin, sequence, FOLLOW_UP_RUNS_MAX);
 }
 
+/** Records the id of a copy that arrives from a topic. */
+export function recordCopy(queue: QueueState, topic: number, sequence: number): void {
+  queue.copyIds ??= [];
+  addId(queue.copyIds, topic, sequence, COPY_RUNS_MAX);
+}
+
 /** Returns what this replica has observed of one queue or partition. */
 export function observedFates(queue: QueueState): Fates {
-  const { id, expiries, ttlExpiries, followUpIds, nextSequence } = queue;
+  const { id, expiries, ttlExpiries, followUpIds, copyIds = [], nextSequence } = queue;
   const isComplete = expiries?.isComplete !== false && ttlExpiries?.isComplete !== false;
   const first = Math.max(queue.observedFrom, queue.partition?.firstNumber ?? 1);
   return {
     expired: expiries?.runs ?? [],
     ttlExpired: ttlExpiries?.runs ?? [],
     sent: isComplete && first < nextSequence ? [{ origin: id, first, last: nextSequence - 1 }] : [],
-    arrived: isComplete ? (followUpIds?.arrived ?? []) : [],
+    arrived: isComplete ? [...copyIds, ...(followUpIds?.arrived ?? [])] : [],
     forwarded: followUpIds?.forwarded ?? [],
   };
 }
@@ -66,8 +74,10 @@ export function archiveFates(archive: string | undefined, partition: string): st
 /** Writes the numbers of each run in base 36. The text is empty if all lists are. */
 export function encodeFates(fates: Fates): string {
   if (LISTS.every((list) => fates[list].length === 0)) return "";
-  const textOf = ({ origin, first, last }: IdRun): string =>
-    [origin, first, last - first].map((number) => number.toString(36)).join(".");
+  const textOf = ({ origin, first, last, step = 1 }: IdRun): string =>
+    [origin, first, last - first, ...(step > 1 ? [step] : [])]
+      .map((number) => number.toString(36))
+      .join(".");
   return LISTS.map((list) => fates[list].map(textOf).join(",")).join(";");
 }
 
@@ -80,9 +90,9 @@ export function decodeFates(text = ""): Fates {
 }
 
 function decodeRun(text: string): IdRun[] {
-  if (!/^[0-9a-z]{1,10}(\.[0-9a-z]{1,10}){2}$/.test(text)) return [];
-  const [origin = 0, first = 0, span = 0] = text
+  if (!/^[0-9a-z]{1,10}(\.[0-9a-z]{1,10}){2,3}$/.test(text)) return [];
+  const [origin = 0, first = 0, span = 0, step = 1] = text
     .split(".")
     .map((each) => Number.parseInt(each, 36));
-  return [{ origin, first, last: first + span }];
+  return [{ origin, first, last: first + span, ...(step > 1 && { step }) }];
 }

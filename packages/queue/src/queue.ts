@@ -144,6 +144,8 @@ export class QueueState implements Unit {
   ttlExpiries: ExpiryRecord | undefined = undefined;
   /** The ids of recent follow-up messages, for explanations. Not replicated. See fates.ts. */
   followUpIds: Record<"arrived" | "forwarded", IdRun[]> | undefined = undefined;
+  /** The same for the copies that have arrived from topics. */
+  copyIds: IdRun[] | undefined = undefined;
   /** The first sequence number that was assigned after this replica loaded the queue. Not replicated. */
   observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */

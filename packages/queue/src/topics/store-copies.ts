@@ -5,10 +5,12 @@
  * No queue gains room while copies are stored, so a copy never overtakes one that was refused for lack of room.
  */
 import { must } from "@kqueuey/base";
+import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import { CopyRow, type CopyTable, type SharedMessage } from "../commands/copy-table.ts";
 import { DELIVERY } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
 import { type CopySize, measureCopy } from "../envelopes/copy-size.ts";
+import { recordCopy } from "../fates.ts";
 import { FIFO_GROUPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -52,8 +54,10 @@ function decide(core: Core, queue: QueueState, row: CopyRow, { message, size }: 
   const isOfWrongType = queue.topic !== undefined || (queue.fifo !== undefined && !message.isFifo);
   if (isOfWrongType || turnsAway(queue, message.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
   const isRaw = row.subscription === 0;
-  if ((isRaw ? size.rawBytes : size.envelopeBytes) > queue.attributes.maximumMessageBytes)
-    return DELIVERY.unsuitable;
+  const bytesMax = queue.attributes.maximumMessageBytes;
+  // The default limit cannot be raised. If it counted the envelope, no queue could store some confirmed messages.
+  const countsEnvelope = !isRaw && bytesMax < DEFAULT_ATTRIBUTES.maximumMessageBytes;
+  if ((countsEnvelope ? size.envelopeBytes : size.rawBytes) > bytesMax) return DELIVERY.unsuitable;
   if (isRaw && size.hasTooManyAttributes && !row.isDeadLetter) return DELIVERY.unsuitable;
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   return core.roomIn(queue) > 0 ? DELIVERY.stored : DELIVERY.queueFull;
@@ -78,6 +82,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
     enqueuedSecond,
     countOnArrival: 0,
   });
+  recordCopy(queue, message.topic, message.sequence + row.distance);
   if (hasEnvelope) setNotification(page, slot, row);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);

@@ -35,6 +35,8 @@ export interface ExplanationFacts {
   readonly isFull: boolean;
   /** Why the message no longer exists, if the leader knows. */
   readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
+  /** True if the queue is subscribed to a topic. */
+  readonly isSubscribed?: boolean | undefined;
   /** True if the message is delayed until the in-flight message of its slot ends. */
   readonly waitsForSlot?: boolean | undefined;
   /** The limit or hold that keeps a ready message from being delivered. */
@@ -58,6 +60,9 @@ const GONE = {
   removed: "gone: it was acknowledged, purged or moved to another queue; it did not expire here",
   unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
 } as const;
+
+const COPY_HINT =
+  "; a copy from a topic has its own id, which differs from the id that the publish returned";
 
 const FINISHED = {
   done: "was acknowledged",
@@ -109,7 +114,10 @@ export function withHistory(
 
 function diagnose(facts: ExplanationFacts): Diagnosis {
   const { message, deadLetterQueue } = facts;
-  if (message === undefined) return { reason: "gone", text: GONE[facts.fate ?? "unknown"] };
+  if (message === undefined) {
+    const hint = facts.fate === undefined && facts.isSubscribed === true ? COPY_HINT : "";
+    return { reason: "gone", text: GONE[facts.fate ?? "unknown"] + hint };
+  }
   const { state, receiveCount, remainingMs } = message;
   const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
   const lastAttempt = message.job?.attempts.at(-1);

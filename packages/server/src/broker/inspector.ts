@@ -7,7 +7,7 @@ import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder } from "@kqueuey/queue";
 import { messageId, readBodyRecord, UNIFORM_LEVEL } from "@kqueuey/queue";
-import { type InspectedMessage, QUEUE_STATS_SORTS } from "@kqueuey/replica";
+import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { ignoreNotFound } from "./engine-call.ts";
 import { buildExplanation, withHistory } from "./explanation.ts";
@@ -141,6 +141,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         message: isReadable
           ? message
           : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
+        isSubscribed: this.#isSubscribed(queue),
         waitsForSlot: seen?.view.job?.waitsForSlot,
         restriction: restriction && {
           reason: restriction.reason,
@@ -157,6 +158,11 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const sought = { id: bytes, where, source: source && mayRead(source) ? source : undefined };
       return this.#addHistory({ context, queue, location }, explanation, sought);
     });
+  }
+
+  #isSubscribed(queue: string): boolean {
+    const metadata = this.#calls.engine.replica(METADATA_GROUP)?.machine;
+    return metadata !== undefined && metadata.subscriptions.ofQueue(queue).length > 0;
   }
 
   /** Adds the record of a message that has left the queue, and the stack trace of any message that has failed. */

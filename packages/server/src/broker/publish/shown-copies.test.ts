@@ -102,6 +102,19 @@ test("a queue's size limit and a receive's byte limit count the escaped envelope
   expect(await bench.receive("raw", { maxBytes: 8_000 })).toHaveLength(3);
 });
 
+test("a queue with the default size limit takes the largest envelope, and dead-letters it", async () => {
+  const bench = await open();
+  await bench.create("dead");
+  await bench.create("q", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+  await bench.subscribe("t", "q", ENVELOPE);
+  await bench.publish("t", [message("\u0001".repeat(2 ** 20))]);
+  const { receiptHandle } = must((await bench.receive("q"))[0], "a copy");
+  await bench.run((broker) =>
+    broker.release(context(), "q", [{ receiptHandle, delayMs: 0, isFinal: true }]),
+  );
+  expect((await bench.receive("dead"))[0]?.body.length).toBeGreaterThan(6 * 2 ** 20);
+});
+
 test("only a FIFO queue shows the deduplication id of a FIFO topic's message", async () => {
   const bench = new PublishBench();
   await bench.createTopic("t.fifo", { partitions: 2, deduplicationScope: "messageGroup" });
