@@ -13,6 +13,9 @@ import { formatMessages } from "../../render/table.ts";
 
 const POLL_INTERVAL_MS = 500;
 
+const NO_SOURCE_ADVICE =
+  ": a message that was sent directly, or that a subscription could not deliver, has no queue to return to, so name one with --to";
+
 /** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
 export async function followTask(
   context: CliContext,
@@ -30,7 +33,8 @@ export async function followTask(
     progress.end();
     const { status, failure, moved, toMove } = task;
     const why = failure === undefined ? "" : ` (${failure})`;
-    const how = status === "completed" ? "" : `; the task is ${status}${why}`;
+    const advice = failure === "no-source" ? NO_SOURCE_ADVICE : "";
+    const how = status === "completed" ? "" : `; the task is ${status}${why}${advice}`;
     print(
       context,
       { json },
