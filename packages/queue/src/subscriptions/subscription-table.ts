@@ -53,6 +53,9 @@ interface TopicIndex {
   filters: number;
 }
 
+/** What the subscriptions of one creator count towards the limits of the cluster. */
+type Usage = Record<"filters" | "bytes", number>;
+
 /** All subscriptions, indexed by id, by topic and by queue. */
 export class SubscriptionTable {
   /** The topics that have a draining subscription. The order differs between replicas. */
@@ -63,6 +66,7 @@ export class SubscriptionTable {
   readonly #byId = new Map<number, SubscriptionUnit>();
   readonly #byTopic = new Map<number, TopicIndex>();
   readonly #byQueue = new Map<string, Set<Subscription>>();
+  readonly #byCreator = new Map<string, Usage>();
   #filters = 0;
   #bytes = 0;
 
@@ -103,6 +107,19 @@ export class SubscriptionTable {
     }
     const growth = sizeOf(settings) - (this.#byId.get(before?.id ?? 0)?.bytes ?? 0);
     return this.#bytes + growth > SUBSCRIPTION_LIMITS.bytes ? "bytes" : undefined;
+  }
+
+  /** Returns the limit of the cluster of which these settings would give their creator more than remains free. */
+  exceededShare(topic: number, settings: SubscriptionSettings): keyof Usage | undefined {
+    const before = this.#byId.get(this.find(topic, settings.queue)?.id ?? 0);
+    const own = this.#byCreator.get(settings.createdBy);
+    const exceeds = (limit: keyof Usage, used: number, growth: number): boolean =>
+      growth > 0 && (own?.[limit] ?? 0) + growth > SUBSCRIPTION_LIMITS[limit] - used - growth;
+    const addsFilter = settings.filter !== "" && (before?.value.filter ?? "") === "";
+    if (exceeds("filters", this.#filters, Number(addsFilter))) return "filters";
+    return exceeds("bytes", this.#bytes, sizeOf(settings) - (before?.bytes ?? 0))
+      ? "bytes"
+      : undefined;
   }
 
   /** Adds a subscription, or replaces the one that has its id. */
@@ -181,11 +198,16 @@ export class SubscriptionTable {
 
   #count({ value, bytes }: SubscriptionUnit, index: TopicIndex, sign: 1 | -1): void {
     this.#bytes += sign * bytes;
+    const own = this.#byCreator.get(value.createdBy) ?? { filters: 0, bytes: 0 };
+    own.bytes += sign * bytes;
+    if (own.bytes > 0) this.#byCreator.set(value.createdBy, own);
+    else this.#byCreator.delete(value.createdBy);
     const uses = (this.deadLetterUses.get(value.deadLetterQueue) ?? 0) + sign;
     if (uses > 0 && value.deadLetterQueue !== "")
       this.deadLetterUses.set(value.deadLetterQueue, uses);
     else this.deadLetterUses.delete(value.deadLetterQueue);
     if (value.isDraining || value.filter === "") return;
+    own.filters += sign;
     index.filters += sign;
     this.#filters += sign;
   }

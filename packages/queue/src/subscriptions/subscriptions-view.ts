@@ -120,6 +120,11 @@ export class SubscriptionsView {
     return this.#catalogue.subscriptions.exceededLimit(topic, settings);
   }
 
+  /** Returns the limit of the cluster of which these settings would give their creator more than remains free. */
+  exceededShare(topic: QueueId, settings: SubscriptionSettings): "filters" | "bytes" | undefined {
+    return this.#catalogue.subscriptions.exceededShare(topic, settings);
+  }
+
   #entryOf(record: CatalogueRecord | undefined): TopicEntry | undefined {
     if (record?.state !== "active" || record.remote === undefined) return undefined;
     const { name, entry, remote } = record;

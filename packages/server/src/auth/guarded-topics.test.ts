@@ -176,6 +176,23 @@ test("topics and their partitions count against a key's quota of queues", async 
   await expect(broker.setTopicAttributes(team, "a", { partitions: 3 })).rejects.toMatchObject(full);
 });
 
+test("a key with a quota leaves half of the space for subscriptions to other keys", async () => {
+  const { broker, key } = await start();
+  const [team, other] = [await key("all", { queues: 3 }), await key("all", { queues: 3 })];
+  const filter = '{"a":[1]}'.padEnd(262_144);
+  const subscribe = (caller: CallContext, queue: string) =>
+    broker.subscribe(caller, "t", { ...SNS, queue, filter }).then(({ created }) => created);
+  for (let at = 0; at < 126; at++) await subscribe(team, `q${at}`);
+  expect(await Promise.allSettled([subscribe(team, "a"), subscribe(team, "b")])).toMatchObject([
+    { status: "fulfilled" },
+    { reason: { code: "LIMIT_REACHED", message: expect.stringContaining("leaves free") } },
+  ]);
+  await subscribe(other, "b");
+  await broker.changeSubscription(team, "t", { queue: "a", isRaw: true });
+  await broker.changeSubscription(team, "t", { queue: "a", filter: "" });
+  await subscribe(team, "c");
+});
+
 test("a filter counts against a key's limit on bytes", async () => {
   const { broker, key } = await start();
   const limited = await key("subscribe", { bytesPerSecond: 10 });

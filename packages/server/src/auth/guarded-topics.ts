@@ -31,7 +31,9 @@ export function guardTopicCalls(
   const onSubscription = { checksLesserRights: true, partOf: auditedNameOf } as const;
   const change: TopicApi["changeSubscription"] = async (context, topic, options) => {
     const rights = await guard.admitChange(context, "changeSubscription", topic, options);
-    return broker.changeSubscription(context, topic, { ...options, rights });
+    return guard.serialize(context, () =>
+      broker.changeSubscription(context, topic, { ...options, rights }),
+    );
   };
   const unsubscribe: TopicApi["unsubscribe"] = async (context, topic, target) => {
     const rights = await guard.admitChange(context, "unsubscribe", topic, target);
@@ -117,8 +119,16 @@ class TopicGuard {
   readonly subscribe: TopicApi["subscribe"] = async (context, topic, options) => {
     if (options.ifDifferent === "update") await this.#checkTargets(context, topic, options);
     const rights = this.#rightsFor(context, "changeSubscription", topic);
-    return this.#broker.subscribe(context, topic, { ...options, rights });
+    return this.serialize(context, () =>
+      this.#broker.subscribe(context, topic, { ...options, rights }),
+    );
   };
+
+  /** Runs the changes of a key with a quota one at a time on this node, so that each counts the earlier ones. */
+  serialize<T>(context: CallContext, change: () => Promise<T>): Promise<T> {
+    const quota = this.#authorizer.queueQuotaOf(context);
+    return quota === undefined ? change() : this.#serializer.run(quota.id, change);
+  }
 
   /**
    * Refuses a native subscription that newly names a queue which would accept none of its copies. SNS clients set the
@@ -160,6 +170,7 @@ class TopicGuard {
   #rightsFor(context: CallContext, call: SubscriptionCall, topic: string): SubscriberRights {
     const authorizer = this.#authorizer;
     return {
+      hasQuota: authorizer.queueQuotaOf(context) !== undefined,
       maySendTo: (queue) => authorizeTarget(authorizer, context, queue) === undefined,
       checkChange: ({ createdBy, queue }) => {
         const denial = authorizer.findDenial(context, call, topic);

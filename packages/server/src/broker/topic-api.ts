@@ -139,6 +139,8 @@ export interface SubscriptionChanges {
 
 /** The caller's rights. The guard sets them on every call, and without them the caller may do everything. */
 export interface SubscriberRights {
+  /** True if the caller has a queue quota, and may therefore use only a share of the limits of the cluster. */
+  readonly hasQuota?: boolean;
   /** Whether the caller has `send` or `manage` on a queue. The answer is stored when the caller names that queue. */
   maySendTo(queue: string): boolean;
   /** Throws unless the caller may change or remove this subscription. A call that changes nothing does not ask. */

@@ -17,6 +17,7 @@ import {
   selectedBy,
   subscriptionLimitError,
   subscriptionNotFound,
+  subscriptionShareError,
 } from "./subscription-settings.ts";
 import { type TopicCatalogue, topicRejection } from "./topic-catalogue.ts";
 
@@ -138,8 +139,11 @@ export class SubscriptionAdmin {
       before.isDeadLetterTrusted === settings.isDeadLetterTrusted
     )
       return undefined;
-    const exceeded = this.#catalogue.local.subscriptions.exceededLimit(entry.queueId, settings);
+    const all = this.#catalogue.local.subscriptions;
+    const exceeded = all.exceededLimit(entry.queueId, settings);
     if (exceeded !== undefined) throw subscriptionLimitError(name, exceeded);
+    const share = target.rights?.hasQuota ? all.exceededShare(entry.queueId, settings) : undefined;
+    if (share !== undefined) throw subscriptionShareError(name, share);
     return { settings, expectedVersion: before?.version ?? 0 };
   }
 

@@ -156,3 +156,10 @@ export function subscriptionLimitError(topic: string, exceeded: SubscriptionLimi
   const text = `the subscription to topic ${topic} exceeds a limit, because ${LIMIT_TEXTS[exceeded]}`;
   return new KQueueyError("LIMIT_REACHED", text, { details: { limit } });
 }
+
+/** Creates the LIMIT_REACHED error for an access key that has used its share of a limit of the cluster. */
+export function subscriptionShareError(topic: string, exceeded: "filters" | "bytes"): KQueueyError {
+  const limit = exceeded === "filters" ? "filters" : "subscriptions";
+  const text = `the subscription to topic ${topic} exceeds the share of its access key. A key with a queue quota may use as much as it leaves free, and ${LIMIT_TEXTS[exceeded]}`;
+  return new KQueueyError("LIMIT_REACHED", text, { details: { limit } });
+}
