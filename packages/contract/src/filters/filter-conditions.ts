@@ -16,12 +16,14 @@ import { rangeBits } from "./ip-address.ts";
 export interface Condition {
   /** Whether any value of the field matches. `root` is the top level of the message. */
   readonly test: (field: Field, root: Field) => boolean;
-  /** What a wildcard pattern costs. Only wildcards visit every value of a field. */
+  /** What a wildcard pattern costs. Only wildcards may visit every value of a field. */
   readonly wildcardPoints?: number;
 }
 
 const NUMBER_MAX = 1e9;
 const STARS_MAX = 3;
+/** A wildcard visits up to this many values directly, which is faster than sorting them. */
+const UNSORTED_VALUES_MAX = 32;
 
 const OPERATORS: Readonly<Record<string, (operand: unknown) => Condition>> = {
   prefix: (operand) => startsWith("plain", stringOperand("prefix", operand)),
@@ -74,6 +76,10 @@ function numberOperand(operand: number): number {
 
 /** Returns the first element that passes a test which, once passed, holds for all later elements. */
 function firstWhere<T>(sorted: readonly T[], passes: (element: T) => boolean): T | undefined {
+  return sorted[firstIndexWhere(sorted, passes)];
+}
+
+function firstIndexWhere<T>(sorted: readonly T[], passes: (element: T) => boolean): number {
   let low = 0;
   for (let high = sorted.length; low < high; ) {
     const middle = (low + high) >>> 1;
@@ -81,7 +87,15 @@ function firstWhere<T>(sorted: readonly T[], passes: (element: T) => boolean): T
     if (element !== undefined && passes(element)) high = middle;
     else low = middle + 1;
   }
-  return sorted[low];
+  return low;
+}
+
+/** Returns the bounds of the sorted strings that have a prefix. */
+function rangeOf(sorted: readonly string[], prefix: string): { from: number; to: number } {
+  return {
+    from: firstIndexWhere(sorted, (text) => text >= prefix),
+    to: firstIndexWhere(sorted, (text) => text > prefix && !text.startsWith(prefix)),
+  };
 }
 
 function startsWith(form: StringForm, start: string): Condition {
@@ -100,9 +114,36 @@ function wildcard(operand: unknown, isNegated: boolean): Condition {
   const stars = parts.length - 1;
   if (stars > STARS_MAX)
     throw new FilterError(`${quoted(operand)} has ${stars} stars, and the limit is ${STARS_MAX}`);
-  const [start = "", ...middle] = parts;
+  const matches = patternOf(parts);
+  const scan = anyValue((value) => matches(value) !== isNegated);
+  if (isNegated) return { ...scan, wildcardPoints: 1 };
+  return {
+    test: (field, root) =>
+      field.values.size <= UNSORTED_VALUES_MAX
+        ? scan.test(field, root)
+        : searchPattern(field, parts),
+    wildcardPoints: stars <= 1 ? 1 : 3 * stars,
+  };
+}
+
+/** Visits only the strings that have the start of a pattern, or those that have its end if they are fewer. */
+function searchPattern(field: Field, parts: readonly string[]): boolean {
+  const candidates = (form: StringForm, pattern: readonly string[]) => {
+    const sorted = field.strings(form);
+    return { sorted, pattern, ...rangeOf(sorted, pattern[0] ?? "") };
+  };
+  let best = candidates("plain", parts);
+  if (best.to - best.from > UNSORTED_VALUES_MAX && parts.at(-1) !== "") {
+    const byEnd = candidates("reversed", parts.map(STRING_FORMS.reversed).reverse());
+    if (byEnd.to - byEnd.from < best.to - best.from) best = byEnd;
+  }
+  return best.sorted.slice(best.from, best.to).some(patternOf(best.pattern));
+}
+
+/** Returns the test for a pattern, which is given as the texts around its stars. */
+function patternOf([start = "", ...middle]: readonly string[]): (value: Scalar) => boolean {
   const end = middle.pop();
-  const matches = (value: Scalar): boolean => {
+  return (value) => {
     if (typeof value !== "string" || end === undefined) return value === start;
     if (!value.startsWith(start) || !value.endsWith(end)) return false;
     // The earliest occurrence of each part leaves the most room for the rest, so there is no need to backtrack.
@@ -113,10 +154,6 @@ function wildcard(operand: unknown, isNegated: boolean): Condition {
       position = found + part.length;
     }
     return position <= value.length - end.length;
-  };
-  return {
-    ...anyValue((value) => matches(value) !== isNegated),
-    wildcardPoints: isNegated || stars <= 1 ? 1 : 3 * stars,
   };
 }
 

@@ -135,3 +135,16 @@ test("deep nesting does not overflow the stack", () => {
     expect(() => compileFilter(policy, "body")).toThrow(FilterError);
   }
 });
+
+test("a wildcard matches a long array exactly if it matches one of its elements", () => {
+  const a = [7, null, "x😀", ...times(200, (i) => `x${i * 7}y`)];
+  const parts = ["", "x", "x14", "4y", "99", "x7y", "😀"];
+  const pairs = parts.flatMap((start) => parts.map((end) => [start, end]));
+  const [whole, elements] = [inputOf({ a }), a.map((each) => inputOf({ a: each }))];
+  for (const wildcard of pairs.flatMap((pair) =>
+    ["", "*", "*13*"].map((star) => pair.join(star)),
+  )) {
+    const filter = onBody({ a: [{ wildcard }] });
+    expect(filter.matches(whole), wildcard).toBe(elements.some((each) => filter.matches(each)));
+  }
+});
