@@ -40,8 +40,8 @@ export interface Partitioning {
   /** Returns true if a copy must go to a partition in another group. All copies of a FIFO group agree. */
   goesElsewhere(copy: OutboxMessage): boolean;
   /**
-   * No copy up to this outbox number waits for this group. Plans advance it, so that they do not keep routing the copies
-   * that wait for an unavailable partition.
+   * No copy up to this outbox number waits for this group. Plans advance it, so that they do not keep routing the
+   * copies that wait for an unavailable partition.
    */
   searchedThrough: number;
 }

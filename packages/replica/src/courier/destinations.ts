@@ -80,8 +80,8 @@ export class Destinations {
 
   /**
    * With a constant fan-out, the sequence numbers of one subscription's copies can all have the same remainder, so they
-   * are hashed. A redriven copy must take the same route even if its topic is gone, and older messages must keep theirs.
-   * The hash therefore applies to every origin that is at least as new as the cluster's first topic.
+   * are hashed. A redriven copy must take the same route even if its topic is gone, and older messages must keep
+   * theirs. The hash therefore applies to every origin that is at least as new as the cluster's first topic.
    */
   #routeOfId(originQueue: number, originSequence: number): number {
     const isHashed = originQueue >= (this.#firstTopicId() ?? Number.POSITIVE_INFINITY);

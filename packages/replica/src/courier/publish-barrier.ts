@@ -82,7 +82,7 @@ export class PublishBarrier {
     };
   }
 
-  /** Sends a reply once its copies have arrived. Any reply but that to a new publish waits for all lanes of the topic. */
+  /** Sends a reply once its copies have arrived. It waits for all lanes, unless it answers a new publish. */
   reply(ticket: Wait["ticket"], reply: EngineReply, topic: number): void {
     const used = reply.kind === "outcome" ? this.#usedLanes.get(reply.outcome) : undefined;
     const { transit } = this.#deps.machine();

@@ -1,4 +1,4 @@
-/** The distinct body records of a shipment. The copies of a published message share one, which is read and sent once. */
+/** The distinct body records of a shipment. The copies of a published message share one, which is sent once. */
 import type { BodyRef } from "@kqueuey/storage";
 
 /** A set of body records in the order in which they were added. */
