@@ -319,8 +319,20 @@ describe("backlog limits", () => {
     expect(driver.do(publish([{ to: [30] }]))).toMatchObject(refused);
   });
 
-  test("full lanes overflow at half of the group's memory limit", () => {
-    const driver = setUp({ 10: ONE_MESSAGE }, { limits: ",,10000" });
+  test("a long full lane overflows at half of the group's memory limit, while a short one keeps its copies", () => {
+    const driver = setUp({ 10: ONE_MESSAGE, 20: ONE_MESSAGE }, { limits: ",,240000" });
+    driver.do(publish(times(2, { to: [10, 20] })));
+    for (const lane of [10, 20]) driver.flush(lane);
+    driver.do(publish(times(1_000, { to: [10] })));
+    driver.do(publish([{ to: [10, 20] }]));
+    expect(driver.counts.subscriptions).toMatchObject([
+      { dropped: 1 },
+      { isFull: true, dropped: 0 },
+    ]);
+  });
+
+  test("short full lanes overflow before the group refuses publishes", () => {
+    const driver = setUp({ 10: ONE_MESSAGE }, { limits: ",,8000" });
     driver.do(publish(times(8, { to: [10] })));
     driver.flush(10);
     driver.do(publish([{ to: [10, 20] }]));

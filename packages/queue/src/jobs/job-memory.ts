@@ -9,7 +9,7 @@ import { readPutSchedule } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
-import { type Call, finish, queueOf } from "../operations/call.ts";
+import { type Call, finish, reject } from "../operations/call.ts";
 import type { QueueState } from "../queue.ts";
 import type { ScheduleSet } from "../schedules/schedule-registry.ts";
 import { dropResult } from "./job-index.ts";
@@ -27,7 +27,9 @@ export interface JobMemory {
   readonly bytes: number;
   /** The part of `bytes` that results use. */
   readonly resultBytes: number;
-  /** Undefined for state that `limitMemory` cannot reach: that of the schedule registry, a topic or a deleted queue. */
+  /** The part of `bytes` that the copies for full queues use. Only a topic has it. */
+  readonly fullLaneBytes?: number | undefined;
+  /** Undefined for state that `limitMemory` cannot reach: that of the schedule registry or a deleted queue. */
   readonly isCapped: boolean | undefined;
 }
 
@@ -39,8 +41,10 @@ export function measureJobMemory(core: Core): readonly JobMemory[] {
       const resultBytes = tableBytes(queue.jobs?.results);
       const bytes = resultBytes + bytesWithoutResults(queue) + (queue.topic?.memory.all ?? 0);
       if (bytes === 0 && !queue.isCapped) continue;
-      const isCapped = queue.deleted || queue.topic !== undefined ? undefined : queue.isCapped;
-      found.push({ queueId: queue.id, publicId: queue.publicId, bytes, resultBytes, isCapped });
+      const isCapped = queue.deleted ? undefined : queue.isCapped;
+      const { id: queueId, publicId } = queue;
+      const fullLaneBytes = queue.topic?.memory.full;
+      found.push({ queueId, publicId, bytes, resultBytes, fullLaneBytes, isCapped });
     }
   }
   for (const { queueId, schedules, runs } of core.schedules.queues.values()) {
@@ -71,8 +75,11 @@ export function growsSchedules(set: ScheduleSet | undefined, command: Uint8Array
 
 /** Applies `limitMemory`. It evicts at most as many results as one entry can store, starting with the next to expire. */
 export function applyLimitMemory(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
+  const queue = core.queues.get(call.queueId);
+  if (queue === undefined) {
+    reject(core, call, "queue-not-found");
+    return;
+  }
   const { isCapped, evictBytes } = readLimitMemory(call.reader());
   core.touch(queue);
   queue.isCapped = isCapped;

@@ -25,7 +25,7 @@ const ROWS = { perCopy: 8, perPage: 512 } as const;
 export interface BacklogLimits {
   readonly fullCopies: number;
   readonly laneCopies: number;
-  /** Full lanes may use half of this, and short lanes another quarter beyond it. */
+  /** Full lanes may use half of this, or five eighths if they are short. Other short lanes may exceed it by a quarter. */
   readonly memoryBytes: number;
 }
 
@@ -47,14 +47,16 @@ export function limitsOf(queue: QueueState): BacklogLimits {
   };
 }
 
-/** Whether a lane is full and takes no more copies. */
+/** Whether a lane is full and takes no more copies. The leader caps a topic if a node lacks the memory for them. */
 export function overflows(core: Core, queue: QueueState, id: number): boolean {
   const full = queue.topic?.fullLanes;
   const lane = full?.size !== 0 && full?.has(id) === true ? queue.lanes?.get(id) : undefined;
   if (lane === undefined) return false;
   const { fullCopies, memoryBytes } = limitsOf(queue);
   if (lane.length >= fullCopies || lane.copyBytes >= FULL_BODY_BYTES_MAX) return true;
-  return core.backlogMemory.full >= memoryBytes / 2;
+  // A queue that is full for a moment must not lose copies because of the long backlogs of other topics.
+  const part = lane.length < SHORT_LANE_COPIES ? 5 / 8 : 1 / 2;
+  return queue.isCapped || core.backlogMemory.full >= memoryBytes * part;
 }
 
 /** Whether a lane makes the topic refuse the publishes that match its subscription. */

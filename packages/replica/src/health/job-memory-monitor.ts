@@ -31,7 +31,7 @@ export interface JobMemoryMonitorDeps {
 }
 
 /** The job state of a queue, summed over its partitions and schedules on this node. */
-export type QueueUsage = Pick<JobMemory, "bytes" | "resultBytes">;
+export type QueueUsage = Readonly<Record<"bytes" | "resultBytes" | "fullLaneBytes", number>>;
 
 /** The memory that the members of a Raft group have for job state, in bytes. */
 export interface Headroom {
@@ -43,7 +43,7 @@ export interface Headroom {
   readonly share: number;
 }
 
-const UNUSED: QueueUsage = { bytes: 0, resultBytes: 0 };
+const UNUSED: QueueUsage = { bytes: 0, resultBytes: 0, fullLaneBytes: 0 };
 
 /** The job memory of one node, as of its last measurement. */
 export class JobMemoryMonitor {
@@ -117,11 +117,12 @@ export class JobMemoryMonitor {
     this.#queues = new Map();
     this.usedBytes = 0;
     for (const queues of this.#groups.values()) {
-      for (const { publicId, bytes, resultBytes } of queues) {
+      for (const { publicId, bytes, resultBytes, fullLaneBytes = 0 } of queues) {
         const sum = this.usageOf(publicId);
         this.#queues.set(publicId, {
           bytes: sum.bytes + bytes,
           resultBytes: sum.resultBytes + resultBytes,
+          fullLaneBytes: sum.fullLaneBytes + fullLaneBytes,
         });
         this.usedBytes += bytes;
       }

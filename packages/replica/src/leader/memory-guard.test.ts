@@ -21,6 +21,7 @@ import {
   sendOf,
 } from "../../test/engine-cluster.ts";
 import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.ts";
+import { numbered, TopicCluster } from "../../test/topic-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
@@ -31,15 +32,16 @@ const BUDGET = 50_000;
 const OTHER = queueId(2);
 const REFUSED = { kind: "failed", code: "LIMIT_REACHED" };
 const SENT = { outcome: { kind: "sent" } };
+const LIMITS = {
+  waitingPollsMax: 10,
+  proposedBytesMax: 1_048_576,
+  checkpointEveryBytes: 65_536,
+  slowSyncMs: 600,
+  jobBytesMax: BUDGET,
+};
 
 class Bench {
-  readonly limits = {
-    waitingPollsMax: 10,
-    proposedBytesMax: 1_048_576,
-    checkpointEveryBytes: 65_536,
-    slowSyncMs: 600,
-    jobBytesMax: BUDGET,
-  };
+  readonly limits = { ...LIMITS };
   readonly nodes = runningCluster({ features: FEATURES, limits: this.limits });
   #slots = 0;
 
@@ -153,7 +155,7 @@ test("a queue that grows through failures is capped", () => {
   expect(bench.machine.earlyEvictions.attempt).toBeGreaterThan(0);
 });
 
-test("a topic whose waiting copies exceed its share is throttled, and is never capped", () => {
+test("a topic whose waiting copies exceed its share is throttled", () => {
   const log = new ManualLog();
   const record = {
     sentAtMs: wallTime(1),
@@ -187,5 +189,23 @@ test("a topic whose waiting copies exceed its share is throttled, and is never c
   monitor.tick(0);
   guard.run();
   expect(guard.check(commandSpec(command), QUEUE, command)).toMatchObject({ code: "THROTTLED" });
-  expect(monitor.queuesOf(GROUP)).toMatchObject([{ isCapped: undefined }]);
 });
+
+test.each([20, 300])(
+  "with batches of %i, a full subscriber overflows and does not throttle its topic",
+  (size) => {
+    const cluster = new TopicCluster({}, { limits: LIMITS });
+    const full = cluster.subscriber("full", { jobs: { maxMessages: 1 } });
+    const healthy = cluster.subscriber("healthy");
+    for (let sent = 0; sent < 600; sent += size) {
+      expect(cluster.publish(numbered(size))).toMatchObject(SENT);
+      cluster.pass(250);
+    }
+    expect(cluster.depths(healthy)).toEqual([600]);
+    expect(cluster.counts.dropped).toBeGreaterThanOrEqual(300);
+    const isCapped = () => cluster.machine(cluster.home).jobs.memory()[0]?.isCapped === true;
+    expect(isCapped()).toBe(true);
+    cluster.delete(full);
+    cluster.until(() => !isCapped());
+  },
+);

@@ -5,6 +5,9 @@
  * 1. It loses results, down to half of the share.
  * 2. Its sends and new schedules are refused.
  * 3. If receives and releases make it grow further, it is capped, and drops the details that they would add.
+ *
+ * A topic is capped once its copies for full queues use more memory than is still free. Those lanes then overflow, so
+ * only its other copies count towards the share at which publishes are refused.
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { CommandSpec, JobMemory, MemoryLimit, QueueId, QueueMachine } from "@kqueuey/queue";
@@ -95,10 +98,13 @@ export class MemoryGuard {
     // A plain message can gain job state later, when it is received or fails.
     if (!addsState && (spec.partitionBy === undefined || monitor.usedBytes === 0)) return undefined;
     const { budget, free, share } = this.#headroom;
-    const { bytes, resultBytes } = monitor.usageOf(machine.partitions.parentOf(queueId) ?? queueId);
+    const { bytes, resultBytes, fullLaneBytes } = monitor.usageOf(
+      machine.partitions.parentOf(queueId) ?? queueId,
+    );
     const evictable = machine.level < UNIFORM_LEVEL ? 0 : Math.max(0, resultBytes - share / 2);
-    const isExhausted = addsState && free < -OVERDRAFT * budget;
-    if (isExhausted || bytes - evictable > share) {
+    const isOverdrawn = free < -OVERDRAFT * budget;
+    const isExhausted = addsState && isOverdrawn;
+    if (isExhausted || bytes - evictable - (isOverdrawn ? 0 : fullLaneBytes) > share) {
       if (machine.isKnownRequest(command)) return undefined;
       return machine.topics.has(queueId) ? BACKLOG_FULL : limitReached(bytes, isExhausted);
     }
@@ -138,7 +144,9 @@ export class MemoryGuard {
   #limitFor(queue: JobMemory): MemoryLimit {
     const monitor = this.#deps.monitor();
     const { share } = this.#headroom;
-    const { bytes, resultBytes } = monitor.usageOf(queue.publicId);
+    const { bytes, resultBytes, fullLaneBytes } = monitor.usageOf(queue.publicId);
+    if (queue.fullLaneBytes !== undefined)
+      return { isCapped: fullLaneBytes > share / SHARE_FACTOR, evictBytes: 0 };
     // Each evicted byte also raises the share.
     const excess = Math.min(bytes - share, resultBytes - share / 2) / (1 + SHARE_FACTOR);
     const capAt = (queue.isCapped === true ? CAP_FACTOR / 2 : CAP_FACTOR) * share;

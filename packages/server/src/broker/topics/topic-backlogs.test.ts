@@ -11,6 +11,8 @@ import { Exposition } from "../../observe/metrics/exposition.ts";
 import { addLedQueueMetrics } from "../../observe/metrics/queue-metrics.ts";
 import { addTopicMetrics } from "../../observe/metrics/topic-metrics.ts";
 import { UndeliverableLog } from "../../observe/undeliverable-log.ts";
+import { QueueCalls } from "../queue-calls.ts";
+import { createTopicOperations } from "./topic-operations.ts";
 
 class Bench extends TopicBench {
   /** Starts a cluster in which the queue `q` is subscribed to the topic `t`. */
@@ -149,6 +151,34 @@ test("while a topic does not report, its queues are still described and its subs
   await bench.unsubscribe("t", "q");
   bench.cluster.advance(3_000);
   expect(bench.metadata.subscriptions.ofQueue("q")).toHaveLength(1);
+});
+
+test("a subscription is described as unavailable while its queue has no leader", async () => {
+  const bench = await Bench.start(3);
+  const { node } = bench.cluster;
+  const leaderOf = node.engine.leaderOf.bind(node.engine);
+  const group = bench.groupOf("q");
+  vi.spyOn(node.engine, "leaderOf").mockImplementation((of) => (of === group ? 0 : leaderOf(of)));
+  const described = bench.run(
+    (api) => api.describeTopic(context(), "t", { withStats: true }),
+    node,
+  );
+  expect((await described).subscriptions).toMatchObject([{ stats: { target: "unavailable" } }]);
+});
+
+test("a subscription is described as forbidden if its queue accepts no copies", async () => {
+  const bench = await Bench.start(1);
+  await bench.create("untrusted");
+  await bench.subscribe("t", "untrusted", {
+    rights: { maySendTo: () => false, checkChange: () => undefined },
+  });
+  const api = createTopicOperations(new QueueCalls(bench.cluster.node.engine), {
+    acceptsCopies: ({ isTrusted }) => isTrusted,
+  });
+  const { subscriptions } = await bench.finish(
+    api.describeTopic(context(), "t", { withStats: true }),
+  );
+  expect(subscriptions.map(({ stats }) => stats?.target)).toEqual(["ok", "forbidden"]);
 });
 
 test("a discard drops a large backlog in steps, and its late retry leaves newer copies alone", async () => {
