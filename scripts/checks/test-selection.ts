@@ -55,6 +55,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/backup/recover-group.test.ts",
   "packages/server/src/broker/jobs/schedule-runs.test.ts",
   "packages/server/src/broker/publish/follow-ups.test.ts",
+  "packages/server/src/broker/publish/keyed-publisher.test.ts",
   "packages/server/src/broker/topics/topic-backlogs.test.ts",
   "packages/server/test/auth/authorization.test.ts",
   // These fill a structure to its limit, or measure its memory.

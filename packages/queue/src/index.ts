@@ -50,6 +50,7 @@ export {
   readBodyRecord,
   readPlainRecord,
   storedEnvelopeBytes,
+  withCopyOptions,
 } from "./commands/body-record.ts";
 export type {
   CancelMoveCommand,

@@ -36,6 +36,7 @@ export interface TestPublish {
   /** Gives every copy an envelope of this size. */
   readonly envelopeBytes?: number | undefined;
   readonly hasDeadLetterQueue?: boolean;
+  readonly copyOptions?: BodyRecord["copyOptions"];
 }
 
 /** Creates or updates the topic. */
@@ -94,8 +95,14 @@ export function discardCopies(subscription: number, before: number = 2 ** 40): U
   return encoded((writer) => encodeDiscardCopies(writer, command));
 }
 
-function recordOf({ size = 1, attributes = 0, envelopeBytes }: TestPublish): BodyRecord {
+function recordOf({
+  size = 1,
+  attributes = 0,
+  envelopeBytes,
+  copyOptions,
+}: TestPublish): BodyRecord {
   return {
+    copyOptions,
     sentAtMs: wallTime(1),
     bodyMd5: new Uint8Array(16),
     sender: "",

@@ -13,7 +13,7 @@ import type {
   ScheduleDefinition,
   SchedulePage,
 } from "./schedule-types.ts";
-import type { Topic } from "./topic-types.ts";
+import type { Publishable, Topic } from "./topic-types.ts";
 import type {
   ExtendOptions,
   Message,
@@ -229,7 +229,7 @@ export interface Completion {
   readonly send?: readonly { readonly queue: string; readonly message: NewMessage }[] | undefined;
   /** Messages to publish, each with the name of its topic. They count toward the limits of `send`. */
   readonly publish?:
-    | readonly { readonly topic: string; readonly message: NewMessage }[]
+    | readonly { readonly topic: string; readonly message: Publishable<NewMessage> }[]
     | undefined;
 }
 

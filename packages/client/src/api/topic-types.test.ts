@@ -63,3 +63,9 @@ test("test doubles that know nothing about topics still have the client's types"
   const inferred: JobContext["send"] = (queue) => void (typeof queue === "string" || queue.name);
   expectTypeOf([send, inferred]).toBeArray();
 });
+
+test("a published message has the options of a send, apart from slots and results", () => {
+  type Option = keyof Exclude<Parameters<Topic<Order>["publish"]>[0], string | Uint8Array>;
+  expectTypeOf<"key" | "delayMs" | "at" | "priority" | "ttlMs">().toExtend<Option>();
+  expectTypeOf<Extract<Option, "slot" | "maxDelayMs" | "keepResultMs">>().toBeNever();
+});

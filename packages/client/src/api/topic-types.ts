@@ -5,6 +5,11 @@ import type { NewMessage, RawMessage } from "./new-message.ts";
 import type { SendBatchOptions, SendBatchResult, Sent } from "./types.ts";
 import type { Uninferred } from "./uninferred.ts";
 
+/** A message without the options that have a meaning only in a single queue. */
+export type Publishable<Message> = Message extends string | Uint8Array
+  ? Message
+  : Omit<Message, "slot" | "maxDelayMs" | "keepResultMs">;
+
 /**
  * A handle for one topic. A topic stores one copy of each published message in every subscribed queue whose filter
  * matches. Creating a handle sends no request.
@@ -20,10 +25,12 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
    * gets it later. Concurrent calls are batched automatically. Rejects with `TOPIC_NOT_FOUND` if the topic has been
    * neither created nor subscribed to.
    */
-  publish(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
+  publish(message: Publishable<NewMessage<Data, Raw>>, options?: CallOptions): Promise<Sent>;
   /** Publishes many messages in as many batches as needed, like {@link JobQueue.sendBatch}. */
   publishBatch(
-    messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
+    messages:
+      | Iterable<Publishable<NewMessage<Data, Raw>>>
+      | AsyncIterable<Publishable<NewMessage<Data, Raw>>>,
     options?: SendBatchOptions,
   ): Promise<SendBatchResult>;
   /** Subscribes a queue with a filter on the message attributes, which the data type does not describe. */

@@ -1,22 +1,25 @@
 /**
  * The body record: the stored form of a message in the Raft log, written once per replica. The API layer encodes and
- * decodes it; the state machine reads only its length, and the sizes of a published message.
+ * decodes it; the state machine reads only its length, and the sizes and options of a published message.
  *
  *     u32 length of everything after the first 8 bytes
  *     u32 CRC-32 of everything after the first 8 bytes, computed by the API layer, verified when read from disk
  *     u48 send time, wall-clock ms
  *     16 bytes MD5 of the body, or zeroes if the API that received the message does not expose one
- *     u8  flags: bit 0, trace header; bit 1, message group; bit 2, deduplication id; bit 3, topic (feature level 6)
- *     text sender · [topic] · [text trace header] · [text group] · [text deduplication id]
+ *     u8  flags: bit 0, trace header; bit 1, message group; bit 2, deduplication id; bit 3, topic (feature level 6);
+ *         bit 4, copy options (feature level 6)
+ *     text sender · [topic] · [text trace header] · [text group] · [text deduplication id] · [copy options]
  *     varint attribute count · for each attribute (text name, text type, blob value)
  *     the body, up to the end of the record
  *
  *     topic: u16 length of the rest · varint size of the envelope · text topic ARN · text subject · text base URL
  *            [u48 queue · u48 sequence of a follow-up message]
+ *     copy options: options, as in message-options.ts · u48 age
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteReader, ByteWriter, wallTime } from "@kqueuey/base";
 import { BODY_RECORD_BYTES_MAX } from "../limits.ts";
+import { decodeOptions, encodeOptions, type MessageOptions } from "./message-options.ts";
 
 /** The size of the prefix (length and CRC), which the CRC does not cover. */
 export const BODY_RECORD_PREFIX_BYTES = 8;
@@ -27,6 +30,7 @@ const TRACE = 1;
 const GROUP = 2;
 const DEDUPLICATION = 4;
 const TOPIC = 8;
+const COPY_OPTIONS = 16;
 const FLAGS_OFFSET = BODY_RECORD_PREFIX_BYTES + 6 + 16;
 const NO_MD5 = new Uint8Array(16);
 
@@ -49,6 +53,12 @@ export interface TopicFields {
   readonly followUp?: { readonly queue: number; readonly sequence: number };
 }
 
+/** The options of a published message, which each queue applies once, when it stores its copy. */
+export interface CopyOptions extends Pick<MessageOptions, "delayMs" | "priority" | "ttlMs"> {
+  /** How long a follow-up message was in transit before it reached the topic. */
+  readonly ageMs: number;
+}
+
 /** A decoded body record. */
 export interface BodyRecord {
   readonly sentAtMs: WallTimeMs;
@@ -62,6 +72,7 @@ export interface BodyRecord {
   readonly deduplicationId?: string | undefined;
   /** Set for a published message, unless its topic is a standard topic and all its copies are known to be raw. */
   readonly topic?: TopicFields | undefined;
+  readonly copyOptions?: CopyOptions | undefined;
   /** At most 64. */
   readonly attributes: readonly BodyAttribute[];
   readonly body: Uint8Array;
@@ -76,16 +87,18 @@ export function encodeBodyRecord(writer: ByteWriter, record: BodyRecord, crc32: 
   writer.u32(0);
   writer.u48(record.sentAtMs);
   writer.raw(record.bodyMd5);
-  const { traceHeader, groupId, deduplicationId, topic } = record;
+  const { traceHeader, groupId, deduplicationId, topic, copyOptions } = record;
   const trace = traceHeader === undefined ? 0 : TRACE;
   const group = groupId === undefined ? 0 : GROUP;
   const deduplication = deduplicationId === undefined ? 0 : DEDUPLICATION;
-  writer.u8(trace | group | deduplication | (topic === undefined ? 0 : TOPIC));
+  const options = copyOptions === undefined ? 0 : COPY_OPTIONS;
+  writer.u8(trace | group | deduplication | options | (topic === undefined ? 0 : TOPIC));
   writer.text(record.sender);
   if (topic !== undefined) writeTopic(writer, topic);
   if (traceHeader !== undefined) writer.text(traceHeader);
   if (groupId !== undefined) writer.text(groupId);
   if (deduplicationId !== undefined) writer.text(deduplicationId);
+  if (copyOptions !== undefined) writeCopyOptions(writer, copyOptions);
   writer.varint(record.attributes.length);
   for (const attribute of record.attributes) {
     writer.text(attribute.name);
@@ -217,8 +230,10 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const traceHeader = (flags & TRACE) === 0 ? undefined : reader.text();
   const groupId = (flags & GROUP) === 0 ? undefined : reader.text();
   const deduplicationId = (flags & DEDUPLICATION) === 0 ? undefined : reader.text();
+  const copyOptions = (flags & COPY_OPTIONS) === 0 ? undefined : readCopyOptions(reader);
   const count = reader.varint();
-  if (flags > (TRACE | GROUP | DEDUPLICATION | TOPIC) || count > ATTRIBUTES_MAX) return undefined;
+  if (flags > (TRACE | GROUP | DEDUPLICATION | TOPIC | COPY_OPTIONS) || count > ATTRIBUTES_MAX)
+    return undefined;
   const attributes: BodyAttribute[] = [];
   for (let i = 0; i < count && reader.ok; i++) {
     attributes.push({ name: reader.text(), type: reader.text(), value: reader.blob() });
@@ -226,6 +241,7 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const body = reader.raw(reader.remaining);
   if (!reader.ok) return undefined;
   const record = { sentAtMs, bodyMd5, sender, traceHeader, attributes, body };
+  if (copyOptions !== undefined) return { copyOptions, topic, groupId, deduplicationId, ...record };
   if (topic !== undefined) return { topic, groupId, deduplicationId, ...record };
   if (groupId === undefined && deduplicationId === undefined) return record;
   return { ...record, groupId, deduplicationId };
@@ -237,6 +253,33 @@ export function storedEnvelopeBytes(bytes: Uint8Array): number {
   const reader = new ByteReader(bytes, FLAGS_OFFSET + 1);
   reader.skip(reader.varint() + 2);
   return reader.varint();
+}
+
+/** Returns the copy options of the record at `offset`. A record without any is not decoded. */
+export function storedCopyOptions(data: Uint8Array, offset: number): CopyOptions | undefined {
+  if (((data[offset + FLAGS_OFFSET] ?? 0) & COPY_OPTIONS) === 0) return undefined;
+  return readBodyRecord(data.subarray(offset, offset + (bodyRecordLength(data, offset) ?? 0)))
+    ?.copyOptions;
+}
+
+/** Adds the options for a published message's copies to its record. Returns the same record if there are none. */
+export function withCopyOptions(
+  record: BodyRecord,
+  { delayMs, priority, ttlMs }: MessageOptions,
+  ageMs = 0,
+): BodyRecord {
+  if ((delayMs ?? priority ?? ttlMs) === undefined) return record;
+  return { copyOptions: { delayMs, priority, ttlMs, ageMs }, ...record };
+}
+
+function writeCopyOptions(writer: ByteWriter, options: CopyOptions): void {
+  encodeOptions(writer, { retainsFromDue: true, ...options });
+  writer.u48(options.ageMs);
+}
+
+function readCopyOptions(reader: ByteReader): CopyOptions {
+  const { delayMs, priority, ttlMs } = decodeOptions(reader);
+  return { delayMs, priority, ttlMs, ageMs: reader.u48() };
 }
 
 function writeTopic(writer: ByteWriter, topic: TopicFields): void {

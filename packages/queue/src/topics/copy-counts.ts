@@ -1,4 +1,5 @@
 /** Counts the copies in a command that has not been applied yet, so that a leader can prepare their next step. */
+import { storedCopyOptions } from "../commands/body-record.ts";
 import { CopyRow } from "../commands/copy-table.ts";
 import { readDeliver } from "../commands/transfer-commands.ts";
 import { fieldsOf } from "../partitions/addressing.ts";
@@ -14,12 +15,16 @@ export function countPublishedCopies(publish: Uint8Array): ReadonlyMap<number, n
   return counts;
 }
 
-/** Returns the number of copies that a valid `deliver` has for each queue. */
+/** Returns the number of copies that a valid `deliver` has for each queue, without those that have their own delay. */
 export function countDeliveredCopies(deliver: Uint8Array): ReadonlyMap<number, number> {
   const counts = new Map<number, number>();
   const { copies } = readDeliver(fieldsOf(deliver));
   if (copies === undefined) return counts;
-  for (const row = new CopyRow(copies); row.next(); ) increment(counts, row.target);
+  const delays = copies.messages.map(
+    ({ offset }) => storedCopyOptions(deliver, offset)?.delayMs ?? 0,
+  );
+  for (const row = new CopyRow(copies); row.next(); )
+    if (delays[row.index] === 0) increment(counts, row.target);
   return counts;
 }
 

@@ -6,11 +6,16 @@
  */
 import { must } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
+import { type CopyOptions, storedCopyOptions } from "../commands/body-record.ts";
 import { CopyRow, type CopyTable, type SharedMessage } from "../commands/copy-table.ts";
 import { DELIVERY } from "../commands/transfer-commands.ts";
 import type { Core } from "../core.ts";
 import { type CopySize, measureCopy } from "../envelopes/copy-size.ts";
 import { recordCopy } from "../fates.ts";
+import { jobFor } from "../jobs/job.ts";
+import type { Located } from "../jobs/job-index.ts";
+import { restartRetention } from "../jobs/retention.ts";
+import { enqueue } from "../jobs/store-message.ts";
 import { FIFO_GROUPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -24,6 +29,7 @@ import type { QueueState } from "../queue.ts";
 interface Measured {
   readonly message: SharedMessage;
   readonly size: CopySize;
+  readonly options: CopyOptions | undefined;
   isReferenced: boolean;
 }
 
@@ -39,6 +45,7 @@ export function storeCopies(
   const measured = table.messages.map((message) => ({
     message,
     isReferenced: false,
+    options: message.isFifo ? undefined : storedCopyOptions(data, message.offset),
     size: measureCopy(data.subarray(message.offset, message.offset + message.length)),
   }));
   for (const row = new CopyRow(table); row.next(); ) {
@@ -50,7 +57,12 @@ export function storeCopies(
   }
 }
 
-function decide(core: Core, queue: QueueState, row: CopyRow, { message, size }: Measured): number {
+function decide(
+  core: Core,
+  queue: QueueState,
+  row: CopyRow,
+  { message, size, options }: Measured,
+): number {
   const isOfWrongType = queue.topic !== undefined || (queue.fifo !== undefined && !message.isFifo);
   if (isOfWrongType || turnsAway(queue, message.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
   const isRaw = row.subscription === 0;
@@ -60,11 +72,13 @@ function decide(core: Core, queue: QueueState, row: CopyRow, { message, size }: 
   if ((countsEnvelope ? size.envelopeBytes : size.rawBytes) > bytesMax) return DELIVERY.unsuitable;
   if (isRaw && size.hasTooManyAttributes && !row.isDeadLetter) return DELIVERY.unsuitable;
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
+  // A time to live needs job state, and the leader's check of that memory sees only sends.
+  if (queue.isCapped && options?.ttlMs !== undefined && !row.isDeadLetter) return DELIVERY.full;
   return core.roomIn(queue) > 0 ? DELIVERY.stored : DELIVERY.queueFull;
 }
 
 function store(core: Core, queue: QueueState, row: CopyRow, published: Measured): void {
-  const { message, size, isReferenced } = published;
+  const { message, size, options, isReferenced } = published;
   const { offset, length, groupKey } = message;
   const hasEnvelope = row.subscription !== 0;
   // The byte limit of a receive counts the envelope, which is rendered only then.
@@ -86,5 +100,23 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   if (hasEnvelope) setNotification(page, slot, row);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);
-  putDue(core, page, slot, core.now - message.ageMs + queue.attributes.delayMs);
+  const publishedAt = core.now - message.ageMs;
+  if (options === undefined) putDue(core, page, slot, publishedAt + queue.attributes.delayMs);
+  else {
+    // A dead letter must neither be hidden from the operator nor expire before it is seen.
+    const kept = row.isDeadLetter ? { priority: options.priority, ageMs: 0 } : options;
+    enqueueWithOptions(core, { page, slot }, kept, publishedAt);
+  }
+}
+
+function enqueueWithOptions(
+  core: Core,
+  copy: Located,
+  options: CopyOptions,
+  publishedAt: number,
+): void {
+  const { delayMs, ageMs } = options;
+  const dueAt = publishedAt - ageMs + (delayMs ?? copy.page.queue.attributes.delayMs);
+  if (delayMs !== undefined && dueAt > core.now) restartRetention(core, copy, dueAt);
+  enqueue(core, copy, jobFor(options), dueAt);
 }

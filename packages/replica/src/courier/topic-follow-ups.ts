@@ -22,6 +22,7 @@ import {
   queueId,
   readBodyRecord,
   usablePartitions,
+  withCopyOptions,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { MessageFilter } from "../api/ports.ts";
@@ -87,10 +88,10 @@ export class TopicFollowUps {
       copies += subscriptions.length;
       if (isDeleted || decoded === undefined || copies > PUBLISH_COPIES_MAX) return undefined;
       const matches = this.#match(topic, decoded);
-      const named = matches.every(({ isRaw }) => isRaw)
-        ? undefined
-        : withId(decoded, message, crc32);
-      return { envelope, record: named ?? record, publish: { version, matches } };
+      const named = matches.every(({ isRaw }) => isRaw) ? decoded : withId(decoded, message);
+      const published = withOptions(named, message);
+      const bytes = published === decoded ? record : encodeRecord(published, crc32);
+      return { envelope, record: bytes, publish: { version, matches } };
     };
   }
 
@@ -114,7 +115,7 @@ export class TopicFollowUps {
       queueId: topic.entry.queueId,
       isFifo: false,
       version: topic.version,
-      messages: [{ record: decoded, groupKey, deduplicationKey, matches }],
+      messages: [{ record: withOptions(decoded, message), groupKey, deduplicationKey, matches }],
     } as const;
     const writer = new ByteWriter(record.length + 256);
     encodePublish(writer, command, this.#deps.node().crc32);
@@ -187,14 +188,19 @@ export class TopicFollowUps {
 }
 
 /** An envelope must show the id that the acknowledgement has returned, which was assigned after the record was made. */
-function withId(
-  record: BodyRecord,
-  { envelope }: OutboxMessage,
-  crc32: Crc32,
-): Uint8Array | undefined {
-  if (record.topic === undefined) return undefined;
+function withId(record: BodyRecord, { envelope }: OutboxMessage): BodyRecord {
+  if (record.topic === undefined) return record;
   const followUp = { queue: envelope.originQueue, sequence: envelope.originSequence };
+  return { ...record, topic: { followUp, ...record.topic } };
+}
+
+/** The time in the outbox counts towards the delay and the time to live of the copies. */
+function withOptions(record: BodyRecord, { envelope }: OutboxMessage): BodyRecord {
+  return withCopyOptions(record, envelope.job?.followUp?.options ?? {}, envelope.ageMs);
+}
+
+function encodeRecord(record: BodyRecord, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter(record.body.length + 256);
-  encodeBodyRecord(writer, { ...record, topic: { followUp, ...record.topic } }, crc32);
+  encodeBodyRecord(writer, record, crc32);
   return writer.view();
 }

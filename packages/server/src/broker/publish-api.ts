@@ -2,7 +2,7 @@
 import type { CallContext } from "./call-context.ts";
 import type { NewMessage, SendResult } from "./new-message.ts";
 
-/** A message to be published. A delay and job options are refused. */
+/** A message to be published. Slots and results are refused, and a FIFO topic takes no delay or job option. */
 export interface PublishedMessage extends NewMessage {
   /** Only the SNS envelope shows the subject. */
   readonly subject?: string | undefined;

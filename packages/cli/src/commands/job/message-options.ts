@@ -14,8 +14,8 @@ export interface MessageJobOptions {
   readonly keepResult?: number;
 }
 
-/** Adds the options, except for `--max-delay`, which makes sense only for a message with a delay. */
-export function addMessageJobOptions(command: Command): Command {
+/** Adds the options that a published message can have too. */
+export function addPriorityAndTtl(command: Command): Command {
   return command
     .addOption(
       new Option("--priority <level>", "higher priorities are delivered first").choices(PRIORITIES),
@@ -24,7 +24,12 @@ export function addMessageJobOptions(command: Command): Command {
       "--ttl <time>",
       "time to live: no delivery starts later than this after the message is due",
       durationParser(JOB_LIMITS.ttlMs),
-    )
+    );
+}
+
+/** Adds the options, except for `--max-delay`, which makes sense only for a message with a delay. */
+export function addMessageJobOptions(command: Command): Command {
+  return addPriorityAndTtl(command)
     .option(
       "--keep-result <time>",
       "keep the result for `kqueuey message result`: up to 1d",

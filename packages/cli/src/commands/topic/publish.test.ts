@@ -100,3 +100,14 @@ test("a dry run of JSON lines predicts their copies, and an invalid line stops n
   expect(err).not.toContain("\u001b");
   expect(await depths()).toEqual([2, 0, 1]);
 });
+
+test("publish gives a standard topic a key, a delay, a priority and a time to live", async () => {
+  const { run, client } = await setUpTopic();
+  const line = "publish orders later --key k --delay 1h".split(" ");
+  await run(...line);
+  expect((await run(...line)).out).toContain("duplicate");
+  await run("publish", "orders", "normal");
+  await run(..."publish orders urgent --priority high --ttl 1h".split(" "));
+  expect(await client.describeQueue("all")).toMatchObject({ available: 2, delayed: 1 });
+  expect((await client.queue("all").receive())[0]?.text).toBe("urgent");
+});

@@ -1,6 +1,6 @@
 /** `kqueuey publish`: publishes an argument, a file or the lines of standard input to a topic. */
 import type { Command } from "commander";
-import { collectPair } from "../../args/values.ts";
+import { collectPair, parseDuration } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -9,6 +9,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
+import { addPriorityAndTtl } from "../job/message-options.ts";
 import { addInputOptions, type InputOptions, messageInputOf } from "../message/message-input.ts";
 import { sendLines } from "../message/send-lines.ts";
 import { printMatches } from "./dry-run.ts";
@@ -28,10 +29,17 @@ export function addPublish(parent: Command, context: CliContext): void {
     )
     .argument("<topic>", "topic name");
   addInputOptions(command, "publish")
+    .option("--delay <time>", "delivery delay: up to 366d", parseDuration)
     .option("--attribute <name=value>", "a message attribute; may be repeated", collectPair)
     .option("--group <id>", "message group id; required for FIFO topics")
-    .option("--key <key>", "FIFO topics: deduplication key; repeats within 5 minutes are dropped")
-    .option("--dry-run", "only print which subscriptions match, and why the others do not");
+    .option(
+      "--key <key>",
+      "deduplication key: repeats within a day (5 minutes on a FIFO topic) are dropped",
+    );
+  addPriorityAndTtl(command).option(
+    "--dry-run",
+    "only print which subscriptions match, and why the others do not",
+  );
   addClusterOptions(command, [
     `kqueuey publish orders '{"id":12,"country":"DE"}'`,
     "kqueuey publish orders --file order.json --attribute type=order --dry-run",

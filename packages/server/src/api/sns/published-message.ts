@@ -91,7 +91,7 @@ function checkAttribute(name: string, value: Members): void {
     throw new AwsError("ParameterValueInvalid", text);
   }
   if (/^kqueuey\./i.test(name)) {
-    const text = `The message attribute name '${echo(name)}' is reserved for job options, which a published message cannot have.`;
+    const text = `The message attribute name '${echo(name)}' is reserved for job options, which the SNS API does not support.`;
     throw new AwsError("ParameterValueInvalid", text);
   }
 }

@@ -57,7 +57,7 @@ test("a missing topic or an invalid message leaves the job unacknowledged", asyn
   await expect(complete([message(A)], "call", "q")).rejects.toMatchObject({
     code: "TOPIC_NOT_FOUND",
   });
-  await expect(complete([message(A), message(A, { delayMs: 5 })])).rejects.toThrow("delay");
+  await expect(complete([message(A), message(A, { job: { slot: "s" } })])).rejects.toThrow("slot");
   expect((await bench.describe("jobs")).inFlight).toBe(1);
   expect(await bench.drain("q")).toEqual([]);
 });
@@ -196,3 +196,24 @@ test("a full backlog refuses a keyed publish without using up its key, and takes
   await bench.publish("t", [keyed("m0"), keyed("m2")]);
   expect(bodiesOf(await bench.drain("q"))).toEqual(numbered("m", 3));
 });
+
+test.each(KEYS)(
+  "the delay and the time to live of a follow-up with %j count from the acknowledgement",
+  async (key) => {
+    const { bench, complete, replicaAt } = await open("t", 1);
+    const startMs = bench.cluster.nowMs();
+    const at = (ms: number) => {
+      bench.cluster.advance(startMs + ms - bench.cluster.nowMs());
+      return bench.describe("q");
+    };
+    const spy = vi
+      .spyOn(replicaAt("jobs", METADATA_GROUP).transfers, "locate")
+      .mockReturnValue("unknown");
+    await complete([message(A, { delayMs: 8_000, job: { ttlMs: 2_000 }, ...key })]);
+    expect(await at(5_000)).toMatchObject({ delayed: 0 });
+    spy.mockRestore();
+    expect(await at(7_000)).toMatchObject({ delayed: 1 });
+    expect(await at(9_000)).toMatchObject({ available: 1 });
+    expect(await at(11_000)).toMatchObject({ available: 0 });
+  },
+);

@@ -8,8 +8,14 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { ByteWriter, type MonotonicMs, must } from "@kqueuey/base";
-import { encodePublish, PUBLISH_COPIES_MAX, type Subscription } from "@kqueuey/queue";
+import {
+  encodePublish,
+  PUBLISH_COPIES_MAX,
+  type Subscription,
+  withCopyOptions,
+} from "@kqueuey/queue";
 import { digestOf } from "../digests.ts";
+import { storedOptionsOf } from "../jobs/job-options.ts";
 import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
 import { recordOf } from "../messages/message-records.ts";
 import type { SenderDeps } from "../messages/sender.ts";
@@ -56,6 +62,8 @@ export async function encodePart(
     const message = must(batch.messages[from + at], "a message for each list of matches");
     const hasEnvelope = matches.some(({ isRaw }) => !isRaw);
     let record = recordOf(message, sentAtMs, batch.sender);
+    if (message.delayMs !== undefined || message.job !== undefined)
+      record = withCopyOptions(record, { delayMs: message.delayMs, ...storedOptionsOf(message) });
     if (hasEnvelope || isFifo)
       record = { topic: topicFieldsOf(message, batch.address, sentAtMs, hasEnvelope), ...record };
     bytes += 80 + 8 * matches.length + (matches.length === 0 ? 0 : message.body.length);

@@ -1,8 +1,13 @@
 /** Validates a published message, and builds the topic fields of its body record. */
 import type { WallTimeMs } from "@kqueuey/base";
-import { errorWithReason, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  describeOutOfRange,
+  errorWithReason,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
 import { type BodyRecord, measureEnvelope } from "@kqueuey/queue";
-import { hasJobOptions } from "../jobs/job-options.ts";
+import { hasJobOptions, hasSlot, validateJobOptions } from "../jobs/job-options.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
 import type { TopicRoute } from "./topic-source.ts";
@@ -18,6 +23,7 @@ const DEFAULT_IDENTITY = {
   account: "000000000000",
   baseUrl: "http://localhost",
 };
+const STANDARD_QUEUE = { isFifo: false, isPartitioned: false };
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
 /** Returns the address of a topic for a call that brings none. */
@@ -34,7 +40,7 @@ export function validatePublished(
   const problem = unsupportedOption(message, isFifo);
   if (problem !== undefined) return new KQueueyError("INVALID_ARGUMENT", problem);
   const bytes = sizeWithAttributes(message);
-  if (bytes <= MESSAGE_BYTES_MAX) return undefined;
+  if (bytes <= MESSAGE_BYTES_MAX) return validateJobOptions(message, STANDARD_QUEUE);
   return new KQueueyError(
     "MESSAGE_TOO_LARGE",
     `the message has ${bytes} bytes including its attributes; the maximum for a topic is ${MESSAGE_BYTES_MAX}`,
@@ -69,11 +75,14 @@ export function topicFieldsOf(
 }
 
 function unsupportedOption(message: PublishedMessage, isFifo: boolean): string | undefined {
-  if (message.delayMs !== undefined)
-    return "a published message cannot have a delay: set the delay on the subscribed queues";
-  if (hasJobOptions(message))
-    return "a published message cannot have a priority, time to live, slot or result: send it to a queue instead";
+  const { delayMs, job } = message;
+  if (hasSlot(message) || job?.maxDelayMs !== undefined || (job?.keepResultMs ?? 0) !== 0)
+    return "a published message cannot have a slot or a result: send it to a queue instead";
+  if (isFifo && (delayMs !== undefined || hasJobOptions(message)))
+    return "a message for a FIFO topic cannot have a delay, priority or time to live: use a standard topic";
   if (isFifo && message.groupId === undefined)
     return "a message for a FIFO topic must have a group id (MessageGroupId)";
-  return undefined;
+  return delayMs === undefined
+    ? undefined
+    : describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
 }

@@ -69,8 +69,8 @@ test("a publish reaches neither a deleted topic nor a queue of that name", async
 test("an invalid message fails alone, or fails an all-or-nothing batch before any request", async () => {
   const bench = await open("t", 1);
   const batch = [
-    message(A, { delayMs: 1 }),
-    message(A, { job: { priority: "high" } }),
+    message(A, { delayMs: 2 ** 40 }),
+    message(A, { job: { keepResultMs: 1_000 } }),
     message(A, { job: { slot: "s" } }),
     message("x".repeat(1_048_577)),
     message(B),

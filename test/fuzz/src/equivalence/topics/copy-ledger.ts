@@ -16,7 +16,7 @@ interface Subscription {
   readonly queue: string;
   settings: Settings;
   hasEnded: boolean;
-  readonly backlog: Copy[];
+  readonly backlog: (Copy & { readonly expires: boolean })[];
 }
 
 /** Records the calls that have succeeded on one deployment. */
@@ -55,7 +55,11 @@ export class CopyLedger {
     this.#publishedIds.add(messageId);
     for (const { settings, backlog } of this.#select(topic)) {
       if (settings.filter !== undefined && !FILTERS[settings.filter].matches(publication)) continue;
-      backlog.push({ label: settings.envelope === true ? `${label}+envelope` : label, groupId });
+      backlog.push({
+        label: settings.envelope === true ? `${label}+envelope` : label,
+        groupId,
+        expires: publication.ttlMs !== undefined,
+      });
     }
     this.deliver();
   }
@@ -67,7 +71,8 @@ export class CopyLedger {
       const isFull = this.fullQueues.has(queue);
       if (backlog.length === 0 || (isFull && !hasEnded)) continue;
       const target = isFull || !this.queues.has(queue) ? settings.deadLetterQueue : queue;
-      const copies = backlog.splice(0);
+      // A time to live ends before the next step, and does not apply to a dead letter.
+      const copies = backlog.splice(0).filter(({ expires }) => !expires || target !== queue);
       this.queues.get(target ?? "")?.push(...copies);
       hasMoved = true;
     }

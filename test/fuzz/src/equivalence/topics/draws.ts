@@ -1,6 +1,7 @@
 /** Draws the topics, subscriptions and messages of topic programs. */
 import { isFifoQueueName } from "@kqueuey/contract";
 import type { Choices } from "../generators/choices.ts";
+import { DURATIONS } from "../timing.ts";
 import { FILTER_NAMES, type Publication, type Settings } from "./publications.ts";
 
 /** The FIFO topic. There is only one, so the order of each message group in a FIFO queue is determined. */
@@ -70,4 +71,19 @@ export function anyPublications(choices: Choices, topic: string, max = 4): Publi
       key: choices.random.pick(["k1", "k2"]),
     }),
   }));
+}
+
+/** Adds the options that only a native publish to a standard topic can have. */
+export function withAnyOptions(
+  choices: Choices,
+  topic: string,
+  publication: Publication,
+): Publication {
+  if (isFifoQueueName(topic)) return publication;
+  return {
+    ...publication,
+    ...(choices.random.chance(1, 5) && { priority: choices.random.pick(["high", "low"] as const) }),
+    ...(choices.uses("delays", 6) && { delayMs: DURATIONS.delay[0] }),
+    ...(choices.uses("expiry", 6) && { ttlMs: DURATIONS.ttl[0] }),
+  };
 }

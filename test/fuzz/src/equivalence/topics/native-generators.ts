@@ -13,6 +13,7 @@ import {
   QUEUES,
   type Route,
   SOURCE,
+  withAnyOptions,
 } from "./draws.ts";
 import {
   createTopic,
@@ -88,7 +89,7 @@ export const SCENARIO_GENERATORS = {
     ...onRoute(6, (choices, { topic, queue }) => [
       publishAsFollowUp(
         topic,
-        choices.several(3, () => plainPublication(choices, topic)),
+        choices.several(3, () => withAnyOptions(choices, topic, plainPublication(choices, topic))),
       ),
       choices.random.pick([consume(queue), describeTopic(topic), unsubscribe({ topic, queue })]),
     ]),
@@ -160,7 +161,10 @@ function withBacklog(
 }
 
 function anyPublish(choices: Choices, { topic }: Route): Step {
-  return publish(topic, anyPublications(choices, topic));
+  return publish(
+    topic,
+    anyPublications(choices, topic).map((each) => withAnyOptions(choices, topic, each)),
+  );
 }
 
 function changePartitions({ random, repartitions }: Choices, { topic }: Route): Step[] {

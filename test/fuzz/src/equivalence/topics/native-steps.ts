@@ -8,7 +8,7 @@ import { callText, type Step, shrinkable, simplerLists, step, withoutOneOption }
 import { ROUND_MS } from "../timing.ts";
 import { type Route, SOURCE } from "./draws.ts";
 import { FILTERS, messageOf, type Publication, type Settings } from "./publications.ts";
-import { awaitBacklogs } from "./subscribers.ts";
+import { awaitBacklogs, awaitTimers } from "./subscribers.ts";
 
 /** A step that creates a topic that can be partitioned. */
 export function createTopic(topic: string): Step {
@@ -84,7 +84,7 @@ export function publish(topic: string, batch: readonly Publication[]): Step {
         .publishBatch(publications.map(messageOf), { ids: true, failures: "return" });
       for (const [at, publication] of publications.entries())
         recordPublish(caller, topic, publication, result.ids?.[at]?.messageId);
-      return result;
+      return { queues: await awaitTimers(caller, publications), ...result };
     };
     return step(callText("publish", topic, ...publications), run, ({ sent }) => sent > 0);
   });
@@ -112,7 +112,7 @@ export function publishAsFollowUp(topic: string, batch: readonly Publication[]):
       const followUps = publications.map((each) => ({ topic, message: messageOf(each) }));
       const isEffective = await source.complete(must(job, "the job"), { publish: followUps });
       for (const publication of publications) caller.copies.publish(topic, publication);
-      return isEffective;
+      return { isEffective, queues: await awaitTimers(caller, publications) };
     }),
   );
 }

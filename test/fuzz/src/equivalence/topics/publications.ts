@@ -9,6 +9,10 @@ export interface Publication {
   readonly region?: string;
   readonly groupId?: string;
   readonly key?: string;
+  readonly priority?: "high" | "low";
+  /** The delay and the time to live both end within the round of the publish. */
+  readonly delayMs?: number;
+  readonly ttlMs?: number;
 }
 
 /** The settings of a subscription. */
@@ -52,7 +56,7 @@ export const FILTERS: Readonly<Record<(typeof FILTER_NAMES)[number], NamedFilter
 };
 
 /** Returns the message as the client takes it. */
-export function messageOf({ label, total, region, groupId, key }: Publication) {
+export function messageOf({ label, total, region, ...options }: Publication) {
   const attributes = region === undefined ? undefined : { region };
-  return { body: JSON.stringify({ label, order: { total } }), attributes, groupId, key };
+  return { body: JSON.stringify({ label, order: { total } }), attributes, ...options };
 }

@@ -78,6 +78,22 @@ export async function awaitBacklogs(caller: Caller): Promise<void> {
   if (caller.copies.deliver()) await caller.sleepUntil(ROUND_MS);
 }
 
+/** If a message has a delay or a time to live, returns the counts of all queues and waits until both have ended. */
+export async function awaitTimers(
+  caller: Caller,
+  published: readonly Publication[],
+): Promise<readonly object[]> {
+  if (published.every(({ delayMs, ttlMs }) => (delayMs ?? ttlMs) === undefined)) return [];
+  const counts = await Promise.all(
+    [...caller.copies.queues.keys()].map(async (queue) => {
+      const { available, delayed } = await caller.client.describeQueue(queue);
+      return { queue, available, delayed };
+    }),
+  );
+  await caller.sleepUntil(ROUND_MS);
+  return counts;
+}
+
 async function receiveAll(caller: Caller, queue: string): Promise<Message[]> {
   const all: Message[] = [];
   for (;;) {
