@@ -119,6 +119,7 @@ export class TestGroup extends Log {
     const harness = this.#harness;
     const statusOf = (ref: BodyRef): BodyStatus => harness.lost.get(this.idAt(ref)) ?? "intact";
     return new Courier({
+      clusterNow: () => 0,
       duplicates: new DroppedDuplicates(),
       group: this.id,
       machine: () => this.machine,

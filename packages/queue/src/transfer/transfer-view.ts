@@ -76,10 +76,10 @@ export class TransferView {
   }
 
   /** Yields the messages of a lane in the order in which they entered the outbox. */
-  *messages({ source, target }: Lane): Iterable<OutboxMessage> {
+  *messages({ source, target }: Lane, nowMs = 0): Iterable<OutboxMessage> {
     const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
     if (lane === undefined) return;
-    for (const message of messagesOf(this.#core, lane)) yield this.#view(message);
+    for (const message of messagesOf(this.#core, lane)) yield this.#view(message, nowMs);
   }
 
   /** Returns a lane unless it is empty. It is the same object until the lane has been emptied. */
@@ -143,11 +143,11 @@ export class TransferView {
    * Returns the messages of the shipment in flight to a group. A message that must no longer be delivered is undefined,
    * because it was purged or its move task has ended.
    */
-  shipment(group: GroupId): readonly (OutboxMessage | undefined)[] {
+  shipment(group: GroupId, nowMs = 0): readonly (OutboxMessage | undefined)[] {
     return this.items(group).map((item) => {
       if (item.purpose === "move" && !this.#core.moves.of(item.queue)?.running) return undefined;
       const message = findInOutbox(this.#core, item);
-      return message && this.#view(message);
+      return message && this.#view(message, nowMs);
     });
   }
 
@@ -187,10 +187,11 @@ export class TransferView {
     return attributes && { isFifo: attributes.fifo !== undefined, partitions: record?.partitions };
   }
 
-  #view(message: Slot): OutboxMessage {
+  /** The time of the state machine stands still between entries, so ages need the leader's cluster time, `nowMs`. */
+  #view(message: Slot, nowMs = 0): OutboxMessage {
     const { page, slot } = message;
     const { queue } = page;
-    const envelope = this.#envelope(message);
+    const envelope = this.#envelope(message, Math.max(nowMs, this.#core.now));
     const group = envelope.job?.followUp ? envelope.groupKey?.join() : page.group(slot);
     return {
       queue: queue.id,
@@ -206,9 +207,9 @@ export class TransferView {
   }
 
   /** A dead letter keeps its history. Any other message arrives like a new one, but keeps its id. */
-  #envelope(message: Slot): Envelope {
+  #envelope(message: Slot, nowMs: number): Envelope {
     const { page, slot } = message;
-    if (page.queue.topic !== undefined) return envelopeOfCopy(message, this.#core.now);
+    if (page.queue.topic !== undefined) return envelopeOfCopy(message, nowMs);
     const origin = originFor(page, slot);
     const keepsHistory = purposeOf(message) === "dead-letter";
     const job = page.job(slot);
@@ -226,7 +227,7 @@ export class TransferView {
       sourceQueue: keepsHistory ? origin.source : 0,
       receiveCount: keepsHistory ? origin.countOnArrival : 0,
       firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
-      ageMs: keepsHistory || followUp ? Math.max(0, this.#core.now - sentAt) : 0,
+      ageMs: keepsHistory || followUp ? Math.max(0, nowMs - sentAt) : 0,
       failure: keepsHistory ? page.failure(slot) : "",
     };
   }

@@ -71,6 +71,8 @@ export interface CourierDeps {
   readonly followUps?: TopicFollowUps | undefined;
   machine(): Pick<QueueMachine, "transfers" | "topics" | "level" | "appliedIndex">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
+  /** Returns the cluster time. */
+  clusterNow(): number;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
   failed(failure: StoreFailure): void;
@@ -203,7 +205,11 @@ export class Courier {
         continue;
       const isByGroup =
         this.#target(lane.target)?.partitions?.some((each) => each.isByGroup === true) === true;
-      const messages = planKeyedSends(transfers.messages(lane), statusOf, isByGroup);
+      const messages = planKeyedSends(
+        transfers.messages(lane, this.#deps.clusterNow()),
+        statusOf,
+        isByGroup,
+      );
       const where = this.#deps.node.metadata()?.transfers.locate(lane.target);
       if (messages.length > 0 && typeof where === "number")
         this.#keyed.start(lane, where, messages);
@@ -320,7 +326,7 @@ export class Courier {
     const { node } = this.#deps;
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
-    const messages = transfers.shipment(group);
+    const messages = transfers.shipment(group, this.#deps.clusterNow());
     const bodies = new ShipmentBodies();
     const shipment = collectBodies(this.#addressed(group, number, messages), bodies);
     this.#busy.add(group);

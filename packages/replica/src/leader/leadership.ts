@@ -172,6 +172,7 @@ export class Leadership {
     this.#reconciler = new Reconciler(metadataDeps);
     this.#drains = new DrainMonitor(metadataDeps);
     this.#courier = new Courier({
+      clusterNow: () => clock.now(deps.nowMs()),
       duplicates: this.#barrier.duplicates,
       followUps: this.#barrier.followUps,
       machine,

@@ -1,6 +1,7 @@
 /** Tests the delay, priority and time to live of published messages. */
+import { COMMAND } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { bodiesOf, message } from "../../../test/partition-bench.ts";
+import { bodiesOf, intercept, message } from "../../../test/partition-bench.ts";
 import { A, B, envelopeOf, PublishBench } from "../../../test/publish-bench.ts";
 
 async function open(): Promise<PublishBench> {
@@ -45,4 +46,20 @@ test("invalid options are refused, and a FIFO topic refuses all of them", async 
     await expect(
       bench.publish("t.fifo", [message(A, { groupId: "g", ...options })]),
     ).rejects.toThrow("use a standard topic");
+});
+
+test("the time to live keeps running while an idle topic retries a delivery", async () => {
+  const bench = await open();
+  await bench.subscribe("t", "q");
+  const outage = intercept(bench.cluster.node, (_, request) =>
+    request.kind === "command" && request.command[0] === COMMAND.deliver
+      ? { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } }
+      : undefined,
+  );
+  await bench.publish("t", [message(A, { job: { ttlMs: 4_000 } }), message(B)]);
+  bench.cluster.advance(4_000);
+  expect(await bench.drain("q")).toEqual([]);
+  outage.end();
+  bench.awaitTransfers();
+  expect(bodiesOf(await bench.drain("q"))).toEqual([B]);
 });
