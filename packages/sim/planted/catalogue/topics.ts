@@ -385,7 +385,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/courier/topic-follow-ups.ts",
-        find: "subscriptions.filter(filterMessage(decoded))",
+        find: "subscriptions.filter(filterMessage(record))",
         replace: "subscriptions",
       },
     ],
