@@ -1,4 +1,4 @@
-/** Tests a FIFO topic together with access keys, edges, partitions, follow-ups, a full subscriber and a restore. */
+/** Tests topics together with access keys, edges, partitions, follow-ups, a full subscriber and a restore. */
 import { createClient, type JobClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
@@ -32,7 +32,22 @@ test("copies arrive once and in order from every node, and a backlog survives a 
     .poll(() => client.describeTopic(TOPIC))
     .toMatchObject({ counts: { published: 4, backlog: 2 } });
 
+  await client.createQueue("reminders");
+  await client.topic("events").subscribe("reminders");
+  const event = {
+    body: "due",
+    key: "k",
+    at: new Date(Date.now() + 3_600_000),
+    priority: "high",
+  } as const;
+  const { messageId } = await client.topic("events").publish(event);
+  await client.updateTopic("events", { attributes: { partitions: 2 } });
+  const duplicate = { messageId, duplicate: true };
+  expect(await (await connect(source, 2)).topic("events").publish(event)).toMatchObject(duplicate);
+
   const restored = await connect(await backUpAndRestore(source), 1);
+  expect(await restored.topic("events").publish(event)).toMatchObject({ messageId });
+  expect(await restored.describeQueue("reminders")).toMatchObject({ available: 0, delayed: 1 });
   await restored.topic(TOPIC).publishBatch([order(3), order(5)]);
   await expectOrders(restored, "all.fifo", [5]);
   await expectOrders(restored, "small.fifo", [1, 3, 4, 5]);
