@@ -1,6 +1,6 @@
 /**
- * A bounded set of message ids, which are kept as runs of evenly spaced sequence numbers. The copies that one queue gets
- * from a topic are as far apart as the topic has matching subscriptions.
+ * A bounded set of message ids, which are kept as runs of evenly spaced sequence numbers. The copies that one queue
+ * gets from a topic are as far apart as the topic has matching subscriptions.
  */
 
 /** It exceeds the largest fan-out, and has two digits in base 36. */

@@ -314,6 +314,7 @@ export class ReplicaSet {
       call: node.call,
       acceptsCopies: ports.acceptsCopies,
       filterMessage: ports.filterMessage,
+      runInSlices: ports.runInSlices,
       crc32: ports.crc32,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),

@@ -19,6 +19,7 @@ import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { UNREADY } from "./broker/group-health.ts";
 import { filterMessage } from "./broker/publish/message-filter.ts";
+import { runInSlices } from "./broker/publish/time-slices.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
@@ -290,6 +291,7 @@ class ServerNode implements RunningServer {
         random: nodeRandom,
         calendar: nodeCalendar,
         filterMessage,
+        runInSlices: (steps, done) => runInSlices(() => performance.now(), steps, done),
         acceptsCopies: createCopyPermission(this.#config),
         randomBytes,
         net: {

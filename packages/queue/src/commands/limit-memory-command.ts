@@ -12,7 +12,7 @@ import { decodeFlag } from "./job-attributes.ts";
 
 /** What a queue has to do to stay within its share of memory. */
 export interface MemoryLimit {
-  /** Whether the queue must stop adding job state to the messages that it already has. In a topic, full lanes overflow. */
+  /** Whether the queue must stop adding job state to its existing messages. In a topic, full lanes overflow. */
   readonly isCapped: boolean;
   readonly evictBytes: number;
 }

@@ -25,7 +25,7 @@ const ROWS = { perCopy: 8, perPage: 512 } as const;
 export interface BacklogLimits {
   readonly fullCopies: number;
   readonly laneCopies: number;
-  /** Full lanes may use half of this, or five eighths if they are short. Other short lanes may exceed it by a quarter. */
+  /** Full lanes may use half of this, or five eighths if short. Other short lanes may exceed it by a quarter. */
   readonly memoryBytes: number;
 }
 

@@ -61,6 +61,8 @@ export interface EnginePorts extends StoragePorts {
   readonly acceptsCopies?: CopyPermission | undefined;
   /** Filters the follow-up messages for topics. If it is absent, every subscription matches. */
   readonly filterMessage?: MessageFilter | undefined;
+  /** Runs those filters. If it is absent, they run without a pause. */
+  readonly runInSlices?: SliceRunner | undefined;
   /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
   /** Asks the host to call `run` soon, because input is queued. It may be called many times. */
@@ -69,3 +71,6 @@ export interface EnginePorts extends StoragePorts {
 
 /** Returns a predicate for the subscriptions that get a message. */
 export type MessageFilter = (record: BodyRecord) => (subscription: Subscription) => boolean;
+
+/** Runs all steps and then `done`, at once if they are quick. Otherwise it yields to the event loop between steps. */
+export type SliceRunner = (steps: Iterator<void>, done: (hasYielded: boolean) => void) => void;

@@ -15,7 +15,7 @@ import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { BudgetedRead } from "../receives/response-budget.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
-import type { CopyPermission, MessageFilter } from "./ports.ts";
+import type { CopyPermission, MessageFilter, SliceRunner } from "./ports.ts";
 
 /** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
 export interface ReplicaLimits {
@@ -65,6 +65,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   metadata(): QueueMachine | undefined;
   readonly acceptsCopies?: CopyPermission | undefined;
   readonly filterMessage?: MessageFilter | undefined;
+  readonly runInSlices?: SliceRunner | undefined;
   readonly crc32: Crc32;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;

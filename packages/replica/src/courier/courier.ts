@@ -323,20 +323,21 @@ export class Courier {
 
   /** Reads the bodies of the shipment in flight to a group, and sends it. */
   #deliver(group: GroupId): void {
-    const { node } = this.#deps;
+    const { node, followUps } = this.#deps;
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
     const messages = transfers.shipment(group, this.#deps.clusterNow());
     const bodies = new ShipmentBodies();
     const shipment = collectBodies(this.#addressed(group, number, messages), bodies);
     this.#busy.add(group);
+    const positionOf = (message: OutboxMessage) => bodies.positionOf(message) ?? bodies.refs.length;
     const send = (records: readonly Uint8Array[]): void => {
       // Encode at once, because the records share memory with the log.
       const command = encodeDelivery(
         { group: this.#deps.group, number },
         shipment,
-        (message) => records[bodies.positionOf(message) ?? records.length],
-        this.#deps.followUps?.prepareDelivery(),
+        (message) => records[positionOf(message)],
+        followUps?.prepareDelivery(),
       );
       if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
       this.#call(group, { kind: "command", command }, (reply) =>
@@ -350,7 +351,9 @@ export class Courier {
     node.readResponseBodies(
       bodies.refs,
       (result) => {
-        if (result.ok) send(result.value);
+        const read = { messages: shipment, positionOf, send, isStopped: () => this.#isStopped };
+        if (result.ok && followUps) followUps.filter({ records: result.value, ...read });
+        else if (result.ok) send(result.value);
         node.later(() => {
           if (result.ok) node.released(result.value);
           else this.#onReadFailed(group, result.failure);

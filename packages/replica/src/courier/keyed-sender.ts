@@ -71,11 +71,19 @@ export class KeyedSender {
     const { node, followUps } = this.#deps;
     const messages = followUps?.limit(planned) ?? planned;
     this.#busy.add(lane);
+    const read = {
+      messages,
+      positionOf: (message: OutboxMessage) => messages.indexOf(message),
+      isStopped: () => this.#deps.isStopped(),
+      send: (records: readonly Uint8Array[]) => this.#sendAll(lane, group, messages, records),
+    };
     node.readResponseBodies(
       messages,
       (result) => {
         // Encode at once, because the records share memory with the log.
-        this.#sendAll(lane, group, messages, result.ok ? result.value : []);
+        const records = result.ok ? result.value : [];
+        if (followUps === undefined) read.send(records);
+        else followUps.filter({ records, ...read });
         node.later(() => {
           if (result.ok) node.released(result.value);
           else this.#deps.failed(result.failure);

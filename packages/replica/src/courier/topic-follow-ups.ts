@@ -25,15 +25,18 @@ import {
   withCopyOptions,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import type { MessageFilter } from "../api/ports.ts";
+import {
+  type FilterPorts,
+  type MatchedMessage,
+  matchAndSend,
+  type ReadMessages,
+} from "./follow-up-matches.ts";
 
 /** The collaborators of {@link TopicFollowUps}. */
 export interface TopicFollowUpsDeps {
-  node(): {
+  node(): FilterPorts & {
     readonly crc32: Crc32;
-    readonly filterMessage?: MessageFilter | undefined;
     metadata(): Pick<QueueMachine, "subscriptions" | "transfers"> | undefined;
-    later(task: () => void): void;
     call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   };
   machine(): Pick<QueueMachine, "transfers" | "transit">;
@@ -60,6 +63,7 @@ export class TopicFollowUps {
   readonly #deps: TopicFollowUpsDeps;
   /** The open watches by source queue. Each is a request, so the router limits their number and their duration. */
   readonly #watches = new Map<number, Set<CopyWatch>>();
+  readonly #matched = new WeakMap<OutboxMessage, MatchedMessage>();
 
   constructor(deps: TopicFollowUpsDeps) {
     this.#deps = deps;
@@ -75,19 +79,36 @@ export class TopicFollowUps {
     return end < 0 ? messages : messages.slice(0, end);
   }
 
+  /**
+   * Finds the matches that `prepareDelivery` and `encodeKeyed` need, and then sends the messages. They all use the same
+   * version of a topic, so none can overtake one that is omitted as stale.
+   */
+  filter(read: ReadMessages): void {
+    const matched: MatchedMessage[] = [];
+    for (const message of read.messages) {
+      const topic = message && this.#topicOf(message);
+      if (message !== undefined && topic !== undefined)
+        matched.push({ message, topic, matches: [] });
+    }
+    for (const each of matched) this.#matched.set(each.message, each);
+    if (matched.length === 0) read.send(read.records);
+    else matchAndSend(this.#deps.node(), matched, read);
+  }
+
   /** Returns the function that adds the matches to one delivery. The subscriptions may have changed since its plan. */
   prepareDelivery(): PrepareMessage {
     const { crc32 } = this.#deps.node();
     let copies = 0;
     return (message, record) => {
       const { envelope } = message;
-      const topic = this.#topicOf(message);
-      if (topic === undefined) return { envelope, record };
+      if (!this.isForTopic(message)) return { envelope, record };
+      const matched = this.#matched.get(message);
+      if (matched === undefined) return undefined;
+      const { topic, matches } = matched;
       const { version, subscriptions, isDeleted } = topic;
       const decoded = readBodyRecord(record);
       copies += subscriptions.length;
       if (isDeleted || decoded === undefined || copies > PUBLISH_COPIES_MAX) return undefined;
-      const matches = this.#match(topic, decoded);
       const named = matches.every(({ isRaw }) => isRaw) ? decoded : withId(decoded, message);
       const published = withOptions(named, message);
       const bytes = published === decoded ? record : encodeRecord(published, crc32);
@@ -105,11 +126,10 @@ export class TopicFollowUps {
    * message needs no watch, because the reply to that command waits at the topic's barrier.
    */
   encodeKeyed(message: OutboxMessage, record: Uint8Array): Uint8Array | undefined {
-    const topic = this.#topicOf(message);
+    const { topic, matches = [] } = this.#matched.get(message) ?? {};
     const decoded = readBodyRecord(record);
     if (topic === undefined || topic.isDeleted || decoded === undefined) return undefined;
     const { groupKey, deduplicationKey } = message.envelope.job?.followUp?.options ?? {};
-    const matches = this.#match(topic, decoded);
     const command = {
       requestId: { kind: "hash", hash: must(deduplicationKey, "a deduplication key") },
       queueId: topic.entry.queueId,
@@ -149,11 +169,6 @@ export class TopicFollowUps {
   /** Returns the open watches of a queue, or undefined if it has none. It is cheap enough for every request. */
   watchesOf(source: number): ReadonlySet<CopyWatch> | undefined {
     return this.#watches.size === 0 ? undefined : this.#watches.get(source);
-  }
-
-  #match({ subscriptions }: TopicEntry, record: BodyRecord): TopicEntry["subscriptions"] {
-    const { filterMessage } = this.#deps.node();
-    return filterMessage ? subscriptions.filter(filterMessage(record)) : subscriptions;
   }
 
   #topicOf({ envelope, target }: OutboxMessage): TopicEntry | undefined {

@@ -53,6 +53,7 @@ export interface LeadershipDeps {
     | "metadata"
     | "acceptsCopies"
     | "filterMessage"
+    | "runInSlices"
     | "crc32"
     | "randomBytes"
   >;

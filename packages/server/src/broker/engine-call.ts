@@ -56,7 +56,8 @@ export function callEngine(
   });
 }
 
-function cancelled(): KQueueyError {
+/** Creates the error for a call whose caller has gone. */
+export function cancelled(): KQueueyError {
   return new KQueueyError("CANCELLED", "the caller cancelled the call");
 }
 

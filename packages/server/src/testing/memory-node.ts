@@ -14,6 +14,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
 import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
 import { filterMessage } from "../broker/publish/message-filter.ts";
+import { runInSlices } from "../broker/publish/time-slices.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
 import { nodeCalendar } from "../host/calendar.ts";
@@ -145,6 +146,8 @@ export class MemoryNode {
         disk: this.disk,
         crc32: nodeCrc32,
         filterMessage,
+        runInSlices: (steps, done) =>
+          runInSlices(() => this.#deps.broker.monotonicMs(), steps, done),
         digest: sha256,
         random,
         calendar: nodeCalendar,

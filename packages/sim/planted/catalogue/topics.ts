@@ -384,9 +384,9 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     promise: "a queue gets only the messages that match its filter",
     patches: [
       {
-        file: "replica/src/courier/topic-follow-ups.ts",
-        find: "subscriptions.filter(filterMessage(record))",
-        replace: "subscriptions",
+        file: "replica/src/courier/follow-up-matches.ts",
+        find: "isMatch?.(subscription) ?? true",
+        replace: "true",
       },
     ],
     caughtBy: ["matching-subscriptions"],

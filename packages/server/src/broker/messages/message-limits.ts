@@ -11,7 +11,7 @@ const SQS_DELAY_MAX_MS = 900_000;
 export const UPGRADE_ADVICE: string = `run kqueuey cluster upgrade to reach feature level ${UNIFORM_LEVEL}`;
 
 /** Returns the size of a message as the limits count it. */
-export function sizeWithAttributes(message: NewMessage): number {
+export function sizeWithAttributes(message: Pick<NewMessage, "body" | "attributes">): number {
   let bytes = message.body.length;
   for (const { name, type, value } of message.attributes) {
     bytes += Buffer.byteLength(name) + Buffer.byteLength(type) + value.length;

@@ -2,7 +2,6 @@
  * Publishes a batch that has deduplication keys to a standard topic. As in a send to a standard queue, each keyed
  * message becomes its own command, whose request id is derived from the key alone and is archived for 24 hours.
  */
-import { setImmediate } from "node:timers/promises";
 import { type MonotonicMs, must } from "@kqueuey/base";
 import { PARTITIONED, PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
@@ -13,7 +12,8 @@ import type { PublishedMessage } from "../publish-api.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { messagesOf, type PartReply } from "./part-reply.ts";
-import { type Batch, FILTER_SLICE_MS } from "./publish-part.ts";
+import type { Batch } from "./publish-part.ts";
+import { TimeSlice } from "./time-slices.ts";
 import type { TopicSource } from "./topic-source.ts";
 
 /** The collaborators of {@link KeyedPublisher}. */
@@ -98,14 +98,12 @@ export class KeyedPublisher {
   async #run(tasks: readonly (() => Promise<void>)[], concurrency: number): Promise<void> {
     const errors: unknown[] = [];
     const started: Promise<unknown>[] = [];
-    let yieldedMs = this.#deps.monotonicMs();
+    const slice = new TimeSlice(() => this.#deps.monotonicMs());
     for (const task of tasks) {
       if (errors.length > 0) break;
       started.push(task().catch((error: unknown) => errors.push(error)));
       if (started.length % concurrency === 0) await Promise.all(started.slice(-concurrency));
-      if (this.#deps.monotonicMs() - yieldedMs < FILTER_SLICE_MS) continue;
-      await setImmediate();
-      yieldedMs = this.#deps.monotonicMs();
+      if (slice.isOver) await slice.renew();
     }
     await Promise.all(started);
     if (errors.length === 0) return;

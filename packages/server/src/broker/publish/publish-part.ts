@@ -6,7 +6,6 @@
  * partitions of a FIFO topic each know only their share of a part. There the request id also covers the end, and the
  * deduplication ids recognise the messages of a batch that was divided differently.
  */
-import { setImmediate } from "node:timers/promises";
 import { ByteWriter, type MonotonicMs, must } from "@kqueuey/base";
 import {
   encodePublish,
@@ -14,15 +13,19 @@ import {
   type Subscription,
   withCopyOptions,
 } from "@kqueuey/queue";
+import type { CallSignal } from "../call-signal.ts";
 import { digestOf } from "../digests.ts";
+import { cancelled } from "../engine-call.ts";
 import { storedOptionsOf } from "../jobs/job-options.ts";
 import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
+import { sizeWithAttributes } from "../messages/message-limits.ts";
 import { recordOf } from "../messages/message-records.ts";
 import type { SenderDeps } from "../messages/sender.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
 import { deduplicationRequestId } from "../request-ids.ts";
-import { filterMessage } from "./message-filter.ts";
+import { filterMessage, LARGE_MESSAGE_BYTES } from "./message-filter.ts";
 import { topicFieldsOf } from "./published-message.ts";
+import { TimeSlice } from "./time-slices.ts";
 import type { TopicRoute } from "./topic-source.ts";
 
 /** The valid messages of one call. On a standard topic, each message with a key is a batch of its own. */
@@ -34,6 +37,7 @@ export interface Batch {
   readonly key?: string;
   readonly sender: string;
   readonly address: TopicAddress;
+  readonly signal: CallSignal;
 }
 
 /** The checksum and the clocks that a part needs. */
@@ -43,8 +47,6 @@ export interface PartDeps extends SenderDeps {
 
 type Matches = readonly Subscription[];
 
-/** Filtering yields to the event loop after this time, because the engine may run on the same thread. */
-export const FILTER_SLICE_MS = 10;
 const REQUEST_ID_BYTES = 16;
 
 /** Returns the command for the part that starts at the message `from`. */
@@ -54,7 +56,7 @@ export async function encodePart(
   { queueId, version, fifo, subscriptions }: TopicRoute,
   from: number,
 ): Promise<Uint8Array> {
-  const matched = await matchPart(deps, batch.messages.slice(from), subscriptions);
+  const matched = await matchPart(deps, batch.messages.slice(from), subscriptions, batch.signal);
   const sentAtMs = deps.wallMs();
   const isFifo = fifo !== undefined;
   let bytes = 64;
@@ -92,20 +94,39 @@ async function matchPart(
   deps: PartDeps,
   messages: readonly PublishedMessage[],
   subscriptions: Matches,
+  signal: CallSignal,
 ): Promise<readonly Matches[]> {
   const hasFilters = subscriptions.some(({ filter }) => filter !== "");
   const matched: Matches[] = [];
   let copies = 0;
-  let yieldedMs = deps.monotonicMs();
+  const slice = new TimeSlice(() => deps.monotonicMs());
   for (const message of messages) {
-    const matches = hasFilters ? subscriptions.filter(filterMessage(message)) : subscriptions;
+    let matches = subscriptions;
+    // The first message may have to compile the filters.
+    if (hasFilters && (matched.length === 0 || sizeWithAttributes(message) >= LARGE_MESSAGE_BYTES))
+      matches = await matchInSlices(message, subscriptions, slice, signal);
+    else if (hasFilters) matches = subscriptions.filter(filterMessage(message));
     copies += matches.length;
     if (copies > PUBLISH_COPIES_MAX) break;
     matched.push(matches);
-    if (hasFilters && deps.monotonicMs() - yieldedMs >= FILTER_SLICE_MS) {
-      await setImmediate();
-      yieldedMs = deps.monotonicMs();
-    }
+    if (hasFilters && slice.isOver) await slice.renew();
   }
   return matched;
+}
+
+/** Also yields between the filters of one message, and stops if the caller has gone, so that retries do not pile up. */
+async function matchInSlices(
+  message: PublishedMessage,
+  subscriptions: Matches,
+  slice: TimeSlice,
+  signal: CallSignal,
+): Promise<Matches> {
+  const isMatch = filterMessage(message);
+  const matches: Subscription[] = [];
+  for (const subscription of subscriptions) {
+    if (signal.aborted) throw cancelled();
+    if (isMatch(subscription)) matches.push(subscription);
+    if (subscription.filter !== "" && slice.isOver) await slice.renew();
+  }
+  return matches;
 }

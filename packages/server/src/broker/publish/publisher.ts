@@ -78,7 +78,13 @@ export class Publisher implements PublishApi {
       (isFifo || isAllOrNothing ? errors.find(Boolean) : undefined) ?? validateSize(messages);
     if (refusal !== undefined) throw refusal;
     const hash = this.#idOf(context, topic, messages);
-    const batch = { id: toHex(hash), messages, address, sender: context.principal };
+    const batch = {
+      id: toHex(hash),
+      messages,
+      address,
+      sender: context.principal,
+      signal: context.signal,
+    };
     const isKeyed =
       !isFifo && messages.some(({ deduplicationId }) => deduplicationId !== undefined);
     const published = await (isKeyed
