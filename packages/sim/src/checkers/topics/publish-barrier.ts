@@ -2,7 +2,9 @@
  * Checks the reply to a publish while the cluster is calm. It comes after the copies have arrived in all queues that
  * have no maximum length, so the next receive sees them, and no subscriber delays it for long.
  */
+
 import type { Publication } from "../../auditor/topics/topic-model.ts";
+import type { Period } from "../calm-periods.ts";
 import { describeCopy, type TopicCheck, type TopicFacts } from "./topic-facts.ts";
 
 /** No reply waits for a lane that an earlier fault has stalled. The courier has resumed after this much calm. */
@@ -19,7 +21,7 @@ export const publishBarrier: TopicCheck = {
       const { invoked, completed } = call;
       if (completed?.response.kind !== "sent") continue;
       const period = { fromMs: invoked.atMs - RESUME_MS, untilMs: completed.atMs };
-      if (!facts.calm.coversAllNodes(period)) continue;
+      if (!facts.calm.coversAllNodes(period) || hasInterruptedCreation(facts, period)) continue;
       if (completed.atMs - (completed.attemptAtMs ?? 0) > REPLY_MS_MAX)
         yield `call ${invoked.call} waited from ${completed.attemptAtMs} to ${completed.atMs}`;
       for (const publication of facts.confirmedBy(call))
@@ -27,6 +29,17 @@ export const publishBarrier: TopicCheck = {
     }
   },
 };
+
+/** Copies wait for a queue whose name is reserved. If its creator's node has crashed, that lasts until the retry. */
+function hasInterruptedCreation({ calls }: TopicFacts, { fromMs, untilMs }: Period): boolean {
+  return calls.some(
+    ({ invoked, completed }) =>
+      invoked.operation.kind === "create" &&
+      completed?.attemptAtMs !== invoked.atMs &&
+      invoked.atMs <= untilMs &&
+      (completed?.atMs ?? untilMs) >= fromMs,
+  );
+}
 
 function* lateCopies(
   facts: TopicFacts,
