@@ -51,6 +51,11 @@ import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
 const POLL_EVERY_MS = 100;
+/**
+ * The pause after Raft has refused a proposal, as it does throughout a leadership transfer. A target on the same node
+ * repeats its results at once, so without a pause the courier would deliver and settle in a busy loop.
+ */
+const REFUSED_PAUSE_MS = 50;
 /** A run may have taken other copies than its plan expected. A delivery omits the copies that exceed this size. */
 const DELIVERY_BYTES_MAX = 3 * SHIPMENT_BYTES_MAX;
 
@@ -110,6 +115,7 @@ export class Courier {
   #seenChanges = -1;
   #seenSubscriptionChanges = 0;
   #nextPollMs = 0;
+  #pausedUntilMs = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(deps: CourierDeps) {
@@ -162,6 +168,7 @@ export class Courier {
       return;
     }
     this.#nowMs = nowMs;
+    if (nowMs < this.#pausedUntilMs) return;
     const { changes } = this.#subscriptions;
     if (changes !== this.#seenSubscriptionChanges) this.#nextPollMs = 0;
     this.#seenSubscriptionChanges = changes;
@@ -465,7 +472,10 @@ export class Courier {
         if (outcome.kind === "done" && outcome.changed) this.#nextPollMs = 0;
         ended();
       },
-      lost: ended,
+      lost: () => {
+        this.#pausedUntilMs = this.#nowMs + REFUSED_PAUSE_MS;
+        ended();
+      },
     });
   }
 
