@@ -23,7 +23,7 @@ export type LogFormat = "text" | "json";
 /** `aws` enforces the limits of Amazon SQS. `relaxed` allows as much as the engine supports. */
 export type LimitsProfile = "aws" | "relaxed";
 /**
- * The authentication mode. `off`: no authentication. `keys`: SQS requests must be signed with an access key. `all`: in
+ * The authentication mode. `off`: no authentication. `keys`: AWS requests must be signed with an access key. `all`: in
  * addition, every other request except health checks must present an access key.
  */
 export type AuthMode = "off" | "keys" | "all";
@@ -356,7 +356,7 @@ const shape = {
   auth: choiceKey<AuthMode>(
     ["off", "keys", "all"],
     "off",
-    "The authentication mode. keys: SQS requests must be signed with an access key; the native API on the same port stays unauthenticated. all: every endpoint requires an access key except /healthz, /readyz, /join and the console's static files. Requests other than SQS send the key with HTTP Basic, so use TLS.",
+    "The authentication mode. keys: SQS and SNS requests must be signed with an access key; the native API on the same port stays unauthenticated. all: every endpoint requires an access key except /healthz, /readyz, /join and the console's static files. Requests other than SQS and SNS send the key with HTTP Basic, so use TLS.",
   ),
   accessKeysFile: key(optional(parseFile), {
     argument: "<path>",
