@@ -37,6 +37,7 @@ export const TOOLS = {
   boto3Query: pythonTool("boto3-query", "boto3==1.26.27"),
   awsCli: pythonTool("aws-cli", "awscli==1.46.3"),
   celery: pythonTool("celery", "celery[sqs]==5.7.0"),
+  pythonApp: pythonTool("python-app", "aiohttp==3.14.5", "psycopg[binary]==3.3.11"),
   goClient: {
     name: "go-client",
     fingerprint: contentsOf("sdk/go"),
@@ -83,15 +84,17 @@ export function sourceFolder(path: string): string {
   return fileURLToPath(new URL(`../${path}`, import.meta.url));
 }
 
-function pythonTool(name: string, requirement: string): Tool {
+/** A virtual environment with packages from PyPI. Its interpreter is `FOLDER/bin/python`. */
+export function pythonTool(name: string, ...requirements: readonly string[]): Tool {
   return {
     name,
-    fingerprint: requirement,
+    fingerprint: requirements.join(" "),
     requires: [["python3", "-c", "import venv, ensurepip"]],
     install: async (folder) => {
       const created = await run("python3", ["-m", "venv", folder]);
       if (!created.ok) return created;
-      return run(join(folder, "bin", "python"), ["-m", "pip", "install", "--quiet", requirement]);
+      const args = ["-m", "pip", "install", "--quiet", ...requirements];
+      return run(join(folder, "bin", "python"), args);
     },
   };
 }
