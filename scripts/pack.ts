@@ -1,6 +1,7 @@
 /**
  * `npm run pack`: writes the release tarballs to release/ and prints their paths. It refuses to pack uncommitted
- * changes unless `-- --dirty` is given. `-- --to FOLDER` chooses another folder.
+ * changes unless `-- --dirty` is given. `-- --to FOLDER` chooses another folder. `-- --standalone` writes the archive
+ * that includes Node.js instead.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -8,11 +9,16 @@ import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./bootstrap.mjs";
 import { stageClient, stageCommand } from "./release/staging.ts";
+import { packStandalone } from "./release/standalone.ts";
 import { uncommittedChanges } from "./release/uncommitted.ts";
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { dirty: { type: "boolean", default: false }, to: { type: "string" } },
+    options: {
+      dirty: { type: "boolean", default: false },
+      standalone: { type: "boolean", default: false },
+      to: { type: "string" },
+    },
   });
   const problem = values.dirty ? undefined : uncommittedChanges();
   if (problem !== undefined) {
@@ -21,6 +27,10 @@ async function main(): Promise<void> {
     return;
   }
   const folder = values.to === undefined ? join(ROOT, "release") : resolve(values.to);
+  if (values.standalone) {
+    for (const path of packStandalone(folder)) console.log(relative("", path));
+    return;
+  }
   mkdirSync(folder, { recursive: true });
   await stageClient(join(folder, "client"));
   stageCommand(join(folder, "kqueuey"));

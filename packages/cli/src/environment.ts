@@ -43,6 +43,8 @@ export interface CliContext {
   readonly nowMs: () => number;
   /** The entry script of this program, used to start child processes. */
   readonly mainPath: string;
+  /** The name or path with which the user starts the standalone archive. Undefined in other installations. */
+  readonly launcher?: string;
 }
 
 /** The options with which a command creates its client. */

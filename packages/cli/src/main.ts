@@ -12,6 +12,7 @@ import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
 import type { CliContext } from "./environment.ts";
 import { EXIT_CODE } from "./errors/exit-code.ts";
 import { isInteractive } from "./process/interactive.ts";
+import { takeLauncherVariables } from "./process/launcher.ts";
 import { fileOutput, outputFlushed } from "./process/output.ts";
 import { ParentWatch } from "./process/parent-watch.ts";
 import { runCli } from "./program.ts";
@@ -154,7 +155,7 @@ exitOnOutputError(output);
 process.stderr.on("error", () => undefined);
 
 const context: CliContext = {
-  env: process.env,
+  ...takeLauncherVariables(process.env),
   out: (text) => {
     output.write(text);
   },

@@ -15,6 +15,8 @@ export interface ClusterOptions {
   readonly id?: string;
   /** The number of nodes. The default is 3. */
   readonly nodes?: number;
+  /** The entry file or launcher that the nodes run. The default is the current build. */
+  readonly program?: string;
   /** Additional `serve` flags for every node. */
   readonly flags?: readonly string[];
   /** Returns the nodes' environment variables, given the cluster's folder. */
@@ -101,6 +103,7 @@ export class Cluster {
     this.folder = layout.folder;
     this.links = layout.links;
     this.#env = options.env?.(layout.folder) ?? {};
+    for (const { id } of layout.nodes) this.install(id, options.program);
     const { certificates } = options;
     this.#certificates = certificates;
     this.#ca = certificates === undefined ? undefined : readFileSync(join(certificates, "ca.crt"));

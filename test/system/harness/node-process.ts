@@ -1,5 +1,6 @@
 /** Runs the `kqueuey` program as a child process, captures its output and sends it signals. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { extname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "./until.ts";
 
@@ -47,15 +48,16 @@ export class Program {
       readonly input?: string;
       /** A command prefix, for example one that enters a network namespace. */
       readonly enter?: readonly string[];
-      /** The entry file of another version. */
+      /** The entry file of another version, or the launcher of the standalone archive. */
       readonly program?: string | undefined;
     } = {},
   ) {
     const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name));
+    const program = options.program ?? programPath();
     const [command = process.execPath, ...commandArgs] = [
       ...(options.enter ?? []),
-      process.execPath,
-      options.program ?? programPath(),
+      ...(extname(program) === "" ? [] : [process.execPath]),
+      program,
       ...args,
     ];
     this.#child = spawn(command, commandArgs, {
