@@ -7,6 +7,7 @@ import { SQS_LIMITS } from "./sqs/limits.ts";
 import { isJsonProtocol } from "./sqs/protocol/json-protocol.ts";
 import { isQueryProtocol } from "./sqs/protocol/query-protocol.ts";
 import { createSqsService } from "./sqs/sqs-service.ts";
+import { createStsService } from "./sts/sts-service.ts";
 
 /** The dependencies of the SQS and SNS APIs. */
 export interface AwsDeps extends FrontEndDeps, Pick<SqsCall, "broker" | "digests"> {}
@@ -24,11 +25,12 @@ export function isAwsRequest(head: RequestHead): boolean {
   return isJsonProtocol(head) || isQueryProtocol(head);
 }
 
-/** Creates the handler for SQS and SNS requests. */
+/** Creates the handler for SQS, SNS and STS requests. */
 export function createAwsApi(deps: AwsDeps, overrides: Partial<SqsSettings> = {}): PlainHandler {
   const settings = { ...DEFAULT_SETTINGS, ...overrides };
   return createFrontEnd(deps, [
     createSqsService(deps, settings),
     createSnsService(deps.broker, settings),
+    createStsService(settings),
   ]);
 }

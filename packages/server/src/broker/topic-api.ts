@@ -150,7 +150,7 @@ export interface SubscriberRights {
 /** Selects a subscription that is to be changed. */
 export type SubscriptionTarget = SubscriptionSelector & { readonly rights?: SubscriberRights };
 
-/** The options of `subscribe`. */
+/** The options of `subscribe`. Only a new subscription takes `extra`, and an existing one keeps its own. */
 export interface SubscribeOptions extends SubscriptionChanges {
   readonly queue: string;
   /**

@@ -1,7 +1,9 @@
 /** Parses and formats the ARNs of topics and subscriptions. On input, the partition, region and account are ignored. */
 import { parseTopicName } from "@kqueuey/contract";
 import { subscriptionUuid } from "@kqueuey/queue";
+import type { SubscriptionDescription } from "../../broker/topic-api.ts";
 import { type Members, requiredString } from "../aws/input.ts";
+import { arnAsWritten, WRITTEN_ARNS } from "../aws/written-arns.ts";
 import type { SqsIdentity } from "../sqs/call.ts";
 import { invalidParameter } from "./errors.ts";
 
@@ -22,9 +24,20 @@ export function topicArn({ region, account }: SqsIdentity, topic: string): strin
   return `arn:aws:sns:${region}:${account}:${topic}`;
 }
 
+/** The ARN of a subscription's topic, as the subscriber wrote it. */
+export function subscribedTopicArn(
+  identity: SqsIdentity,
+  { topic, extra }: SubscriptionDescription,
+): string {
+  return arnAsWritten(extra[WRITTEN_ARNS.topic], topicArn(identity, topic));
+}
+
 /** The ARN of a subscription. */
-export function subscriptionArn(identity: SqsIdentity, { topic, id }: SubscriptionAddress): string {
-  return `${topicArn(identity, topic)}:${subscriptionUuid(id)}`;
+export function subscriptionArn(
+  identity: SqsIdentity,
+  subscription: SubscriptionDescription,
+): string {
+  return `${subscribedTopicArn(identity, subscription)}:${subscriptionUuid(subscription.id)}`;
 }
 
 /** Reads the name of a topic from the ARN in `member`. */
@@ -32,6 +45,11 @@ export function readTopic(input: Members, member = "TopicArn"): string {
   const [, topic = "", uuid] = ARN.exec(requiredString(input, member)) ?? [];
   if (uuid === undefined && parseTopicName(topic).ok) return topic;
   throw invalidParameter(member, `The ARN of a topic has the form ${TOPIC_FORM}.`);
+}
+
+/** Reads the ARN of a topic in the form in which responses and envelopes show it. */
+export function readTopicArn(identity: SqsIdentity, input: Members, member = "TopicArn"): string {
+  return arnAsWritten(requiredString(input, member), topicArn(identity, readTopic(input, member)));
 }
 
 /** Reads `SubscriptionArn`. */

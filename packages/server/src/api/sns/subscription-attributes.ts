@@ -1,9 +1,10 @@
 /** Converts between the attributes of an SNS subscription and the broker's settings. */
 import type { SubscriptionChanges, SubscriptionDescription } from "../../broker/topic-api.ts";
 import type { Members } from "../aws/input.ts";
+import { arnAsWritten, arnToStore, WRITTEN_ARNS } from "../aws/written-arns.ts";
 import type { SqsIdentity } from "../sqs/call.ts";
 import { queueArn, queueNameOfArn } from "../sqs/queue-url.ts";
-import { subscriptionArn, topicArn } from "./arns.ts";
+import { subscribedTopicArn, subscriptionArn } from "./arns.ts";
 import {
   invalidValue,
   isCleared,
@@ -16,14 +17,16 @@ import { invalidParameter } from "./errors.ts";
 
 /** Validates attributes and returns the changes that they stand for. The broker validates the filter. */
 export function readSubscriptionAttributes(
+  identity: SqsIdentity,
   attributes: ReadonlyMap<string, string>,
 ): SubscriptionChanges {
   let changes: SubscriptionChanges = {};
-  for (const [name, text] of attributes) changes = { ...changes, ...readAttribute(name, text) };
+  for (const [name, text] of attributes)
+    changes = { ...changes, ...readAttribute(identity, name, text) };
   return changes;
 }
 
-function readAttribute(name: string, text: string): SubscriptionChanges {
+function readAttribute(identity: SqsIdentity, name: string, text: string): SubscriptionChanges {
   switch (name) {
     case "RawMessageDelivery":
       return { isRaw: readBoolean(name, text) };
@@ -34,7 +37,7 @@ function readAttribute(name: string, text: string): SubscriptionChanges {
       if (text === "MessageBody") return { filterScope: "body" };
       throw invalidValue(name, text, "MessageAttributes or MessageBody");
     case "RedrivePolicy":
-      return { deadLetterQueue: isCleared(text) ? "" : readDeadLetterQueue(text) };
+      return readRedrivePolicy(identity, text);
     case "ReplayPolicy":
       requireCleared(name, text, "replaying messages");
       return {};
@@ -47,11 +50,14 @@ function readAttribute(name: string, text: string): SubscriptionChanges {
   }
 }
 
-function readDeadLetterQueue(text: string): string {
+function readRedrivePolicy(identity: SqsIdentity, text: string): SubscriptionChanges {
+  if (isCleared(text)) return { deadLetterQueue: "", extra: { [WRITTEN_ARNS.deadLetter]: "" } };
   const { deadLetterTargetArn: arn } = readJsonObject("RedrivePolicy", text);
   const queue = typeof arn === "string" ? queueNameOfArn(arn) : undefined;
-  if (queue !== undefined) return queue;
-  throw invalidParameter("RedrivePolicy", "deadLetterTargetArn must be the ARN of a queue.");
+  if (queue === undefined)
+    throw invalidParameter("RedrivePolicy", "deadLetterTargetArn must be the ARN of a queue.");
+  const stored = arnToStore(String(arn), queueArn(identity, queue));
+  return { deadLetterQueue: queue, extra: { [WRITTEN_ARNS.deadLetter]: stored } };
 }
 
 /** Formats the attributes that lists show of a subscription. */
@@ -61,10 +67,13 @@ export function writeSubscription(
 ): Members {
   return {
     SubscriptionArn: subscriptionArn(identity, subscription),
-    TopicArn: topicArn(identity, subscription.topic),
+    TopicArn: subscribedTopicArn(identity, subscription),
     Owner: identity.account,
     Protocol: "sqs",
-    Endpoint: queueArn(identity, subscription.queue),
+    Endpoint: arnAsWritten(
+      subscription.extra[WRITTEN_ARNS.endpoint],
+      queueArn(identity, subscription.queue),
+    ),
   };
 }
 
@@ -73,7 +82,7 @@ export function writeSubscriptionAttributes(
   identity: SqsIdentity,
   subscription: SubscriptionDescription,
 ): Members {
-  const { createdBy, isRaw, filter, filterScope, deadLetterQueue } = subscription;
+  const { createdBy, isRaw, filter, filterScope, deadLetterQueue, extra } = subscription;
   return {
     ...writeSubscription(identity, subscription),
     PendingConfirmation: false,
@@ -85,7 +94,12 @@ export function writeSubscriptionAttributes(
       FilterPolicyScope: filterScope === "body" ? "MessageBody" : "MessageAttributes",
     }),
     ...(deadLetterQueue !== undefined && {
-      RedrivePolicy: JSON.stringify({ deadLetterTargetArn: queueArn(identity, deadLetterQueue) }),
+      RedrivePolicy: JSON.stringify({
+        deadLetterTargetArn: arnAsWritten(
+          extra[WRITTEN_ARNS.deadLetter],
+          queueArn(identity, deadLetterQueue),
+        ),
+      }),
     }),
   };
 }

@@ -10,8 +10,11 @@ export const POLICY_BYTES_MAX = 8_192;
 /** The maximum number of statements in a policy, as in Amazon SQS. */
 export const STATEMENTS_MAX = 20;
 
-/** The prefix of a service's actions, which is also its name in ARNs and signatures. */
-export type AwsServiceName = "sqs" | "sns";
+/** An AWS service whose resources have policies. */
+export type PolicyServiceName = "sqs" | "sns";
+
+/** An AWS service for which requests can be signed. */
+export type AwsServiceName = PolicyServiceName | "sts";
 
 /** A parsed policy whose statements have not been validated. */
 export interface Policy {

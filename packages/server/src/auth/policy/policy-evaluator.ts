@@ -14,7 +14,7 @@ import {
   parseConditions,
   type SourceCondition,
 } from "./policy-conditions.ts";
-import { type AwsServiceName, parsePolicy } from "./policy-document.ts";
+import { type PolicyServiceName, parsePolicy } from "./policy-document.ts";
 import { isStatement } from "./policy-validation.ts";
 
 /** The caller that a policy is evaluated for. */
@@ -47,7 +47,7 @@ interface Statement {
 export interface PolicyResource {
   readonly account: string;
   readonly region: string;
-  readonly service: AwsServiceName;
+  readonly service: PolicyServiceName;
   readonly name: string;
 }
 

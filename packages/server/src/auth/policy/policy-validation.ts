@@ -1,7 +1,7 @@
 /** Validates the structure of an access policy as AWS does, and normalizes policies for comparison. */
 import { isJsonRecord, type JsonRecord } from "../../http/json.ts";
 import { parseConditions } from "./policy-conditions.ts";
-import type { AwsServiceName, Policy } from "./policy-document.ts";
+import type { Policy, PolicyServiceName } from "./policy-document.ts";
 
 const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];
 const PRINCIPALS: readonly string[] = ["AWS", "CanonicalUser", "Federated", "Service"];
@@ -19,7 +19,10 @@ const STATEMENT: readonly string[] = [
 ];
 
 /** Whether the policy has at least one statement and all its statements are valid. */
-export function isAccessPolicy({ document, statements }: Policy, service: AwsServiceName): boolean {
+export function isAccessPolicy(
+  { document, statements }: Policy,
+  service: PolicyServiceName,
+): boolean {
   return (
     hasOnly(document, DOCUMENT) &&
     VERSIONS.includes(document["Version"]) &&
@@ -34,7 +37,7 @@ export function isAccessPolicy({ document, statements }: Policy, service: AwsSer
 }
 
 /** Whether a statement has a valid effect, principal and action of `service`, and no unknown or malformed element. */
-export function isStatement(statement: JsonRecord, service: AwsServiceName): boolean {
+export function isStatement(statement: JsonRecord, service: PolicyServiceName): boolean {
   const { Effect: effect, Sid: sid, Condition: condition } = statement;
   const principal = oneOf(statement, "Principal", "NotPrincipal");
   const action = oneOf(statement, "Action", "NotAction");

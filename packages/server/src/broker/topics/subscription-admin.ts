@@ -51,6 +51,7 @@ export class SubscriptionAdmin {
       const given = changedSettings(topic, base, options, options.rights);
       const after = {
         ...given,
+        extra: before?.extra ?? given.extra,
         filter: isSameFilter(base.filter, given.filter) ? base.filter : given.filter,
         isQueueTrusted: base.isQueueTrusted || (options.rights?.maySendTo(base.queue) ?? true),
       };

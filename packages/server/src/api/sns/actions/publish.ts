@@ -6,21 +6,24 @@ import { AwsError } from "../../aws/aws-error.ts";
 import { hasMember, type Members } from "../../aws/input.ts";
 import { readEntries } from "../../sqs/actions/batch.ts";
 import { SQS_LIMITS } from "../../sqs/limits.ts";
-import { readTopic, topicArn } from "../arns.ts";
+import { readTopic, readTopicArn } from "../arns.ts";
 import type { SnsAction, SnsCall } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { PUBLISH_BYTES_MAX, publishedBytes, readPublishedMessage } from "../published-message.ts";
 
 /** Publishes one message and returns its id. */
 export const publish: SnsAction = async (call, input) => {
-  const topic = readTarget(input);
+  const member = targetMember(input);
+  const topic = readTopic(input, member);
   if (publishedBytes(input) > PUBLISH_BYTES_MAX) {
     throw invalidParameter(
       "Message",
       `Message too long. With its attributes, it can have ${PUBLISH_BYTES_MAX} bytes.`,
     );
   }
-  const [result] = await publishAll(call, topic, [input]);
+  const [result] = await publishAll(call, topic, readTopicArn(call.identity, input, member), [
+    input,
+  ]);
   return writeResult(result);
 };
 
@@ -34,14 +37,14 @@ export const publishBatch: SnsAction = async (call, input) => {
     const text = `The messages of a batch can have ${PUBLISH_BYTES_MAX} bytes in total. You have sent ${bytes} bytes.`;
     throw new AwsError("SnsBatchRequestTooLong", text);
   }
-  const results = await publishAll(call, topic, inputs);
+  const results = await publishAll(call, topic, readTopicArn(call.identity, input), inputs);
   return {
     Successful: entries.map(({ id }, at) => ({ Id: id, ...writeResult(results[at]) })),
     Failed: [],
   };
 };
 
-function readTarget(input: Members): string {
+function targetMember(input: Members): string {
   if (hasMember(input, "PhoneNumber")) {
     throw invalidParameter(
       "PhoneNumber",
@@ -49,18 +52,18 @@ function readTarget(input: Members): string {
     );
   }
   const hasTarget = hasMember(input, "TargetArn");
-  if (hasTarget !== hasMember(input, "TopicArn"))
-    return readTopic(input, hasTarget ? "TargetArn" : "TopicArn");
+  if (hasTarget !== hasMember(input, "TopicArn")) return hasTarget ? "TargetArn" : "TopicArn";
   throw invalidParameter("TopicArn or TargetArn", "Exactly one of them is required.");
 }
 
 function publishAll(
   call: SnsCall,
   topic: string,
+  topicArn: string,
   inputs: readonly Members[],
 ): Promise<readonly SendResult[]> {
   const messages = inputs.map((input) => readPublishedMessage(call, input, topic));
-  const address = { topicArn: topicArn(call.identity, topic), baseUrl: call.origin };
+  const address = { topicArn, baseUrl: call.origin };
   return call.broker
     .publish(call.context, topic, messages, { address, isAllOrNothing: true })
     .catch(throwLimitAsThrottled);

@@ -1,8 +1,9 @@
 /** The SNS actions that create, describe, change and remove a subscription. */
 import { echo } from "../../../http/echo.ts";
 import { requiredString, stringMap } from "../../aws/input.ts";
-import { isFifoQueueName, queueNameOfArn } from "../../sqs/queue-url.ts";
-import { readSubscription, readTopic, subscriptionArn } from "../arns.ts";
+import { arnToStore, WRITTEN_ARNS } from "../../aws/written-arns.ts";
+import { isFifoQueueName, queueArn, queueNameOfArn } from "../../sqs/queue-url.ts";
+import { readSubscription, readTopic, subscriptionArn, topicArn } from "../arns.ts";
 import { readOneAttribute } from "../attribute-values.ts";
 import type { SnsAction } from "../call.ts";
 import { invalidParameter, unlessFailing } from "../errors.ts";
@@ -21,7 +22,8 @@ export const subscribe: SnsAction = async ({ broker, context, identity }, input)
       `KQueuey does not support the protocol ${echo(protocol)}. Subscribe a queue with the protocol sqs.`,
     );
   }
-  const queue = queueNameOfArn(requiredString(input, "Endpoint"));
+  const endpoint = requiredString(input, "Endpoint");
+  const queue = queueNameOfArn(endpoint);
   if (queue === undefined) {
     throw invalidParameter(
       "Endpoint",
@@ -31,11 +33,19 @@ export const subscribe: SnsAction = async ({ broker, context, identity }, input)
   if (isFifoQueueName(queue) && !topic.endsWith(".fifo")) {
     throw invalidParameter("Endpoint", "A FIFO queue cannot subscribe to a standard SNS topic.");
   }
-  const settings = readSubscriptionAttributes(stringMap(input, "Attributes"));
+  const settings = readSubscriptionAttributes(identity, stringMap(input, "Attributes"));
   const { subscription } = await broker.subscribe(context, topic, {
     queue,
     ifDifferent: "fail",
     ...settings,
+    extra: {
+      [WRITTEN_ARNS.topic]: arnToStore(
+        requiredString(input, "TopicArn"),
+        topicArn(identity, topic),
+      ),
+      [WRITTEN_ARNS.endpoint]: arnToStore(endpoint, queueArn(identity, queue)),
+      ...settings.extra,
+    },
   });
   return { SubscriptionArn: subscriptionArn(identity, subscription) };
 };
@@ -66,9 +76,12 @@ export const getSubscriptionAttributes: SnsAction = async (
 };
 
 /** Sets one attribute of a subscription. */
-export const setSubscriptionAttributes: SnsAction = async ({ broker, context }, input) => {
+export const setSubscriptionAttributes: SnsAction = async (
+  { broker, context, identity },
+  input,
+) => {
   const { topic, id } = readSubscription(input);
-  const changes = readSubscriptionAttributes(readOneAttribute(input));
+  const changes = readSubscriptionAttributes(identity, readOneAttribute(input));
   await broker.changeSubscription(context, topic, { id, ...changes });
   return undefined;
 };

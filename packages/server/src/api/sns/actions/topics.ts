@@ -1,7 +1,7 @@
 /** The SNS actions that create, describe, change and delete a topic. */
 import { parseTopicName } from "@kqueuey/contract";
 import { optionalString, stringMap } from "../../aws/input.ts";
-import { readTopic, topicArn } from "../arns.ts";
+import { readTopic, readTopicArn, topicArn } from "../arns.ts";
 import { readBoolean, readOneAttribute, requireCleared } from "../attribute-values.ts";
 import type { SnsAction } from "../call.ts";
 import { invalidParameter, unlessFailing } from "../errors.ts";
@@ -42,7 +42,12 @@ export const deleteTopic: SnsAction = async ({ broker, context }, input) => {
 /** Returns all attributes of a topic. */
 export const getTopicAttributes: SnsAction = async ({ broker, context, identity }, input) => {
   const topic = await broker.describeTopic(context, readTopic(input), { withStats: false });
-  return { Attributes: writeTopicAttributes(identity, topic) };
+  return {
+    Attributes: {
+      ...writeTopicAttributes(identity, topic),
+      TopicArn: readTopicArn(identity, input),
+    },
+  };
 };
 
 /** Sets one attribute of a topic. */

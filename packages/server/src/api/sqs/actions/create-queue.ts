@@ -2,6 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { AwsError } from "../../aws/aws-error.ts";
 import { type Members, requiredString, stringMap } from "../../aws/input.ts";
+import { WRITTEN_ARNS } from "../../aws/written-arns.ts";
 import type { SqsAction, SqsCall, SqsResult } from "../call.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
 import { isFifo } from "../validation/fifo-attributes.ts";
@@ -13,6 +14,7 @@ import {
   differingAttribute,
   findQueue,
   readAttributeChanges,
+  withWrittenArn,
 } from "../validation/queue-attributes.ts";
 import { checkAllTags, checkTags } from "../validation/tags.ts";
 
@@ -21,23 +23,50 @@ export const createQueue: SqsAction = async (call, input) => {
   const name = requiredString(input, "QueueName");
   const texts = stringMap(input, "Attributes");
   checkName(name, texts);
-  const changes = isFifo(texts)
+  const given = isFifo(texts)
     ? asNewFifo(readAttributeChanges(call.limits, texts, "fifo"))
     : readAttributeChanges(call.limits, texts);
+  const changes = withWrittenArn(call.identity, texts, given);
   const tags = readTags(name, input);
   await checkDeadLetterTarget(call, name, changes);
   try {
-    await call.broker.createQueue(call.context, name, {
+    const { created } = await call.broker.createQueue(call.context, name, {
       attributes: changes.attributes,
       extra: changes.extra,
       tags,
     });
+    if (created) return urlOf(call, name);
   } catch (error) {
     if (!KQueueyError.is(error) || error.code !== "QUEUE_EXISTS") throw adviseOnScope(error, name);
     await checkExisting(call, name, { names: texts.keys(), changes });
   }
+  await updateWrittenArn(call, name, changes);
   return urlOf(call, name);
 };
+
+/**
+ * Makes an existing queue show its dead-letter queue as this caller wrote it, if the caller may change the queue.
+ * Terraform would otherwise wait for that ARN in vain, and then plan to replace the queue.
+ */
+async function updateWrittenArn(
+  call: SqsCall,
+  name: string,
+  changes: AttributeChanges,
+): Promise<void> {
+  const key = WRITTEN_ARNS.deadLetter;
+  const arn = changes.extra[key];
+  if (arn === undefined) return;
+  try {
+    const queue = await findQueue(call, name);
+    if (queue === undefined || (queue.extra[key] ?? "") === arn) return;
+    await call.broker.setQueueAttributes(call.context, name, {
+      attributes: {},
+      extra: { [key]: arn },
+    });
+  } catch (error) {
+    if (!KQueueyError.is(error) || error.code !== "ACCESS_DENIED") throw error;
+  }
+}
 
 function readTags(queue: string, input: Members): Record<string, string> {
   const given = stringMap(input, "tags");

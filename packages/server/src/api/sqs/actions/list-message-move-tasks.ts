@@ -1,7 +1,9 @@
 /** The SQS ListMessageMoveTasks action. */
 
-import { optionalInteger } from "../../aws/input.ts";
+import { optionalInteger, requiredString } from "../../aws/input.ts";
+import { arnAsWritten } from "../../aws/written-arns.ts";
 import type { SqsAction } from "../call.ts";
+import { queueArn } from "../queue-url.ts";
 import { formatTask, numberOutOfRange, readQueueArn } from "./message-move-tasks.ts";
 
 const RESULTS_MAX = 10;
@@ -13,9 +15,10 @@ export const listMessageMoveTasks: SqsAction = async (call, input) => {
     throw numberOutOfRange("MaxResults", RESULTS_MAX);
   }
   const { name } = await readQueueArn(call, input, "SourceArn");
+  const arn = arnAsWritten(requiredString(input, "SourceArn"), queueArn(call.identity, name));
   const tasks = await call.broker.listMoveTasks(call.context, name);
   const results = tasks
     .slice(0, maxResults ?? 1)
-    .map((task) => formatTask(call.identity, name, task));
+    .map((task) => formatTask(call.identity, arn, task));
   return { output: { Results: results } };
 };

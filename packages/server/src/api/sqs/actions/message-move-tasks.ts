@@ -8,6 +8,7 @@ import { isJsonRecord } from "../../../http/json.ts";
 import { AwsError } from "../../aws/aws-error.ts";
 import { decodeBase64 } from "../../aws/base64.ts";
 import { type Members, optionalInteger, requiredString } from "../../aws/input.ts";
+import { withPrefixOf } from "../../aws/written-arns.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
 import { findQueue } from "../validation/queue-attributes.ts";
@@ -102,15 +103,16 @@ const FAILURES = {
   "too-long": "TimedOut",
 } as const;
 
-/** Formats a task as an entry of the ListMessageMoveTasks response. */
-export function formatTask(identity: SqsIdentity, source: string, task: MoveTask): Members {
-  const sourceArn = queueArn(identity, source);
+/** Formats a task for ListMessageMoveTasks. As in AWS, its destination has the region and account of its source. */
+export function formatTask(identity: SqsIdentity, sourceArn: string, task: MoveTask): Members {
   const { status, failure, destination, messagesPerSecond, taskId } = task;
   return {
     ...(status === "running" ? { TaskHandle: writeTaskHandle(taskId, sourceArn) } : {}),
     Status: STATUSES[status],
     SourceArn: sourceArn,
-    ...(destination === undefined ? {} : { DestinationArn: queueArn(identity, destination) }),
+    ...(destination === undefined
+      ? {}
+      : { DestinationArn: withPrefixOf(sourceArn, queueArn(identity, destination)) }),
     ...(messagesPerSecond === undefined ? {} : { MaxNumberOfMessagesPerSecond: messagesPerSecond }),
     ApproximateNumberOfMessagesMoved: task.moved,
     ApproximateNumberOfMessagesToMove: task.toMove,

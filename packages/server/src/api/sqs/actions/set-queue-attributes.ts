@@ -11,6 +11,7 @@ import {
   asFifoChange,
   checkDeadLetterTarget,
   readAttributeChanges,
+  withWrittenArn,
 } from "../validation/queue-attributes.ts";
 
 /** Sets queue attributes. The change takes effect immediately. */
@@ -18,7 +19,7 @@ export const setQueueAttributes: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const texts = stringMap(input, "Attributes");
   if (texts.size === 0) throw missingParameter("Attribute.Name");
-  const changes = await readChanges(call, name, texts);
+  const changes = withWrittenArn(call.identity, texts, await readChanges(call, name, texts));
   await checkDeadLetterTarget(call, name, changes);
   const { attributes, extra } = changes;
   await call.broker

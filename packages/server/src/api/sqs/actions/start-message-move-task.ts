@@ -1,6 +1,7 @@
 /** The SQS StartMessageMoveTask action. */
 
 import { optionalString, requiredString } from "../../aws/input.ts";
+import { arnAsWritten } from "../../aws/written-arns.ts";
 import type { SqsAction } from "../call.ts";
 import { queueArn } from "../queue-url.ts";
 import {
@@ -13,7 +14,7 @@ import {
 
 /** Starts a background task that moves the messages currently in a dead-letter queue. */
 export const startMessageMoveTask: SqsAction = async (call, input) => {
-  requiredString(input, "SourceArn");
+  const arn = requiredString(input, "SourceArn");
   const messagesPerSecond = readMessagesPerSecond(input);
   const source = await readQueueArn(call, input, "SourceArn");
   const destination =
@@ -26,6 +27,6 @@ export const startMessageMoveTask: SqsAction = async (call, input) => {
     ...(destination === undefined ? {} : { destination: destination.name }),
     ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
   });
-  const handle = writeTaskHandle(taskId, queueArn(call.identity, source.name));
+  const handle = writeTaskHandle(taskId, arnAsWritten(arn, queueArn(call.identity, source.name)));
   return { output: { TaskHandle: handle } };
 };

@@ -17,6 +17,7 @@ import {
 import { checkJobAttributes } from "../../../broker/jobs/job-attributes.ts";
 import { fromStored } from "../../../broker/jobs/stored-attributes.ts";
 import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
+import { arnToStore, WRITTEN_ARNS } from "../../aws/written-arns.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import {
   invalidAttributeValue,
@@ -91,7 +92,11 @@ export function readAttributeChanges(
     } else if (name === PARTITIONS) {
       attributes.partitions = readPartitions(text);
     } else if (name === "RedrivePolicy") {
-      attributes.deadLetter = text === "" ? undefined : parseRedrivePolicy(text);
+      const policy = text === "" ? undefined : parseRedrivePolicy(text);
+      attributes.deadLetter = policy && {
+        queue: policy.queue,
+        maximumReceives: policy.maximumReceives,
+      };
     } else if (Object.hasOwn(TEXT_DEFAULTS, name)) {
       extra[name] = readTextAttribute(name, text);
     } else if (kind === "fifo" && FIFO_ATTRIBUTES.includes(name)) {
@@ -103,6 +108,19 @@ export function readAttributeChanges(
   const jobs = readJobAttributes(texts);
   if (jobs !== undefined) attributes.jobs = jobs;
   return { attributes, extra: withOneEncryption(extra), fifo };
+}
+
+/** Adds the ARN of the dead-letter queue as the client wrote it, if `texts` sets or removes the RedrivePolicy. */
+export function withWrittenArn(
+  identity: SqsIdentity,
+  texts: ReadonlyMap<string, string>,
+  changes: AttributeChanges,
+): AttributeChanges {
+  const text = texts.get("RedrivePolicy");
+  if (text === undefined) return changes;
+  const policy = text === "" ? undefined : parseRedrivePolicy(text);
+  const stored = policy ? arnToStore(policy.arn, queueArn(identity, policy.queue)) : "";
+  return { ...changes, extra: { ...changes.extra, [WRITTEN_ARNS.deadLetter]: stored } };
 }
 
 /** Adds the broker's FIFO settings to the attributes of a new FIFO queue. */
@@ -210,7 +228,7 @@ export async function checkDeadLetterTarget(
 ): Promise<void> {
   const { deadLetter } = changes.attributes;
   if (deadLetter === undefined) return;
-  const text = redrivePolicyText(call.identity, deadLetter);
+  const text = redrivePolicyText(call.identity, deadLetter, changes.extra);
   if (isFifoQueueName(deadLetter.queue) !== isFifoQueueName(source)) {
     // Amazon SQS also ends this message with two periods.
     const reason = "Dead-letter queue must be same type of queue as the source..";
@@ -302,7 +320,7 @@ function attributeText(queue: QueueDescription, name: string, identity: SqsIdent
   if (isJobAttribute(name)) return jobAttributeText(queue.attributes.jobs, name);
   if (name === "RedrivePolicy") {
     const { deadLetter } = queue.attributes;
-    return deadLetter === undefined ? "" : redrivePolicyText(identity, deadLetter);
+    return deadLetter === undefined ? "" : redrivePolicyText(identity, deadLetter, queue.extra);
   }
   if (FIFO_ATTRIBUTES.includes(name)) return fifoTexts(queue)[name] ?? "";
   if (name === "KmsDataKeyReusePeriodSeconds") return reusePeriodText(queue.extra);
@@ -311,7 +329,8 @@ function attributeText(queue: QueueDescription, name: string, identity: SqsIdent
 
 /**
  * The first requested attribute whose value differs from that of `queue`, or undefined if none does. Values are
- * compared by meaning: "030" equals "30", "True" equals "true", and the key order of a policy is ignored.
+ * compared by meaning: "030" equals "30", "True" equals "true", and the key order of a policy is ignored, as are the
+ * region and account of the dead-letter queue.
  */
 export function differingAttribute(
   queue: QueueDescription,
@@ -327,7 +346,11 @@ export function differingAttribute(
   const requested: QueueDescription = {
     ...queue,
     attributes: { ...queue.attributes, ...definedOnly({ ...attributes, jobs: undefined }) },
-    extra: { ...queue.extra, ...extra },
+    extra: {
+      ...queue.extra,
+      ...extra,
+      [WRITTEN_ARNS.deadLetter]: queue.extra[WRITTEN_ARNS.deadLetter] ?? "",
+    },
   };
   const names = [...wanted.names];
   const withoutDeadLetter =

@@ -2,10 +2,12 @@
  * Parses and validates the two dead-letter policies: RedrivePolicy (set on a source queue) and RedriveAllowPolicy (set
  * on a dead-letter queue).
  */
+
 import type { QueueAttributes } from "../../../broker/broker.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import { AwsError } from "../../aws/aws-error.ts";
 import type { Members } from "../../aws/input.ts";
+import { arnAsWritten, WRITTEN_ARNS } from "../../aws/written-arns.ts";
 import type { SqsIdentity } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { queueArn, queueNameOfArn } from "../queue-url.ts";
@@ -29,7 +31,7 @@ function parseObject(text: string): Members | undefined {
 }
 
 /** Parses a RedrivePolicy. Throws InvalidParameterValue with the messages of Amazon SQS. */
-export function parseRedrivePolicy(text: string): DeadLetter {
+export function parseRedrivePolicy(text: string): DeadLetter & { readonly arn: string } {
   const invalid = (reason: string): AwsError => invalidParameter("RedrivePolicy", text, reason);
   const policy = parseObject(text);
   if (policy === undefined) throw invalid("Redrive policy is not a valid JSON map.");
@@ -60,13 +62,20 @@ export function parseRedrivePolicy(text: string): DeadLetter {
       `Invalid value for maxReceiveCount: ${String(count)}, valid values are from 1 to ${RECEIVES_MAX} both inclusive.`,
     );
   }
-  return { queue, maximumReceives };
+  return { queue, maximumReceives, arn: String(arn) };
 }
 
 /** Serializes a RedrivePolicy. The receive count is always a number, even if it was set as a string. */
-export function redrivePolicyText(identity: SqsIdentity, deadLetter: DeadLetter): string {
+export function redrivePolicyText(
+  identity: SqsIdentity,
+  deadLetter: DeadLetter,
+  extra: Readonly<Record<string, string>>,
+): string {
   return JSON.stringify({
-    deadLetterTargetArn: queueArn(identity, deadLetter.queue),
+    deadLetterTargetArn: arnAsWritten(
+      extra[WRITTEN_ARNS.deadLetter],
+      queueArn(identity, deadLetter.queue),
+    ),
     maxReceiveCount: deadLetter.maximumReceives,
   });
 }
