@@ -43,6 +43,13 @@ test("the schema hash matches the newest entry of the protocol history", () => {
   ).toBe(hashSchemas());
 });
 
+test("every schema names the same Go package, without which protoc-gen-go rejects it", () => {
+  for (const file of readdirSync(protoFolder)) {
+    const text = readFileSync(new URL(file, protoFolder), "utf8");
+    expect(text, file).toContain('option go_package = "kqueuey/v1;kqueueyv1";');
+  }
+});
+
 test("the history runs from version 1 to the current version and includes the minimum supported version", () => {
   expect(PROTOCOL_HISTORY.map((entry) => entry.version)).toEqual(
     PROTOCOL_HISTORY.map((_, index) => index + 1),

@@ -102,7 +102,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "7323238c5f918de3",
+    schemas: "bf9f014845ba760f",
     summary: "Messages in transit in queue descriptions, the history of finished messages, topics.",
   },
 ];
