@@ -201,6 +201,8 @@ export interface ReceiveOptions {
   readonly inFlightMax?: number;
   /** Stop adding messages to the response after this many body bytes. At least one message is returned. */
   readonly maxBytes?: number;
+  /** The transport's limit on the whole response. A retry may have another limit and is still the same call. */
+  readonly responseBytesMax?: number;
   /** FIFO queues only: identifies a receive across its retries. 1 to 128 characters. */
   readonly attemptId?: string;
   /** The name that the worker gives itself. */

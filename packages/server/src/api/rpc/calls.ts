@@ -215,6 +215,7 @@ export function receive(
   broker: Broker,
   caller: Caller,
   request: HotReceiveRequest,
+  responseBytesMax?: number,
 ): Promise<Delivery> {
   const { queue, visibilityTimeoutMs, waitMs, attemptId } = request;
   const context = contextFor(caller, queue, request.requestId);
@@ -231,6 +232,7 @@ export function receive(
   const options: ReceiveOptions = {
     maxMessages,
     maxBytes,
+    ...(responseBytesMax === undefined ? {} : { responseBytesMax }),
     ...(visibilityTimeoutMs === undefined ? {} : { visibilityTimeoutMs }),
     ...(waitMs === undefined ? {} : { waitMs }),
     ...(attemptId === undefined ? {} : { attemptId }),

@@ -123,6 +123,12 @@ type MethodHandler<I extends DescMessage, O extends DescMessage> = (
   request: MessageShape<I>,
 ) => Promise<MessageInitShape<O>>;
 
+/**
+ * By default, gRPC libraries discard a larger response. The node cannot tell that they did, so the messages in it would
+ * use up their attempts without reaching a worker.
+ */
+const GRPC_RESPONSE_BYTES_MAX = 4 * 1_048_576;
+
 function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run): void {
   router.rpc(RPC.send, (request, context) =>
     run(context, async (caller) => {
@@ -142,7 +148,8 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
   );
   router.rpc(RPC.receive, (request, context) =>
     run(context, async (caller) => {
-      const delivery = await receive(broker, caller, fromReceiveRequest(request));
+      const bytesMax = context.protocolName === "connect" ? undefined : GRPC_RESPONSE_BYTES_MAX;
+      const delivery = await receive(broker, caller, fromReceiveRequest(request), bytesMax);
       if (caller.signal.aborted || !delivery.stillFresh()) {
         delivery.undelivered();
         return { messages: [] };

@@ -30,6 +30,11 @@ export interface ReceiverDeps {
 const IN_FLIGHT_RETRY_MS = 1_000;
 /** The limit on body bytes per response if the caller sets none. */
 const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
+/**
+ * The room in a response for what the state machine does not count in a message's size. The id, receipt, times and
+ * failure reason take about 600 bytes. A topic's envelope also excludes the trace header, the group id and the key.
+ */
+const DELIVERY_OVERHEAD_BYTES = 2_560;
 
 /** A receive request that is retried until it gets messages or its wait time elapses. */
 interface Poll {
@@ -73,7 +78,7 @@ export class Receiver {
         ),
         queueId: location.queueId,
         limit: options.maxMessages,
-        maxBytes: options.maxBytes ?? RECEIVE_BYTES_DEFAULT,
+        maxBytes: byteBudgetOf(options),
         visibilityTimeoutMs: options.visibilityTimeoutMs,
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
@@ -169,6 +174,13 @@ export class Receiver {
     const command = undoGrantCommand(grant);
     this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
   }
+}
+
+/** Returns the limit on the stored size of the messages that one receive leases. */
+function byteBudgetOf(options: ReceiveOptions): number {
+  const { maxMessages, maxBytes = RECEIVE_BYTES_DEFAULT, responseBytesMax } = options;
+  if (responseBytesMax === undefined) return maxBytes;
+  return Math.min(maxBytes, responseBytesMax - maxMessages * DELIVERY_OVERHEAD_BYTES);
 }
 
 /** Identifies a worker by the name that it gives, or else by its access key and address. */
