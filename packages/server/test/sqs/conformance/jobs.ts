@@ -49,6 +49,22 @@ export const JOBS: readonly Behaviour[] = [
     },
   },
   {
+    action: "SendMessage",
+    behaviour: "the [system attribute](#system-attributes) `kqueuey.deduplicationId`",
+    service: "`InvalidParameterValue`",
+    ours: "deduplicates the message, also in a standard queue",
+    test: async (sqs) => {
+      const QueueUrl = await sqs.createQueue("q");
+      const MessageSystemAttributes = jobOptions({ deduplicationId: "order-42" });
+      const send = (MessageBody: string) =>
+        ok(sqs, "SendMessage", { QueueUrl, MessageBody, MessageSystemAttributes });
+      const [first, second] = [await send("first"), await send("second")];
+      assert.equal(second["MessageId"], first["MessageId"]);
+      const bodies = (await receive(sqs, QueueUrl)).map(({ Body }) => Body);
+      assert.deepEqual(bodies, ["first"]);
+    },
+  },
+  {
     action: "DeleteMessage",
     behaviour: "the receipt handle `slot:NAME`",
     service: "`ReceiptHandleIsInvalid`",

@@ -211,5 +211,7 @@ function writeSystemAttributes(
     "DeadLetterQueueSourceArn",
     source === undefined ? undefined : queueArn(call.identity, source),
   );
+  add("kqueuey.fencingToken", message.fencingToken);
+  add("kqueuey.lastError", message.lastFailure && replaceForbidden(message.lastFailure));
   return written;
 }

@@ -12,6 +12,7 @@ import {
   rejectedMessageError,
   sentMessage,
 } from "../validation/outgoing-message.ts";
+import { hasDeduplicationAttribute } from "../validation/system-attributes.ts";
 import {
   type BatchEntry,
   batchResult,
@@ -92,7 +93,9 @@ async function checkDeduplicationIds(
   entries: readonly BatchEntry[],
 ): Promise<void> {
   const hasAll = entries.every(
-    ({ input }) => optionalString(input, "MessageDeduplicationId") !== undefined,
+    ({ input }) =>
+      optionalString(input, "MessageDeduplicationId") !== undefined ||
+      hasDeduplicationAttribute(input),
   );
   if (hasAll) return;
   const { attributes } = await call.broker.describeQueue(call.context, queue, OMIT_COUNTS);

@@ -5,14 +5,18 @@ import { type Members, stringList } from "../../aws/input.ts";
 /** Returns whether the system attribute `name` is selected. */
 export type SystemSelection = (name: string) => boolean;
 
-/** Reads `MessageSystemAttributeNames`, falling back to the older `AttributeNames`. Unknown names match nothing. */
+/**
+ * Reads `MessageSystemAttributeNames`, falling back to the older `AttributeNames`. Unknown names match nothing. "All"
+ * selects only the attributes of Amazon SQS, because a consumer may parse the names into its SDK's enumeration.
+ * "kqueuey.*" selects the others.
+ */
 export function readSystemSelection(input: Members): SystemSelection {
   const newer = stringList(input, "MessageSystemAttributeNames");
   const names = newer.length > 0 ? newer : stringList(input, "AttributeNames");
   if (names.length === 0) return () => false;
-  if (names.includes("All")) return () => true;
   const selected = new Set(names);
-  return (name) => selected.has(name);
+  return (name) =>
+    selected.has(name.startsWith("kqueuey.") ? "kqueuey.*" : "All") || selected.has(name);
 }
 
 /** Filters message attributes down to those that `MessageAttributeNames` selects. */

@@ -14,6 +14,7 @@ import type { Members } from "../../aws/input.ts";
 import { invalidParameter } from "../errors.ts";
 import { isBinary } from "../protocol/message-digest.ts";
 import { queueNameIn } from "../queue-url.ts";
+import { DEDUPLICATION_ATTRIBUTE } from "./system-attributes.ts";
 
 /** A delivery that a send acknowledges in the same step. */
 export interface CompletedDelivery {
@@ -44,7 +45,7 @@ const SPELLINGS: ReadonlyMap<string, string> = new Map([
   ),
   ["delay", "the parameter DelaySeconds"],
   ["groupid", "the parameter MessageGroupId"],
-  ["deduplicationid", "the parameter MessageDeduplicationId of a FIFO queue"],
+  ["deduplicationid", `${DEDUPLICATION_ATTRIBUTE} in MessageSystemAttributes`],
 ]);
 
 const SECOND = 1_000;

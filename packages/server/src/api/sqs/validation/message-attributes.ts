@@ -11,11 +11,6 @@ import { isBinary } from "../protocol/message-digest.ts";
 const ATTRIBUTES_MAX = 10;
 const NAME_CHARACTERS_MAX = 256;
 const TYPE_CHARACTERS_MAX = 256;
-/**
- * A trace header does not count towards the message size, so it needs its own limit. A typical one has a few hundred
- * bytes at most.
- */
-const TRACE_HEADER_BYTES_MAX = 1_024;
 
 function invalid(message: string): AwsError {
   return new AwsError("InvalidParameterValue", message);
@@ -41,28 +36,6 @@ export function readMessageAttributes(
 
 const NO_ATTRIBUTES: readonly MessageAttribute[] = [];
 
-/** Reads `AWSTraceHeader` from `MessageSystemAttributes`. It is the only system attribute that a sender may set. */
-export function readTraceAttribute(input: Members): MessageAttribute | undefined {
-  let trace: MessageAttribute | undefined;
-  for (const [name, value] of structureMap(input, "MessageSystemAttributes")) {
-    if (name !== "AWSTraceHeader") {
-      throw invalid(`Message system attribute name '${echo(name)}' is invalid.`);
-    }
-    trace = readAttribute(name, value);
-    if (trace.type !== "String" || !isTraceHeader(trace.value)) {
-      throw invalid(
-        `Message system attribute 'AWSTraceHeader' must be a String of at most ${TRACE_HEADER_BYTES_MAX} bytes.`,
-      );
-    }
-  }
-  return trace;
-}
-
-/** Whether `value` has a valid length for a trace header. */
-export function isTraceHeader(value: Uint8Array): boolean {
-  return value.length > 0 && value.length <= TRACE_HEADER_BYTES_MAX;
-}
-
 function checkName(name: string): void {
   if (name.length === 0 || name.length > NAME_CHARACTERS_MAX) {
     throw invalid(
@@ -87,7 +60,8 @@ function checkName(name: string): void {
   }
 }
 
-function readAttribute(name: string, input: Members): MessageAttribute {
+/** Reads and validates the type and value of one attribute. */
+export function readAttribute(name: string, input: Members): MessageAttribute {
   if (hasItems(input, "StringListValues") || hasItems(input, "BinaryListValues")) {
     throw new AwsError("UnsupportedOperation", "Message attribute list values are not supported.");
   }

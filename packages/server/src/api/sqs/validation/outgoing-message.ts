@@ -1,5 +1,5 @@
 /** Reads a message for SendMessage or SendMessageBatch: validates its members and computes its digests and size. */
-import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { encodeUtf8 } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import {
   type MessageAttribute,
@@ -18,12 +18,12 @@ import { attributesDigest, digestOf } from "../protocol/message-digest.ts";
 import { isFifoQueueName } from "../queue-url.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "./fifo-attributes.ts";
 import { type CompletedDelivery, readJobRequest } from "./job-options.ts";
+import { attributesBytes, readMessageAttributes } from "./message-attributes.ts";
 import {
-  attributesBytes,
+  DEDUPLICATION_ATTRIBUTE,
   isTraceHeader,
-  readMessageAttributes,
-  readTraceAttribute,
-} from "./message-attributes.ts";
+  readSystemAttributes,
+} from "./system-attributes.ts";
 
 /** A validated message, with the digests for its response. */
 export interface OutgoingMessage {
@@ -62,11 +62,11 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
     );
   }
   const attributes = readMessageAttributes(input);
-  const trace = readTraceAttribute(input);
+  const system = readSystemAttributes(input);
   // `Buffer.from` allocates short strings from Node's shared pool.
   const body = Buffer.from(text);
   const bodyDigest = call.digests.md5(body);
-  const traceHeader = trace === undefined ? call.traceHeader : decodeUtf8(trace.value);
+  const traceHeader = system.traceHeader ?? call.traceHeader;
   // Most messages have no delay and no trace header, and spreading optional members costs as much as the digest.
   const plain = { body, bodyMd5: digestOf(bodyDigest), attributes };
   const isDelayed = delaySeconds !== undefined && !isFifoQueueName(queue);
@@ -74,7 +74,8 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
     ? { delayMs: delaySeconds * 1_000, retainsFromDue: false, ...plain }
     : plain;
   const grouped = grouping === undefined ? delayed : { ...delayed, ...grouping };
-  const traced = traceHeader === undefined ? grouped : { traceHeader, ...grouped };
+  const keyed = withDeduplicationId(grouped, system.deduplicationId);
+  const traced = traceHeader === undefined ? keyed : { traceHeader, ...keyed };
   const request = attributes.length === 0 ? undefined : readJobRequest(attributes);
   return {
     message:
@@ -83,8 +84,16 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
         : { ...traced, attributes: request.attributes, job: request.job },
     completes: request?.completes,
     bytes: body.length + attributesBytes(attributes),
-    digests: writeDigests(call, bodyDigest, { attributes, trace }),
+    digests: writeDigests(call, bodyDigest, { attributes, system: system.all }),
   };
+}
+
+/** Adds the key from the system attribute. In a FIFO queue, it takes the place of MessageDeduplicationId. */
+function withDeduplicationId(message: NewMessage, deduplicationId: string | undefined): NewMessage {
+  if (deduplicationId === undefined || deduplicationId === message.deduplicationId) return message;
+  if (message.deduplicationId === undefined) return { deduplicationId, ...message };
+  const reason = "It differs from MessageDeduplicationId. Set only one of them.";
+  throw invalidParameter(DEDUPLICATION_ATTRIBUTE, deduplicationId, reason);
 }
 
 function writeDigests(
@@ -92,19 +101,19 @@ function writeDigests(
   bodyDigest: string,
   given: {
     readonly attributes: readonly MessageAttribute[];
-    readonly trace: MessageAttribute | undefined;
+    readonly system: readonly MessageAttribute[];
   },
 ): MessageDigests {
-  const { attributes, trace } = given;
-  if (attributes.length === 0 && trace === undefined) return { MD5OfMessageBody: bodyDigest };
+  const { attributes, system } = given;
+  if (attributes.length === 0 && system.length === 0) return { MD5OfMessageBody: bodyDigest };
   return {
     MD5OfMessageBody: bodyDigest,
     ...(attributes.length === 0
       ? {}
       : { MD5OfMessageAttributes: attributesDigest(call.digests, attributes) }),
-    ...(trace === undefined
+    ...(system.length === 0
       ? {}
-      : { MD5OfMessageSystemAttributes: attributesDigest(call.digests, [trace]) }),
+      : { MD5OfMessageSystemAttributes: attributesDigest(call.digests, system) }),
   };
 }
 
