@@ -70,6 +70,7 @@ export const TOOLS = {
     "kubernetes-client=1.34",
   ),
   minio: condaTool("minio", "minio-server"),
+  openTofu: condaTool("opentofu", "opentofu=1.11", "terraform-provider-aws=6.46"),
   helm: condaTool("helm", "kubernetes-helm>=4"),
   manifestValidator: {
     name: "manifest-validator",
