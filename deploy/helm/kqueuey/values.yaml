@@ -74,6 +74,10 @@ envFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
+# The annotations of the scale-down Job's pod, which does not get podAnnotations. The Job never completes if they inject
+# a sidecar that keeps running.
+scaleDownPodAnnotations: {}
+
 # Creates a ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false

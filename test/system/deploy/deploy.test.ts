@@ -72,6 +72,20 @@ test("without lookup, initialNodes keeps the pod template unchanged and adds the
   await expect(render("initialNodes=5,nodes=2")).rejects.toThrow("cannot shrink below 3");
 });
 
+test("the scale-down Job has its own annotations, so the nodes' sidecar does not keep it running", async ({
+  skip,
+}) => {
+  const values = "initialNodes=3,podAnnotations.sidecar=inject,scaleDownPodAnnotations.team=ops";
+  const rendered = await renderChart(requireTool(TOOLS.helm, skip), CHART, values);
+  const kindsWith = (text: string) =>
+    readFileSync(rendered, "utf8")
+      .split(/^---$/m)
+      .filter((manifest) => manifest.includes(text))
+      .map((manifest) => /^kind: (\w+)/m.exec(manifest)?.[1]);
+  expect(kindsWith("sidecar: inject")).toEqual(["StatefulSet"]);
+  expect(kindsWith("team: ops")).toEqual(["Job"]);
+});
+
 test("a misspelled field in the chart fails validation", async ({ skip }) => {
   const validator = requireTool(TOOLS.manifestValidator, skip);
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-chart-"));

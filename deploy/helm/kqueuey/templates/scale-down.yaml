@@ -20,7 +20,8 @@ spec:
       labels:
         app.kubernetes.io/name: {{ .Chart.Name }}-scale-down
         app.kubernetes.io/instance: {{ .Release.Name }}
-      {{- with .Values.podAnnotations }}
+      {{- /* A sidecar that the nodes' annotations inject would keep the Job running. */}}
+      {{- with .Values.scaleDownPodAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
