@@ -34,6 +34,7 @@ export interface LaunchOptions {
 /** How long `kqueuey dev` waits for a node to become ready. */
 export const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 50;
+const START_REQUEST_POLL_MS = 250;
 
 /** Runs the planned nodes until Ctrl-C, SIGTERM, or the exit of the last node. */
 export async function runDev(
@@ -48,12 +49,12 @@ export async function runDev(
   await checkPorts(plan);
   if (options.fresh) await removeData(plan);
   const nodes = new Supervisor(context, plan);
-  context.becomeService(() => {
-    nodes.reload();
-    nodes.startJoinedNodes().catch((error: unknown) => {
+  context.becomeService(() => nodes.reload());
+  const requestTimer = setInterval(() => {
+    nodes.startRequestedNodes().catch((error: unknown) => {
       context.err(`kqueuey: cannot start the added node: ${errorMessage(error)}\n`);
     });
-  });
+  }, START_REQUEST_POLL_MS);
   const allEnded = nodes.allEnded.then(() => "ended" as const);
   const interrupted = whenAborted(context.signal).then(() => "interrupted" as const);
   try {
@@ -76,6 +77,7 @@ export async function runDev(
     }
     context.err("\nstopping\n");
   } finally {
+    clearInterval(requestTimer);
     await nodes.stop();
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Adds and kills nodes of a `kqueuey dev` cluster from another terminal. A new node joins here, which leaves its
- * identity in its data directory. A signal then makes the launcher look for such directories and start their nodes.
+ * identity in its data directory. A start request then makes the launcher run it.
  */
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
@@ -15,6 +15,7 @@ import { portOf } from "./members.ts";
 import { DEV_HOST, PORT_STEP } from "./plan.ts";
 import { isPortFree } from "./ports.ts";
 import { readinessOf } from "./readiness.ts";
+import { requestStart } from "./start-requests.ts";
 import { DEV_STATE, type ListedNode, listedNodes, runningLauncher } from "./state-file.ts";
 
 const POLL_MS = 100;
@@ -22,14 +23,13 @@ const POLL_MS = 100;
 const PORT_ATTEMPTS_MAX = 50;
 
 interface RunningCluster {
-  readonly launcherPid: number;
   readonly statePath: string;
   readonly nodes: readonly ListedNode[];
 }
 
 /** Adds a node to the cluster that runs in `dataDir`, and resolves once the node is ready. */
 export async function addNode(context: CliContext, dataDir: string): Promise<ListedNode> {
-  const { launcherPid, nodes, statePath } = runningCluster(dataDir);
+  const { nodes, statePath } = runningCluster(dataDir);
   const { signal } = context;
   const endpoints = nodes.map(({ clientUrl }) => clientUrl);
   const admin = adminFor(context, {
@@ -46,7 +46,7 @@ export async function addNode(context: CliContext, dataDir: string): Promise<Lis
   mkdirSync(storageDirectory, { recursive: true });
   const flags = { join: endpoints.join(","), token, storageDirectory, ...ports };
   await joinCluster(loadConfig({ flags, env: {}, readFile: () => "" }).config);
-  process.kill(launcherPid, "SIGUSR2");
+  requestStart(dataDir, id);
   const untilMs = context.nowMs() + READY_TIMEOUT_MS;
   while (context.nowMs() < untilMs) {
     const node = listedNodes(statePath).find((each) => each.id === id);
@@ -81,7 +81,7 @@ export function killNode(dataDir: string, id: number): ListedNode {
 function runningCluster(dataDir: string): RunningCluster {
   const statePath = resolve(dataDir, DEV_STATE);
   const launcherPid = runningLauncher(statePath);
-  if (launcherPid !== undefined) return { launcherPid, statePath, nodes: listedNodes(statePath) };
+  if (launcherPid !== undefined) return { statePath, nodes: listedNodes(statePath) };
   throw new KQueueyError(
     "CONFIG_INVALID",
     `no kqueuey dev is running in ${dataDir}; start it in another terminal, or name its directory with --data-dir`,

@@ -10,6 +10,7 @@ import { LOG_LINES_SHOWN, logTail } from "./log-tail.ts";
 import { isRemoved, joinedNodes } from "./members.ts";
 import { type NodeProcess, startNode } from "./node-process.ts";
 import type { DevPlan, PlannedNode } from "./plan.ts";
+import { takeStartRequests } from "./start-requests.ts";
 import { DEV_STATE, type DevState, processStart, removeState, writeState } from "./state-file.ts";
 
 /** A node's graceful shutdown takes at most 10 s. After this timeout it is killed. */
@@ -60,9 +61,11 @@ export class Supervisor {
     for (const child of this.#processes) child.kill("SIGHUP");
   }
 
-  /** Starts the nodes that have joined the cluster since the launch, unless another process already runs them. */
-  async startJoinedNodes(): Promise<void> {
-    for (const node of joinedNodes(this.#plan)) {
+  /** Starts the nodes that `--add-node` has joined to the cluster, unless another process already runs them. */
+  async startRequestedNodes(): Promise<void> {
+    const requested = takeStartRequests(this.#plan.directory);
+    if (requested.length === 0) return;
+    for (const node of joinedNodes(this.#plan).filter(({ id }) => requested.includes(id))) {
       if (isRemoved(node) || (await findLockHolder(node.dataDirectory)) !== undefined) continue;
       if (this.#phase === "stopping") return;
       if (this.#processes.some((child) => child.node.id === node.id)) continue;
