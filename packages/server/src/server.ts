@@ -88,6 +88,8 @@ export interface StartOptions {
 export interface RunningServer extends AsyncDisposable {
   readonly clientUrl: string;
   readonly peerAddress: string;
+  /** True while the node is still loading its data directory, which does not depend on other nodes. */
+  readonly isRecovering?: boolean;
   /** Resolves when the node has stopped: with the reason after a fatal error, or with undefined after `stop`. */
   readonly ended: Promise<string | undefined>;
   /** Reloads the access keys and TLS certificates without a restart. */
@@ -204,6 +206,10 @@ class ServerNode implements RunningServer {
 
   get peerAddress(): string {
     return formatAddress(this.#config.peerListen);
+  }
+
+  get isRecovering(): boolean {
+    return this.#engine.phase === "loading";
   }
 
   async start(): Promise<void> {

@@ -17,9 +17,13 @@ import { readText } from "../../args/input/text-file.ts";
 import { CommandExit, exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { SystemdNotifier } from "../../process/systemd-notifier.ts";
 import { whenAborted } from "../../process/when-aborted.ts";
 import { renderJson } from "../../render/json.ts";
 import { packageVersion } from "../../version.ts";
+
+const NOTIFY_ADVICE =
+  "put systemd-notify on the PATH, or set Type=simple and WatchdogSec=0 in the unit";
 
 /** Registers `kqueuey serve`. */
 export function addServe(parent: Command, context: CliContext): void {
@@ -91,6 +95,11 @@ async function serve(
     fields: { node: config.nodeId },
   });
   tuneV8();
+  const notifier = new SystemdNotifier({
+    env: context.env,
+    hasStarted: () => server !== undefined && server.isRecovering !== true,
+    onFailure: (reason) => logger.warn("systemd.failed", { reason, advice: NOTIFY_ADVICE }),
+  });
   try {
     server = await startServer({
       config,
@@ -109,6 +118,7 @@ async function serve(
       throw new CommandExit(EXIT_CODE.fault);
     }
   } finally {
+    notifier.close();
     await logger.flush();
   }
 }
