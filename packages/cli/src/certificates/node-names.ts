@@ -15,6 +15,9 @@ export interface NodeNames {
   readonly hosts: readonly string[];
 }
 
+/** The default validity period of a node's certificate. */
+export const CERTIFICATE_DAYS = 730;
+
 const HOST = /^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/i;
 
 /** Parses the arguments. Throws a UsageError for a malformed or repeated node. */
@@ -58,6 +61,11 @@ export function certifiedHosts(out: string, id: number): readonly string[] | und
   } catch {
     return undefined;
   }
+}
+
+/** Returns all names for a node's certificate: the name that its peers verify, its hosts, and the loopback names. */
+export function certificateNames(id: number, hosts: readonly string[]): string[] {
+  return [...new Set([`node-${id}`, ...hosts.map(canonicalHost), "localhost", "127.0.0.1", "::1"])];
 }
 
 /** Shortens an IPv6 address, so that equal addresses compare equal. */

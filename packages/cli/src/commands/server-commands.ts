@@ -25,6 +25,11 @@ export const SERVER_COMMANDS: readonly ServerCommand[] = [
     load: async () => (await import("./node/dev.ts")).addDev,
   },
   {
+    name: "init",
+    summary: "create the files for a new secured cluster",
+    load: async () => (await import("./node/init.ts")).addInit,
+  },
+  {
     name: "apply",
     summary: "create and update the queues, schedules and topics of a YAML file",
     load: async () => (await import("./apply/apply.ts")).addApply,

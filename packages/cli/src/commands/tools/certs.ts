@@ -6,7 +6,8 @@ import { type Command, InvalidArgumentError } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import type { KeyPair } from "../../certificates/authority.ts";
 import {
-  canonicalHost,
+  CERTIFICATE_DAYS,
+  certificateNames,
   certifiedHosts,
   certifiedNodes,
   type NodeNames,
@@ -43,7 +44,7 @@ export function addCerts(program: Command, context: CliContext): void {
       "node ids, each optionally with its host names and addresses (default: the nodes in the output directory, or 1 2 3)",
     )
     .option("--out <path>", "output directory", "certs")
-    .option("--days <count>", "validity period in days", parseDays, 730)
+    .option("--days <count>", "validity period in days", parseDays, CERTIFICATE_DAYS)
     .option("--json", "print JSON")
     .addHelpText(
       "after",
@@ -107,8 +108,7 @@ function planCertificates(
       const text = `the names in ${join(directory, "tls.crt")} cannot be read: list them, as in ${id}=10.0.0.1`;
       throw new UsageError(text);
     }
-    const names = [`node-${id}`, ...kept.map(canonicalHost), "localhost", "127.0.0.1", "::1"];
-    return { node: id, directory, names: [...new Set(names)] };
+    return { node: id, directory, names: certificateNames(id, kept) };
   });
 }
 

@@ -120,7 +120,7 @@ function addAdd(parent: Command, context: CliContext): void {
     .description(
       "Saves a cluster's addresses under a name. An existing context gets the new addresses.",
     )
-    .argument("<name>", "letters, digits, dots, hyphens and underscores", parseName)
+    .argument("<name>", "letters, digits, dots, hyphens and underscores", parseContextName)
     .addOption(
       new Option("-e, --endpoint <addresses>", "comma-separated client addresses")
         .argParser(parseEndpoints)
@@ -208,7 +208,7 @@ function addUse(parent: Command, context: CliContext): void {
 }
 
 /** Warns if a setting with higher precedence overrides the context that the user just selected. */
-function warnIfOverridden(context: CliContext, name: string): void {
+export function warnIfOverridden(context: CliContext, name: string): void {
   const here = currentTarget(context);
   if ("error" in here || here.context !== name)
     context.err(`kqueuey: context ${name} is overridden: ${describe(here)}\n`);
@@ -234,7 +234,8 @@ function addRemove(parent: Command, context: CliContext): void {
   });
 }
 
-function parseName(text: string): string {
+/** Parses the name of a new context. */
+export function parseContextName(text: string): string {
   if (/^[\w][\w.-]{0,79}$/.test(text)) return text;
   throw new InvalidArgumentError(
     "It must be 1 to 80 letters, digits, dots, hyphens and underscores, such as prod.",

@@ -1,0 +1,59 @@
+/**
+ * The systemd unit of a node. It is part of the program, because not every installation has the `deploy` folder.
+ * `deploy/systemd/kqueuey.service` is a snapshot of it, which the test of `kqueuey init` compares and updates.
+ */
+
+/** The text of `kqueuey.service`. */
+export const UNIT_FILE = `# Runs one KQueuey node. The kqueuey command, from the standalone archive or from npm, must be in /usr/local/bin or
+# /usr/bin, as docs/operate/install.md describes.
+# The configuration is in /etc/kqueuey.yaml (see docs/operate/config.md). To check it, run
+# \`kqueuey serve --config /etc/kqueuey.yaml --print-config\`.
+# The user kqueuey must exist. A storageDirectory outside /var/lib/kqueuey must be listed in ReadWritePaths=.
+[Unit]
+Description=KQueuey node
+Wants=network-online.target
+After=network-online.target
+# Keeps restarting the node, however long the cause of a failed start lasts.
+StartLimitIntervalSec=0
+
+[Service]
+# The node reports its start after it has recovered its data, which may take any length of time.
+Type=notify
+TimeoutStartSec=infinity
+# From then on, systemd restarts the node if its event loop hangs. The default signal would dump a core with secrets.
+WatchdogSec=60
+WatchdogSignal=SIGKILL
+# The node sends its notifications by running systemd-notify.
+NotifyAccess=all
+SyslogIdentifier=kqueuey
+# The variable would override the file, so it is set only if the file names no directory.
+ExecStart=/bin/sh -c 'grep -q "^[^#]*storageDirectory" /etc/kqueuey.yaml || export KQUEUEY_STORAGE_DIRECTORY="$\${KQUEUEY_STORAGE_DIRECTORY:-/var/lib/kqueuey}"; exec kqueuey serve --config /etc/kqueuey.yaml'
+# Reloads the access keys, encryption keys and certificates.
+ExecReload=/bin/kill -HUP $MAINPID
+Environment=UV_THREADPOOL_SIZE=12
+User=kqueuey
+StateDirectory=kqueuey
+StateDirectoryMode=0700
+Restart=always
+RestartSec=1
+# Must exceed drainTimeoutMs, so that a graceful shutdown can finish.
+TimeoutStopSec=15
+LimitNOFILE=65536
+OOMScoreAdjust=-500
+# The node replaces an edge process that the kernel has killed, so that must not stop the unit.
+OOMPolicy=continue
+
+NoNewPrivileges=yes
+PrivateDevices=yes
+PrivateTmp=yes
+ProtectControlGroups=yes
+ProtectHome=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectSystem=strict
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+RestrictSUIDSGID=yes
+
+[Install]
+WantedBy=multi-user.target
+`;
