@@ -291,6 +291,13 @@ export interface Worker extends AsyncDisposable {
    * Resolves when that is done, and at the latest after `stopTimeoutMs`.
    */
   stop(): Promise<void>;
+  /**
+   * Stops receiving until {@link Worker.resume}, and releases the prefetched messages. Running handlers continue. One
+   * that throws `new Postpone({ delayMs: 0 })` during the pause returns its message as if it had not been received.
+   */
+  pause?(): void;
+  /** Ends a pause. It has no effect on a worker that is stopping. */
+  resume?(): void;
   /** Resolves when the worker has stopped. It never rejects. */
   readonly finished: Promise<void>;
   /** Returns the worker's current counters. */

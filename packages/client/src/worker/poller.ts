@@ -40,8 +40,8 @@ interface PollTarget {
   readonly groupPrefetch: GroupPrefetch;
   /** Returns the number of concurrency slots that handlers occupy. */
   running(): number;
-  /** Whether every slot is occupied by a handler that ignored its timeout. */
-  isStuck(): boolean;
+  /** Whether the worker is paused, or every slot is occupied by a handler that ignored its timeout. */
+  isSuspended(): boolean;
   waiting(): number;
   hasLastAttempt(): boolean;
   firstLeaseMs(): number | undefined;
@@ -157,7 +157,7 @@ export class Poller {
 
   /** Starts one poll. Returns false if none is needed now. */
   #pollOnce(freePolls: number): boolean {
-    if (this.#isStopped || this.#isPausing || this.#worker.isStuck()) return false;
+    if (this.#isStopped || this.#isPausing || this.#worker.isSuspended()) return false;
     const worker = this.#worker;
     const { groups } = worker;
     const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);

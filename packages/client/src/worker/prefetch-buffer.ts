@@ -10,6 +10,8 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 
 /** A message that has waited this long is stale, and never starts. */
 const WAIT_MAX_MS = 750;
+/** Leases shorter than this cannot be renewed reliably. */
+const LEASE_MIN_MS = 1_000;
 /** The interval at which stale messages are released. An empty buffer sets no further timer. */
 const SWEEP_MS = 250;
 
@@ -105,4 +107,12 @@ export class PrefetchBuffer {
 
 function isStale({ staleAtMs }: DeliveredMessage, nowMs: number): boolean {
   return staleAtMs !== undefined && staleAtMs <= nowMs;
+}
+
+/**
+ * Whether the lease expired while this process was stalled, so that another worker may hold the message. Leases that
+ * are too short to renew are exempt.
+ */
+export function hasExpired({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
+  return leaseMs >= LEASE_MIN_MS && deadlineMs <= nowMs;
 }

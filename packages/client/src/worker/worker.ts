@@ -35,7 +35,7 @@ import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { Postpone } from "./postpone.ts";
 import { PrefetchTuner } from "./prefetch.ts";
-import { PrefetchBuffer } from "./prefetch-buffer.ts";
+import { hasExpired, PrefetchBuffer } from "./prefetch-buffer.ts";
 import { type Retry, Settlements } from "./settlements.ts";
 import { Shutdown } from "./shutdown.ts";
 import { TimeSlice } from "./time-slice.ts";
@@ -46,8 +46,6 @@ import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
  * running. After an immediate release, this worker would receive the message again at once.
  */
 const HOLD_MS = 1_000;
-/** Leases shorter than this cannot be renewed reliably. */
-const LEASE_MIN_MS = 1_000;
 /** The release of a message whose handler was interrupted by `stop`. */
 const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
@@ -96,6 +94,7 @@ export class QueueWorker implements Worker {
   readonly #prefetchTuner: PrefetchTuner;
   readonly #shutdown: Shutdown;
   #starting = false;
+  #isPaused = false;
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
@@ -136,7 +135,7 @@ export class QueueWorker implements Worker {
       groups: this.#groups,
       groupPrefetch: this.#groupPrefetch,
       running: () => this.#occupiedSlots,
-      isStuck: () => this.#overdue.isStuck,
+      isSuspended: () => this.#isPaused || this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
       hasLastAttempt: () => this.#countUntilLastAttempt() !== undefined,
       firstLeaseMs: () => this.#leases.firstLeaseMs,
@@ -172,6 +171,17 @@ export class QueueWorker implements Worker {
     return this.finished;
   }
 
+  pause(): void {
+    this.#isPaused = true;
+    this.#poller.stopPrefetching();
+    this.#releaseWaiting();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#poller.fill();
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
@@ -201,7 +211,7 @@ export class QueueWorker implements Worker {
   }
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
-    if (this.#shutdown.hasBegun || this.#overdue.isStuck) {
+    if (this.#shutdown.hasBegun || this.#isPaused || this.#overdue.isStuck) {
       for (const message of messages) this.#releaseUnprocessed(message);
       this.#shutdown.endIfIdle();
       return;
@@ -546,7 +556,10 @@ export class QueueWorker implements Worker {
   }
 
   #retry(message: DeliveredMessage, error: unknown, done = noop): void {
-    this.#release(message, this.#failurePolicy.evaluate(message, error), done);
+    if (this.#isPaused && Postpone.is(error) && error.delayMs === 0) {
+      this.#releaseUnprocessed(message);
+      done();
+    } else this.#release(message, this.#failurePolicy.evaluate(message, error), done);
   }
 
   /** Releases a message that no handler started, or whose handler was interrupted, without counting the receive. */
@@ -611,12 +624,4 @@ export class QueueWorker implements Worker {
     this.#leases.close();
     this.#finish();
   }
-}
-
-/**
- * Whether the lease expired while this process was stalled, so that another worker may hold the message. Leases that
- * are too short to renew are exempt.
- */
-function hasExpired({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
-  return leaseMs >= LEASE_MIN_MS && deadlineMs <= nowMs;
 }
