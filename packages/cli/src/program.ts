@@ -19,6 +19,7 @@ import { addDlqList } from "./commands/dlq/list.ts";
 import { addDlqRedrive } from "./commands/dlq/redrive.ts";
 import { addMessageCancel, addMessageReschedule, addMessageRetry } from "./commands/job/change.ts";
 import { addMessageResult } from "./commands/job/result.ts";
+import { addWork } from "./commands/job/work.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
@@ -149,7 +150,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     add(queue, context);
   }
   for (const add of [addSend, addReceive, addAck, addExtend, addRelease]) add(program, context);
-  for (const add of [addMessage, addSchedule, addDlq]) add(program, context);
+  for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   addCompletion(program, context, async (words) =>

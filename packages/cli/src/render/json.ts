@@ -40,7 +40,8 @@ export function messageToJson(message: Message): Record<string, unknown> {
   };
 }
 
-function attributesToJson(
+/** Converts message attributes. A binary value becomes `{ base64 }`. */
+export function attributesToJson(
   attributes: Readonly<Record<string, string | Uint8Array>>,
 ): Record<string, unknown> {
   const values = Object.entries(attributes).map(([name, value]) => [

@@ -1,0 +1,183 @@
+/** Tests `kqueuey work --post` with real HTTP servers. */
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { shareCluster } from "../harness/fixture.ts";
+import { freePorts } from "../harness/ports.ts";
+import { until } from "../harness/until.ts";
+import { prepareWork, printed } from "./work-fixture.ts";
+
+const cluster = shareCluster({ nodes: 1 });
+
+/** Starts an application. `runs` has the body and the attempt number of each request. */
+async function startApplication(handle: (text: string, response: ServerResponse) => unknown) {
+  const [port] = await freePorts(1);
+  const runs: string[] = [];
+  const requests: { head: IncomingMessage; body: Buffer }[] = [];
+  const server = createServer((head, response) => {
+    const respond = (body: Buffer): void => {
+      requests.push({ head, body });
+      runs.push(`${body.toString()}${String(head.headers["kqueuey-attempt"])}`);
+      handle(body.toString(), response);
+    };
+    buffer(head).then(respond, () => undefined);
+  });
+  const start = () => new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  const stop = (): void => server.close().closeAllConnections();
+  onTestFinished(stop);
+  await start();
+  const post = ["--post", `http://me:hunter2@127.0.0.1:${port}/jobs?key=hunter2`];
+  return { server, runs, requests, start, stop, post };
+}
+
+const inOneGroup = (...bodies: string[]) =>
+  bodies.map((body) => ({ body, groupId: "g", key: body }));
+
+test("a request has the binary body and encoded metadata, and the response has the result", async () => {
+  const { queue, work } = await prepareWork(await cluster());
+  const app = await startApplication((_, response) => response.end('{"result":"é"}'));
+  const worker = await work([...app.post, "--header", "Content-Type: image/png"]);
+  const body = Buffer.from([0, 255, 13, 10]);
+  const attributes = { traceparent: "a\r\nX-Injected: 1", note: "\0\u007f😀" };
+  const { data } = await queue.call({
+    body,
+    groupId: "é 1+1%",
+    attributes: { DeadLetterReason: "\0😀".repeat(9_000), raw: body, ...attributes },
+  });
+  expect(data).toBe("é");
+  const [request] = app.requests;
+  expect([request?.body, request?.head.url]).toEqual([body, "/jobs?key=hunter2"]);
+  const headers = request?.head.headers ?? {};
+  expect(headers).toMatchObject({
+    authorization: `Basic ${btoa("me:hunter2")}`,
+    "content-type": "image/png",
+    "kqueuey-group": "%C3%A9%201%2B1%25",
+    "kqueuey-attributes-omitted": "1",
+  });
+  expect([headers["traceparent"], headers["x-injected"]]).toEqual([undefined, undefined]);
+  expect(JSON.parse(String(headers["kqueuey-attributes"]))).toEqual({
+    raw: { base64: "AP8NCg==" },
+    ...attributes,
+  });
+  expect(worker.output).not.toContain("hunter2");
+});
+
+test("the status decides the outcome, and only the header dead-letters a job at once", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster(), { attempts: 2 });
+  const postponed = new Set(["429:", "503:"]);
+  const app = await startApplication((text, response) => {
+    const status = Number.parseInt(text, 10);
+    if (text === "422:") response.setHeader("KQueuey-Dead-Letter", "no caf%C3%A9");
+    const isDone = (status === 429 || status === 503) && !postponed.delete(text);
+    response.writeHead(isDone ? 204 : status, { "Retry-After": "1", Location: "/other" });
+    response.end(status === 200 ? Buffer.alloc(9_000_000) : "why\u001b[2J");
+  });
+  await queue.sendBatch(["200:", "307:", "400:", "422:", "429:", "503:"]);
+  const worker = await work(app.post);
+  expect(await deadLetters()).toEqual({
+    "307:": "HTTP 307: the worker does not follow the redirect to /other",
+    "400:": "HTTP 400: why [2J",
+    "422:": "no café",
+  });
+  expect(app.runs.sort().join(" ")).toBe(
+    "200:1 307:1 307:2 400:1 400:2 422:1 429:1 429:1 503:1 503:1",
+  );
+  expect(worker.output).not.toContain("\u001b");
+});
+
+test("an application that starts late and is killed during a job uses no attempt and keeps the FIFO order", async () => {
+  const { client, queue, work, deadLetters } = await prepareWork(await cluster(), { isFifo: true });
+  const app = await startApplication((_, response) => {
+    if (app.runs.length === 2) app.stop();
+    else response.end();
+  });
+  app.stop();
+  await queue.sendBatch(inOneGroup("a", "b", "c"));
+  const worker = await work(app.post);
+  await printed(worker, "ECONNREFUSED");
+  await app.start();
+  await until(() => /available again.*is unavailable/s.test(worker.output), {
+    what: "the second outage",
+  });
+  await until(async () => (await client.describeQueue(queue.name)).inFlight === 0, {
+    what: "the worker to return its messages",
+  });
+  await app.start();
+  expect(await deadLetters()).toEqual({});
+  expect(app.runs).toEqual(["a1", "b1", "b1", "c1"]);
+});
+
+test("a TCP proxy that closes every connection while the application is down uses no attempt", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((_, response) => response.end());
+  const worker = await work(app.post);
+  const refuse = (socket: Socket): unknown => socket.destroy();
+  app.server.on("connection", refuse);
+  await queue.sendBatch(["a", "b", "c"]);
+  await printed(worker, "is unavailable");
+  app.server.off("connection", refuse);
+  expect(await deadLetters()).toEqual({});
+  expect(app.runs.sort()).toEqual(["a1", "b1", "c1"]);
+});
+
+test("connections are reused, and a stale one uses no attempt", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster(), { isFifo: true });
+  const used = new Set<unknown>();
+  let done = "";
+  const app = await startApplication((text, response) => {
+    if (used.has(response.socket)) return response.destroy();
+    used.add(response.socket);
+    done += text;
+    return response.end();
+  });
+  await queue.sendBatch(inOneGroup("a", "b", "c", "d", "e", "f"));
+  await work(app.post);
+  expect([await deadLetters(), done]).toEqual([{}, "abcdef"]);
+  expect(app.runs.length).toBeGreaterThan(done.length);
+});
+
+test("a job that crashes the application is dead-lettered, and the jobs that ran beside it are not", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((text, response) => {
+    if (app.runs.length < 3) return;
+    if (app.runs.length === 3) app.stop();
+    else if (text === "poison") app.server.closeAllConnections();
+    else setTimeout(() => response.end(), 50);
+  });
+  await queue.sendBatch(["a", "poison", "b"]);
+  await printed(await work(app.post), "is unavailable");
+  await app.start();
+  expect(await deadLetters()).toEqual({ poison: expect.stringContaining("no complete response") });
+  expect(app.runs.sort()).toEqual(["a1", "a1", "b1", "b1", "poison1", "poison1"]);
+});
+
+test("a job outlasts the idle timeout of its connection, and the job timeout closes the connection", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((text, response) => {
+    if (text !== "silent") response.write("{");
+    if (text === "truncated") response.socket?.end();
+  });
+  await queue.sendBatch(["silent", "unfinished", "truncated"]);
+  await work([...app.post, "--job-timeout", "2s"]);
+  expect(await deadLetters()).toEqual({
+    silent: "timed out after 2s",
+    unfinished: "timed out after 2s",
+    truncated: expect.stringContaining("no complete response"),
+  });
+  await until(() => app.requests.every(({ head }) => head.socket.destroyed), {
+    what: "the connections to close",
+  });
+});
+
+test("the worker pauses while every response is a 503", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  let status = 503;
+  const app = await startApplication((_, response) =>
+    response.writeHead(status, { "Retry-After": "1" }).end(),
+  );
+  await queue.sendBatch(Array.from({ length: 150 }, () => "a"));
+  await printed(await work(app.post), "every job with HTTP 503");
+  status = 204;
+  expect(await deadLetters()).toEqual({});
+});
