@@ -122,11 +122,12 @@ export class ReceiveHarness {
       readonly waitMs?: number;
       readonly queue?: QueueId;
       readonly limit?: number;
+      readonly maxBytes?: number;
       readonly attemptKey?: Uint8Array;
     } = {},
   ): Ticket {
     const { requestId = RETRIED_ID, waitMs = 0, queue = QUEUE, limit = 1, attemptKey } = how;
-    const about = { requestId, queueId: queue, limit, maxBytes: 1_000, attemptKey };
+    const about = { requestId, queueId: queue, limit, maxBytes: how.maxBytes ?? 1_000, attemptKey };
     const command = encoded(encodeReceive, about);
     const ticket: Ticket = {
       reply: (reply) => replies.push(reply),

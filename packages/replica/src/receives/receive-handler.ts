@@ -191,9 +191,12 @@ export class ReceiveHandler {
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
     if (before !== undefined) this.#ownership.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
+    // A long poll is woken for the reserved messages that earlier receives leave behind, but a short poll cannot be.
+    const mayGetRest =
+      request.waitMs === 0 && this.#waiters.mayLeaveMessages(queue, available - incoming);
     // A retry goes through the log even if nothing is available, because it must return the messages that its first
     // attempt leased.
-    if (available > this.#waiters.reserved(queue) || isRetry) {
+    if (available > this.#waiters.reserved(queue) || mayGetRest || isRetry) {
       this.#register(receive);
       this.#waiters.reserve(waiter, available);
       this.#propose(receive);

@@ -28,6 +28,8 @@ interface QueueWaiters {
   /** The waiters before this position have been dequeued. */
   head: number;
   reserved: number;
+  /** The number of receives that hold the reservations. */
+  proposed: number;
   incoming: number;
   /** The number of waiters at or after `head` that were cancelled or timed out. */
   cancelled: number;
@@ -64,9 +66,17 @@ export class Waiters {
     return this.#waiting + this.#waitingElsewhere() >= this.#limit;
   }
 
-  /** Returns the number of the queue's messages that proposed receives will take. */
+  /** Returns the number of the queue's messages that proposed receives will take at most. */
   reserved(queue: QueueId): number {
     return this.#queues.get(queue)?.reserved ?? 0;
+  }
+
+  /**
+   * Returns true if the proposed receives may leave some of `stored` messages behind. A receive stops at its byte
+   * limit, so it is certain to take only the first of the messages that it has reserved.
+   */
+  mayLeaveMessages(queue: QueueId, stored: number): boolean {
+    return stored > (this.#queues.get(queue)?.proposed ?? 0);
   }
 
   /** Returns the number of messages that proposed sends will add to the queue. */
@@ -122,6 +132,7 @@ export class Waiters {
     waiter.state = "proposed";
     waiter.reserved = Math.max(1, Math.min(waiter.maxMessages, available - waiters.reserved));
     waiters.reserved += waiter.reserved;
+    waiters.proposed += 1;
   }
 
   /** Releases the reservation of a proposed receive that was applied or lost. */
@@ -129,6 +140,7 @@ export class Waiters {
     assert(waiter.state === "proposed", "only a proposed receive can be settled");
     const waiters = this.#of(waiter.queue);
     waiters.reserved -= waiter.reserved;
+    waiters.proposed -= 1;
     waiter.reserved = 0;
     waiter.state = "over";
     this.#dropIfIdle(waiter.queue, waiters);
@@ -195,7 +207,7 @@ export class Waiters {
   #of(queue: QueueId): QueueWaiters {
     let waiters = this.#queues.get(queue);
     if (waiters === undefined) {
-      waiters = { line: [], head: 0, reserved: 0, incoming: 0, cancelled: 0 };
+      waiters = { line: [], head: 0, reserved: 0, proposed: 0, incoming: 0, cancelled: 0 };
       this.#queues.set(queue, waiters);
     }
     return waiters;
