@@ -67,7 +67,7 @@ export async function runDev(
       else {
         const current = { ...plan, nodes: plan.nodes.filter((node) => !isRemoved(node)) };
         const facts = await clusterFactsOf(context, current);
-        context.out(welcomeText(current, { ...options, ...facts }));
+        context.out(welcomeText(current, { launcher: context.launcher, ...options, ...facts }));
       }
       await Promise.race([allEnded, interrupted]);
     } else if (first === "late") throw notReady(plan);

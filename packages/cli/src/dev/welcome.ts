@@ -15,11 +15,14 @@ export interface WelcomeFacts {
   /** The data directory as the user typed it. */
   readonly dataDir: string;
   readonly declarations?: Declarations | undefined;
+  /** The launcher of the standalone archive, whose users may not have npx. */
+  readonly launcher?: string | undefined;
 }
 
 /** Renders the welcome text. */
 export function welcomeText(plan: DevPlan, facts: WelcomeFacts): string {
   const { leader, dataDir } = facts;
+  const program = programName(facts.launcher);
   const urls = plan.nodes.map((node) => node.clientUrl);
   const [url = ""] = urls;
   const endpoints = `${DEV_HOST}:${plan.nodes.map((node) => node.clientPort).join(",")}`;
@@ -46,9 +49,9 @@ Send a first message with curl:
 
 with the command line:
 
-  npx kqueuey queue create hello${flag}
-  npx kqueuey send hello "hi"${flag}
-  npx kqueuey receive hello --ack${flag}
+  ${program} queue create hello${flag}
+  ${program} send hello "hi"${flag}
+  ${program} receive hello --ack${flag}
 
 with the AWS SDK (npm install @aws-sdk/client-sqs):
 
@@ -62,26 +65,32 @@ Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fre
 `;
 }
 
+function programName(launcher: string | undefined): string {
+  return launcher === undefined ? "npx kqueuey" : shellWord(launcher);
+}
+
 /** Confirms that the declared queues exist. It is empty without `--declare`. */
-function declaredText({ declarations }: WelcomeFacts, flag: string): string {
+function declaredText({ declarations, launcher }: WelcomeFacts, flag: string): string {
   if (declarations === undefined) return "";
+  const program = programName(launcher);
   const kinds = `queues${declarations.topics.length > 0 ? ", topics" : ""} and schedules`;
   return `
 The ${kinds} of ${declarations.file} exist. Those that existed before were not changed. To update them:
 
-  npx kqueuey apply ${shellWord(declarations.file)}${flag}
+  ${program} apply ${shellWord(declarations.file)}${flag}
 `;
 }
 
 /** Explains how to experiment with a cluster that spreads its queues. It is empty if every node stores every queue. */
-function scalingText({ nodes }: DevPlan, { dataDir, replicas }: WelcomeFacts): string {
+function scalingText({ nodes }: DevPlan, { dataDir, replicas, launcher }: WelcomeFacts): string {
   if (replicas === undefined || replicas >= nodes.length) return "";
+  const program = programName(launcher);
   const flag = dataDir === DEV_FOLDER ? "" : ` --data-dir ${shellWord(dataDir)}`;
   return `
 Each queue is stored on ${replicas} of the ${nodes.length} nodes. Run these in another terminal, and watch the console's
 Cluster page restore and even out the replicas:
 
-  npx kqueuey dev --kill-node ${nodes.at(-1)?.id}${flag}
-  npx kqueuey dev --add-node${flag}
+  ${program} dev --kill-node ${nodes.at(-1)?.id}${flag}
+  ${program} dev --add-node${flag}
 `;
 }
