@@ -106,6 +106,16 @@ describe("kqueuey dev", () => {
     });
   });
 
+  test("dev --add-node works where processes cannot send signals, as on Windows", async () => {
+    await ready(dev("--nodes", "1"));
+    // Signal 0 only checks that a process exists.
+    const noSignals = "const { kill } = process; process.kill = (pid) => kill(pid, 0);";
+    const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(noSignals)}` };
+    const add = new Program(["dev", "--add-node"], { cwd: folder, env });
+    expect((await add.ended()).code, add.output).toBe(0);
+    expect(nodesInState().map((node) => numberAt(node, "id"))).toEqual([1, 2]);
+  });
+
   test("dev names a port that is in use and the flag to change it, and leaves nothing running", async () => {
     const blocker = createServer();
     await new Promise<void>((resolve) => blocker.listen(port + 10, "127.0.0.1", resolve));

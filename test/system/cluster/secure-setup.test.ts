@@ -11,29 +11,23 @@ test("the documented secure cluster serves a client with a key over TLS through 
   skip,
 }) => {
   if (!(await succeeds("curl", "--version"))) return skip("curl is not installed");
-  if (!(await succeeds("openssl", "version"))) return skip("openssl is not installed");
   const site = await SecureSite.create();
-  await site.shell(codeBlock(1, "sh"));
-  for (const id of NODE_IDS) {
-    site.configure(id);
-    site.start(id);
-  }
+  await site.init();
+  for (const id of NODE_IDS) site.start(id);
   await site.waitUntilReady(...NODE_IDS);
 
-  const createKeys = codeBlock(3, "sh");
-  expect(await site.shell(createKeys)).toContain("KQUEUEY_ACCESS_KEY=admin:");
-  // The page continues in the same shell, so later commands need the variables that this step exported.
-  const variables = createKeys.match(/^export .*$/gm)?.join("\n") ?? "";
+  // These commands get their endpoints, CA and access key from the context that `kqueuey init` saved.
+  await site.shell(codeBlock(3));
   const admin = async (command: string): Promise<unknown> =>
-    JSON.parse(await site.shell(`${variables}\nkqueuey ${command} --json`));
+    JSON.parse(await site.shell(`kqueuey ${command} --json`));
   const findLeader = async (): Promise<number> =>
     numberAt(await admin("queue show orders"), "leader");
   const leader = await findLeader();
   expect(NODE_IDS).toContain(leader);
   const follower = leader === 2 ? 3 : 2;
 
-  const clientCalls = codeBlock(4, "sh").replaceAll("10.0.0.2", `10.0.0.${follower}`);
-  const output = await site.shell(`${variables}\n${clientCalls}`);
+  const clientCalls = codeBlock(4).replaceAll("10.0.0.2", `10.0.0.${follower}`);
+  const output = await site.shell(clientCalls);
   expect(output).toContain("from kqueuey");
   expect(output).toContain("from curl");
   expect(await findLeader()).toBe(leader);
@@ -58,13 +52,14 @@ async function useNodeWithoutReplica(
   await admin("cluster plan --stop");
   await site.join(4, textAt(await admin("cluster invite"), "command"));
   const url = `https://${site.address(4)}`;
+  await admin(`context add prod --endpoint ${url} --keep-access-key`);
   const [jobs, failed] = await Promise.all(
-    ["jobs", "failed"].map((queue) => admin(`queue show ${queue} --endpoint ${url}`)),
+    ["jobs", "failed"].map((queue) => admin(`queue show ${queue}`)),
   );
   expect([jobs, failed]).toMatchObject([{ replicas: NODE_IDS }, { replicas: NODE_IDS }]);
   expect(numberAt(jobs, "raftGroup")).not.toBe(numberAt(failed, "raftGroup"));
 
-  const key = await admin(`key create worker --allow send:jobs,receive --endpoint ${url}`);
+  const key = await admin("key create worker --allow send:jobs,receive");
   const options = { ca: site.ca, accessKey: { id: "worker", secret: textAt(key, "secret") } };
   const send = (queue: string): Promise<unknown> =>
     call(url, "QueueService/Send", { queue, messages: [{ text: "poison" }] }, options);
@@ -86,7 +81,7 @@ async function useNodeWithoutReplica(
   );
   expect(deadLetter).toMatchObject({ text: "poison" });
 
-  await admin(`key revoke worker --endpoint ${url}`);
+  await admin("key revoke worker");
   await expect
     .poll(() => receive("jobs").catch((error: unknown) => error))
     .toMatchObject({ status: 401 });

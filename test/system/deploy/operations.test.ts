@@ -11,11 +11,10 @@ import { connect } from "node:tls";
 import { expect, test } from "vitest";
 import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { codeBlock, SecureSite } from "../harness/secure-site.ts";
+import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
-import { succeeds } from "../tools/run.ts";
 import { buildProgram, findCommit } from "../versions/earlier-program.ts";
 import { RELEASES } from "../versions/releases.ts";
 import { Applications } from "./applications.ts";
@@ -31,16 +30,18 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   timeout: 900_000,
 }, async ({ skip }) => {
   const tool = requireTool(TOOLS.nginx, skip);
-  if (!(await succeeds("openssl", "version"))) return skip("openssl is not installed");
   const commit = findCommit(RELEASES.find(({ version }) => version === "0.2.0")?.commit ?? "");
   if (commit === undefined) return skip("release 0.2.0 is not in this clone's history");
 
   const site = await SecureSite.create();
+  await site.init();
   site.install(await buildProgram(commit));
   const adminKey = await setUpCluster(site);
 
   // The proxy's certificate has a CA of its own. Clients trust only that CA, so they cannot bypass the proxy.
-  await site.shell("kqueuey certs 1 --out proxy; cat proxy/ca.crt certs/ca.crt > both-cas.crt");
+  await site.shell(
+    `kqueuey certs 1 --out proxy; cat proxy/ca.crt ${CLUSTER_FOLDER}/ca.crt > both-cas.crt`,
+  );
   const [port = 0] = await freePorts(1);
   const endpoint = `https://127.0.0.1:${port}`;
   const startProxy = (ids: readonly number[]) =>
@@ -50,7 +51,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
       folder: site.folder,
       certificates: join(site.folder, "proxy", "node-1"),
       upstreams: ids.map((id) => site.address(id)),
-      upstreamCa: join(site.folder, "certs", "ca.crt"),
+      upstreamCa: join(site.folder, CLUSTER_FOLDER, "ca.crt"),
     });
   const proxy = await startProxy(FIRST_NODES);
   const administrator =
@@ -109,15 +110,14 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   expect(await applications.finish()).toEqual([]);
 });
 
-/** Follows steps 1 to 3 of "Set up a secure cluster" in security.md, and returns the administrator's access key. */
+/** Starts the nodes, and returns an administrator's access key that the cluster stores. */
 async function setUpCluster(site: SecureSite): Promise<string> {
-  await site.shell(codeBlock(1, "sh"));
-  for (const id of FIRST_NODES) {
-    site.configure(id);
-    site.start(id);
-  }
+  for (const id of FIRST_NODES) site.start(id);
   await site.waitUntilReady(...FIRST_NODES);
-  const output = await site.shell(codeBlock(3, "sh"));
+  // Release 0.2.0 does not read the CA from a context.
+  const output = await site.shell("kqueuey cluster secure; kqueuey queue create orders", {
+    NODE_EXTRA_CA_CERTS: `${CLUSTER_FOLDER}/ca.crt`,
+  });
   return /KQUEUEY_ACCESS_KEY=(admin:\S+)/.exec(output)?.[1] ?? "";
 }
 
@@ -151,7 +151,7 @@ async function replaceDeadLeader(site: SecureSite, admin: Administrator): Promis
 /** Follows "Certificates" in security.md, and waits until every node presents its new certificate. */
 async function renewCertificates(site: SecureSite): Promise<void> {
   const before = await Promise.all(NODES_AFTER_REPLACEMENT.map((id) => servedSerial(site, id)));
-  await site.shell("kqueuey certs");
+  await site.shell(`kqueuey certs --out ${CLUSTER_FOLDER}`);
   for (const id of NODES_AFTER_REPLACEMENT) {
     site.copyCertificates(id);
     site.node(id).signal("SIGHUP");

@@ -1,7 +1,7 @@
 /**
  * Simulates an operator's workstation and machines on loopback, for tests that follow "Set up a secure cluster" in
- * docs/operate/security.md. The configuration and the commands come from that page, and only addresses and paths are
- * replaced, so the page cannot go stale.
+ * docs/operate/security.md. The workstation's commands come from that page, and only addresses and paths are replaced,
+ * so the page cannot go stale. Each machine runs the files that the install script of `kqueuey init` gives it.
  */
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { onTestFailed, onTestFinished } from "vitest";
 import { httpRequest } from "./http-request.ts";
 import { Program } from "./node-process.ts";
-import { freePorts } from "./ports.ts";
+import { freePortBase } from "./ports.ts";
 import { until } from "./until.ts";
 
 const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
@@ -21,32 +21,38 @@ const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import
 /** The three machines of the page, and a spare one. */
 const MACHINES = 4;
 
-/** Returns the first code block in `language` under the page's heading for the numbered step. */
-export function codeBlock(step: number, language: "sh" | "yaml"): string {
+/** The folder on the workstation that `kqueuey init` writes. */
+export const CLUSTER_FOLDER = "kqueuey-cluster";
+
+/** Returns the first shell code block under the page's heading for the numbered step. */
+export function codeBlock(step: number): string {
   const sections = readFileSync(PAGE, "utf8").split(/^#{2,3} /m);
   const section = sections.find((text) => text.startsWith(`${step}. `)) ?? "";
-  const block = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, "m").exec(section)?.[1];
-  if (block === undefined) throw new Error(`step ${step} of security.md has no ${language} block`);
+  const block = /^```sh\n(.*?)^```/ms.exec(section)?.[1];
+  if (block === undefined) throw new Error(`step ${step} of security.md has no sh block`);
   return block;
 }
 
 /** A temporary folder that stands in for the workstation, with one subfolder and two ports for each machine. */
 export class SecureSite {
   readonly folder: string;
-  /** The client ports of the machines, followed by their peer ports. */
-  readonly #ports: readonly number[];
+  /** The first of the consecutive ports: a client port and a peer port for each machine. */
+  readonly #firstPort: number;
   readonly #nodes = new Map<number, Program>();
   #program = CLI;
 
-  private constructor(folder: string, ports: readonly number[]) {
+  private constructor(folder: string, firstPort: number) {
     this.folder = folder;
-    this.#ports = ports;
+    this.#firstPort = firstPort;
   }
 
   /** Creates a site for the current test. Its nodes are killed and its files removed when the test ends. */
   static async create(): Promise<SecureSite> {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-secure-"));
-    const site = new SecureSite(folder, await freePorts(2 * MACHINES));
+    const site = new SecureSite(
+      folder,
+      await freePortBase(Array.from({ length: 2 * MACHINES }, (_, offset) => offset)),
+    );
     mkdirSync(join(folder, "bin"));
     site.install(CLI);
     onTestFailed(() => {
@@ -61,7 +67,7 @@ export class SecureSite {
 
   /** The certificate of the cluster's CA. */
   get ca(): Buffer {
-    return readFileSync(join(this.folder, "certs", "ca.crt"));
+    return readFileSync(join(this.folder, CLUSTER_FOLDER, "ca.crt"));
   }
 
   /** Selects the program for later commands and node starts. The default is the current version. */
@@ -85,8 +91,8 @@ export class SecureSite {
   toLoopback(text: string): string {
     return text
       .replaceAll(/10\.0\.0\.(\d):(9324|9325)/g, (_, id: string, port: string) => {
-        const offset = port === "9324" ? 0 : MACHINES;
-        return `127.0.0.1:${this.#ports[offset + Number(id) - 1]}`;
+        const offset = port === "9324" ? 0 : 1;
+        return `127.0.0.1:${this.#firstPort + 2 * (Number(id) - 1) + offset}`;
       })
       .replaceAll(/10\.0\.0\.\d/g, "127.0.0.1");
   }
@@ -101,26 +107,51 @@ export class SecureSite {
     return (await promisify(execFile)("sh", args, options)).stdout;
   }
 
-  /** Copies the workstation's `certs/node-ID` to `/etc/kqueuey` on that node's machine. */
+  /** Runs the page's `kqueuey init` command, and installs a copy of each node's folder on its machine. */
+  async init(): Promise<void> {
+    await this.shell(codeBlock(1).replaceAll(/10\.0\.0\.\d/g, "$&:9324"));
+    for (const id of [1, 2, 3]) await this.#installFolder(id);
+  }
+
+  /** Copies a node's certificate from the workstation to `/etc/kqueuey` on its machine. */
   copyCertificates(id: number): void {
-    const source = join(this.folder, "certs", `node-${id}`);
-    cpSync(source, this.pathOn(id, "/etc/kqueuey"), { recursive: true });
+    for (const name of ["tls.crt", "tls.key"]) {
+      const source = join(this.folder, CLUSTER_FOLDER, `node-${id}`, name);
+      cpSync(source, this.pathOn(id, `/etc/kqueuey/${name}`));
+    }
   }
 
-  /** Writes the page's configuration, which is given for node 1, to machine `id`. `members` replaces its peers. */
-  configure(id: number, members?: readonly number[]): void {
-    const peers = members?.map((member) => `${member}@10.0.0.${member}:9325`).join();
-    this.copyCertificates(id);
-    const config = codeBlock(2, "yaml")
-      .replace("nodeId: 1", `nodeId: ${id}`)
-      .replace(/(?<=^peers: ).*/m, (documented) => peers ?? documented)
-      .replaceAll("Listen: 10.0.0.1", `Listen: 10.0.0.${id}`)
-      .replaceAll(/(?<= )\/\S+/g, (path) => this.pathOn(id, path));
-    writeFileSync(this.pathOn(id, "/etc/kqueuey.yaml"), this.toLoopback(config));
+  /** Configures machine `id` as one of the founding `members` of a cluster, as a restore requires. */
+  configure(id: number, members: readonly number[]): void {
+    const settings = {
+      nodeId: id,
+      peers: members.map((member) => `${member}@10.0.0.${member}:9325`).join(),
+      clientUrl: `https://10.0.0.${id}:9324`,
+      clientListen: `10.0.0.${id}:9324`,
+      peerListen: `10.0.0.${id}:9325`,
+    };
+    for (const [key, value] of Object.entries(settings)) {
+      const line = this.toLoopback(`${key}: ${value}`);
+      this.#editConfig(id, (text) => text.replace(new RegExp(`^${key}: .*`, "m"), line));
+    }
   }
 
-  /** Starts a node on machine `id`, by default with the page's `serve` command. */
-  start(id: number, command: string = codeBlock(2, "sh")): void {
+  async #installFolder(id: number): Promise<void> {
+    const copy = this.pathOn(id, `/home/node-${id}`);
+    cpSync(join(this.folder, CLUSTER_FOLDER, `node-${id}`), copy, { recursive: true });
+    await this.shell(`sh "${copy}/install.sh"; rm -r "${copy}"`, { DESTDIR: this.pathOn(id, "") });
+    this.#editConfig(id, (text) =>
+      text.replaceAll(/(?<= )\/\S+/g, (path) => this.pathOn(id, path)),
+    );
+  }
+
+  #editConfig(id: number, edit: (text: string) => string): void {
+    const path = this.pathOn(id, "/etc/kqueuey.yaml");
+    writeFileSync(path, edit(readFileSync(path, "utf8")));
+  }
+
+  /** Starts a node on machine `id`, by default with the command of the systemd unit. */
+  start(id: number, command = "kqueuey serve --config /etc/kqueuey.yaml"): void {
     const [, ...words] = this.toLoopback(command).trim().split(/\s+/);
     const args = words.map((word) => (word.startsWith("/") ? this.pathOn(id, word) : word));
     // Use the smallest WAL segments, so that tests do not wait for their preallocation.
@@ -131,9 +162,9 @@ export class SecureSite {
   /** Issues the certificate of a new node, and runs on its machine the join command that an invitation printed. */
   async join(id: number, printed: string): Promise<void> {
     await this.shell(
-      `kqueuey certs ${id}=10.0.0.${id}; cp sealing.key access-keys.yaml certs/node-${id}`,
+      `cd ${CLUSTER_FOLDER}; cp -Rp node-1 node-${id}; kqueuey certs ${id}=10.0.0.${id} --out .`,
     );
-    this.copyCertificates(id);
+    await this.#installFolder(id);
     // For a cluster on loopback, the command names other ports and paths than it would for a real machine.
     const command = printed
       .replaceAll(new RegExp(this.pathOn(0, "/").replace("machine-0", "machine-\\d"), "g"), "/")

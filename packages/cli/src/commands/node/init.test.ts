@@ -6,23 +6,33 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { UNIT_FILE } from "../../init/unit-file.ts";
-import { setUp } from "../../testing/command-line.ts";
+import { runCli } from "../../program.ts";
+import { cliContext } from "../../testing/command-line.ts";
 
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+
+/** Runs `kqueuey init`, which needs no cluster. */
+async function runInit(env: Readonly<Record<string, string>>, ...args: string[]) {
+  const out: string[] = [];
+  const err: string[] = [];
+  const context = cliContext({ env, out: (text) => out.push(text), err: (text) => err.push(text) });
+  const code = await runCli(["init", ...args], context);
+  return { code, out: out.join(""), err: err.join("") };
+}
 
 function workstation() {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey init-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = (name: string) => join(folder, name);
   const read = (name: string) => readFileSync(path(name), "utf8");
-  const { run } = setUp({ env: { KQUEUEY_CONTEXTS: path("contexts.json") } });
+  const env = { KQUEUEY_CONTEXTS: path("contexts.json") };
   const names = () => readdirSync(folder, { recursive: true, encoding: "utf8" });
   return {
     path,
     read,
     names,
     contents: () => names().map((name) => [name, statSync(path(name)).isFile() && read(name)]),
-    init: (...args: string[]) => run("init", "--out", path("out"), ...args),
+    init: (...args: string[]) => runInit(env, "--out", path("out"), ...args),
     install: (id: number) =>
       spawnSync("sh", [path(`out/node-${id}/install.sh`)], {
         env: { PATH: process.env["PATH"], DESTDIR: path("machine") },
@@ -99,7 +109,7 @@ describe("kqueuey init", () => {
 
   it("no file remains if the context cannot be saved", async () => {
     const { names, path } = workstation();
-    const { err } = await setUp().run("init", ...HOSTS, "--out", path("new/out"));
+    const { err } = await runInit({}, ...HOSTS, "--out", path("new/out"));
     expect(err).toContain("set KQUEUEY_CONTEXTS");
     expect(names()).toEqual([]);
   });
