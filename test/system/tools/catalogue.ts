@@ -2,7 +2,7 @@
  * The external tools of the full test suite. Programs come prebuilt from conda-forge, and libraries from their
  * language's registry. Only the repository's own small Go and Java programs are compiled.
  */
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Tool } from "./cache.ts";
@@ -40,9 +40,9 @@ export const TOOLS = {
   pythonApp: pythonTool("python-app", "aiohttp==3.14.5", "psycopg[binary]==3.3.11"),
   goClient: {
     name: "go-client",
-    fingerprint: contentsOf("sdk/go"),
+    fingerprint: `${contentsOf("sdk/go")}${[...goGuidePrograms().values()].join("")}`,
     requires: [["go", "version"]],
-    install: (folder) => buildGo("sdk/go", join(folder, "client")),
+    install: installGoClients,
   },
   javaClient: {
     name: "java-client",
@@ -129,9 +129,28 @@ function condaTool(name: string, ...specifications: readonly string[]): Tool {
   };
 }
 
-function buildGo(source: string, output: string): Promise<RunResult> {
-  const args = ["build", "-mod=readonly", "-o", output, "."];
+function buildGo(source: string, output: string, target = "."): Promise<RunResult> {
+  const args = ["build", "-mod=readonly", "-o", output, target];
   return run("go", args, { cwd: sourceFolder(source), env: GO_ENV });
+}
+
+/** Builds `FOLDER/client` and the programs of the Go guide. They share one module, so the SDK is compiled once. */
+async function installGoClients(folder: string): Promise<RunResult> {
+  let built = await buildGo("sdk/go", join(folder, "client"));
+  for (const [name, code] of goGuidePrograms()) {
+    if (!built.ok) break;
+    const file = join(folder, `${name}.go`);
+    writeFileSync(file, code);
+    built = await buildGo("sdk/go", join(folder, name), file);
+  }
+  return built;
+}
+
+/** Returns the Go guide's code blocks, by the folder name in each block's first comment. */
+function goGuidePrograms(): ReadonlyMap<string, string> {
+  const guide = readFileSync(new URL("../../../docs/guides/go.md", import.meta.url), "utf8");
+  const blocks = guide.matchAll(/^```go\n\/\/ (\w+)\/main\.go\n(.*?)^```$/gms);
+  return new Map([...blocks].map(([, name = "", code = ""]) => [name, code]));
 }
 
 /** Builds `FOLDER/validator` and converts the published schemas into `FOLDER/schemas`. */
