@@ -13,6 +13,7 @@ export interface Target {
     | "pg-boss"
     | "beanstalkd"
     | "kafka"
+    | "celery"
     | "sqs";
   /** Addresses in the driver's format, in order of preference. */
   readonly addresses: readonly string[];

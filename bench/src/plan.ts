@@ -2,13 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { JobFeature, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
+import { PYTHON_JOBS } from "./python/python-jobs.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
 import { elasticmq } from "./systems/elasticmq.ts";
 import { kafkaSystems } from "./systems/kafka.ts";
 import { kqueuey, kqueueyWith } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
-import { singleServerSystems } from "./systems/single-server.ts";
+import { celerySystems, singleServerSystems } from "./systems/single-server.ts";
 import type { RunningSystem, System } from "./systems/system.ts";
 import { TOPIC_COSTS } from "./topic-costs.ts";
 import { runLoad, runTrial, withSystem } from "./trial.ts";
@@ -22,6 +23,7 @@ export const SYSTEMS: readonly System[] = [
   ...natsSystems,
   rabbitmq,
   ...singleServerSystems,
+  ...celerySystems,
 ];
 
 const MESSAGE_RATE = higher("perSecond", "messages/s");
@@ -88,6 +90,7 @@ export function workloads(): readonly Workload[] {
     jobs({ name: "jobs-history", alias: "W8g" }, "jobs with a history of finished jobs", "history"),
     fanOut(),
     ...TOPIC_COSTS,
+    PYTHON_JOBS,
   ];
 }
 
@@ -231,9 +234,9 @@ function only(...names: readonly string[]): (system: System) => boolean {
   return (system) => names.includes(system.name);
 }
 
-/** ElasticMQ has only the SQS API. */
+/** ElasticMQ has only the SQS API, and Celery has only Python workers. */
 function hasNativeClient(system: System): boolean {
-  return system !== elasticmq;
+  return system !== elasticmq && !celerySystems.includes(system);
 }
 
 /** Kafka's load process is written in Java, and implements only `batches` and `latency`. */

@@ -20,6 +20,7 @@ const SYSTEM_NAMES: Readonly<Record<string, string>> = {
   rabbitmq: "RabbitMQ",
   "redis-streams": "Redis Streams",
   bullmq: "BullMQ",
+  celery: "Celery",
 };
 
 const SQS_ACTIONS = {

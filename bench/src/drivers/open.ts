@@ -23,6 +23,7 @@ export async function openDriver(target: Target): Promise<Driver> {
     case "beanstalkd":
       return new (await import("./beanstalkd.ts")).BeanstalkdDriver(Number(first));
     case "kafka":
+    case "celery":
     case "sqs":
       throw new Error(`there is no general driver for "${target.driver}"`);
   }

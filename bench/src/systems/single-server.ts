@@ -49,6 +49,15 @@ export const singleServerSystems: readonly System[] = [
   }),
 ];
 
+/**
+ * Celery on Redis. A worker waits for each of its writes to Redis, so several workers are faster than one with a pool:
+ * their writes share an fsync.
+ */
+export const celerySystems: readonly System[] = [
+  celery("4 solo workers", 4),
+  celery("1 prefork worker", 1),
+];
+
 interface ServerDefinition {
   readonly program: string;
   /** Additional folders to search for the program. */
@@ -60,6 +69,16 @@ interface ServerDefinition {
   prepare?(folder: string): void;
   /** Returns the user and group that run the server, if they differ from this process's. */
   identity?(): { readonly uid?: number; readonly gid?: number };
+}
+
+function celery(variant: string, workers: number): System {
+  const redis = singleServer("celery", `1 Redis node, fsync, ${variant}`, {
+    program: "redis-server",
+    driver: "celery",
+    address: (port) => `redis://127.0.0.1:${port}`,
+    args: redisArgs,
+  });
+  return { ...redis, tunings: [{ batch: 1_000, senders: 1, receivers: workers }] };
 }
 
 function redisArgs(port: number, folder: string): readonly string[] {

@@ -1,0 +1,36 @@
+/** What the two sides of the workload `python-jobs` share: their interface and their Python environment. */
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { install, isInstalled, requireTool, type Tool } from "../../../test/system/tools/cache.ts";
+
+/** A queue together with the worker processes that run its jobs in Python. */
+export interface Stack {
+  readonly workerPids: readonly number[];
+  /** Stores one job for each text. */
+  send(texts: readonly string[]): Promise<void>;
+  /** Returns the number of jobs that the server holds, whether they wait or are in flight. */
+  unacknowledged(): Promise<number>;
+  stop(): Promise<void>;
+}
+
+/** The log file and the environment of the Python processes. */
+export interface ProcessOptions {
+  readonly log: string;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** The folder of the Python modules. */
+export const PYTHON_SOURCES: string = fileURLToPath(new URL("../../python", import.meta.url));
+
+/** Returns the interpreter of a virtual environment, which the first call installs. */
+export async function installPython(tool: Tool): Promise<string> {
+  let output = "";
+  if (!isInstalled(tool)) {
+    console.log(`Downloading ${tool.fingerprint} with pip into node_modules/.cache (once)`);
+    ({ output } = await install(tool));
+  }
+  const folder = requireTool(tool, () => {
+    throw new Error(`cannot install ${tool.fingerprint}, which needs python3 with venv: ${output}`);
+  });
+  return join(folder, "bin", "python");
+}
