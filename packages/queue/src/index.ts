@@ -206,6 +206,7 @@ export {
   type ScheduleDefinition,
   scheduleNameOf,
 } from "./commands/schedule-commands.ts";
+export { REDRIVEN_SUBSCRIPTIONS_MAX } from "./commands/subscribed-queues.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export type { DeliveredMessage } from "./commands/transfer-commands.ts";
 export {

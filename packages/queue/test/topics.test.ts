@@ -5,7 +5,9 @@ import {
   bodyRecordsOf,
   commandVersion,
   DELIVERY,
+  encodeStartMove,
   MOVED_SEQUENCE,
+  NO_REQUEST_ID,
   type QueueAttributeChanges,
   queueId,
   validateCommand,
@@ -13,7 +15,7 @@ import {
 import { sendForPartition, splitSend } from "../src/partitions/addressing.ts";
 import { encodeCommand } from "./commands.ts";
 import { applyEntry, entryOf } from "./driver.ts";
-import { syncQueue } from "./group-commands.ts";
+import { encoded, syncQueue } from "./group-commands.ts";
 import { deadLettersTo, FIFO_QUEUE } from "./job-driver.ts";
 import {
   discardCopies,
@@ -223,6 +225,25 @@ describe("delivery of copies", () => {
     ]);
     driver.do({ items: driver.lane(11), ...form });
     expect([driver.counts.dropped, driver.bodies.size]).toEqual([2, 0]);
+  });
+
+  test("a raw dead letter keeps its subscription across checkpoints, and a redrive returns it", () => {
+    const driver = setUp({ 11: {}, 30: {} });
+    driver.do(publish([{ to: [10] }]));
+    driver.do({ op: "recall", reason: "forbidden", deadLetters: true, items: driver.lane(10) });
+    expect(driver.flush(11)).toEqual([stored]);
+    const task = { requestId: NO_REQUEST_ID, queueId: queueId(11), taskId: new Uint8Array(16) };
+    const start = (subscriptions: readonly number[]): Uint8Array => {
+      const subscribedQueues = new Map(subscriptions.map((id) => [id, 30]));
+      return encoded((writer) => encodeStartMove(writer, { subscribedQueues, ...task }));
+    };
+    for (const invalid of [[], [0], subscribers(4_097)])
+      expect(validateCommand(start(invalid)).ok).toBe(false);
+    driver.do(start(subscribers(4_096)));
+    driver.timeMs = 1_000;
+    expect(driver.do({ op: "receive", queue: 30, limit: 9 })).toMatchObject({
+      originSequences: [2],
+    });
   });
 
   test("a copy keeps its notification and its size through dead-letter queues and a redrive", () => {

@@ -47,6 +47,7 @@ import {
 import { durationWord } from "./duration.ts";
 import { writeKey } from "./message-options.ts";
 import { RECEIPT_PART_BYTES } from "./receipt.ts";
+import { writeSubscribedQueues } from "./subscribed-queues.ts";
 
 /** Appends the start of a command, and returns its offset for `end`. */
 export function begin(
@@ -356,8 +357,10 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
   writer.raw(command.taskId);
   writer.u48(command.destination ?? 0);
   writer.u32(command.perSecond ?? 0);
-  if ((command.shares ?? command.source) !== undefined) writer.u16(command.shares ?? 1);
-  if (command.source !== undefined) writer.u48(command.source);
+  const { shares, source, subscribedQueues } = command;
+  if ((shares ?? source ?? subscribedQueues) !== undefined) writer.u16(shares ?? 1);
+  if ((source ?? subscribedQueues) !== undefined) writer.u48(source ?? 0);
+  if (subscribedQueues !== undefined) writeSubscribedQueues(writer, subscribedQueues);
   end(writer, start);
 }
 

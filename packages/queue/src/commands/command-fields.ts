@@ -2,6 +2,7 @@
  * The field walkers of the commands that have no decoder of their own. A walker advances a reader past the fields of a
  * command, fails the reader if they are invalid, and returns the number of message operations.
  */
+
 import { type ByteReader, decodeUtf8 } from "@kqueuey/base";
 import { isTopicName, STORED_TOPIC_NAME_BYTES_MAX } from "../catalogue/topic-names.ts";
 import { KEY_BYTES } from "../dedup/key-index.ts";
@@ -31,6 +32,7 @@ import {
   WORKER_BYTES_MAX,
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
+import { decodeSubscribedQueues } from "./subscribed-queues.ts";
 
 /** Walks a `send` or `sendGrouped`. `keyBytes` is the size of the message group key that precedes each record. */
 export function walkSend(reader: ByteReader, keyBytes: number): number {
@@ -188,7 +190,8 @@ export function walkStartMove(reader: ByteReader): number {
   if (reader.u32() > MOVE_RATE_MAX) reader.fail();
   const shares = reader.remaining > 0 ? reader.u16() : 2;
   const hasSource = reader.remaining > 0;
-  if (hasSource && reader.u48() === 0) reader.fail();
+  if (hasSource && reader.u48() === 0 && reader.remaining === 0) reader.fail();
+  if (reader.remaining > 0 && decodeSubscribedQueues(reader) === undefined) reader.fail();
   if (shares < (hasSource ? 1 : 2) || shares > MOVE_SHARES_MAX) reader.fail();
   return 1;
 }

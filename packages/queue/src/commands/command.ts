@@ -8,11 +8,13 @@
  *
  * The format version is stored in the entry (see entry.ts). command-table.ts declares the properties of each kind.
  */
+
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
 import { KEY_BYTES } from "../dedup/key-index.ts";
 import type { FencingToken, QueueId, Sequence, SessionId } from "../ids.ts";
 import type { QueueAttributeChanges, QueueAttributes, TextChanges, Texts } from "./attributes.ts";
 import type { BodyRecord } from "./body-record.ts";
+import type { SubscribedQueues } from "./subscribed-queues.ts";
 
 /** The kind byte of each command. These numbers are persisted and must never be reused. */
 export const COMMAND = {
@@ -305,6 +307,8 @@ export interface StartMoveCommand extends QueueCommand {
   readonly shares?: number | undefined;
   /** If set, only the dead letters of this queue are moved. It needs feature level 6. */
   readonly source?: QueueId | undefined;
+  /** The queues that count as the sources of the dead letters of subscriptions. It is not empty, and needs level 6. */
+  readonly subscribedQueues?: SubscribedQueues | undefined;
 }
 
 /** Cancels a running move task. Messages that were already moved stay in their destination. */

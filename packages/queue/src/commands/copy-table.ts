@@ -5,7 +5,8 @@
  *     table    u16 count · published messages · u16 count · rows, by ascending position
  *     message  u8 flags · u48 topic · u48 sequence · u48 age · [16 bytes group key] · body record
  *     row      u16 position in the shipment · u16 index of the message · u48 target queue
- *              u16 distance, plus 32,768 for a dead letter · u48 subscription, or 0 without an envelope
+ *              u16 distance, plus 32,768 for a dead letter and 16,384 more if that is raw
+ *              u48 subscription, or 0 for a raw copy that is not a dead letter
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
@@ -16,6 +17,7 @@ import { walkBodyRecord } from "./body-record.ts";
 const FIFO = 1;
 const GROUPED = 2;
 const DEAD_LETTER = 0x8000;
+const RAW_DEAD_LETTER = 0x4000;
 const ROW_BYTES = 18;
 
 /** The members of an `Envelope` that the table stores. */
@@ -30,7 +32,14 @@ export interface CopyFields {
   readonly ageMs: number;
   readonly groupKey: Key | undefined;
   /** Set for a copy that leaves its topic. Its publish has the sequence number `originSequence - distance`. */
-  readonly copy?: { readonly distance: number; readonly isDeadLetter: boolean } | undefined;
+  readonly copy?:
+    | {
+        readonly distance: number;
+        readonly isDeadLetter: boolean;
+        /** The subscription of a dead letter that has no notification. */
+        readonly subscription?: number | undefined;
+      }
+    | undefined;
   /** Set for a message that is received in an SNS envelope. */
   readonly notification?: Notification | undefined;
 }
@@ -84,11 +93,17 @@ export class CopyRow {
   }
 
   get distance(): number {
-    return this.#view.getUint16(this.#at + 10, true) & ~DEAD_LETTER;
+    return this.#view.getUint16(this.#at + 10, true) & ~(DEAD_LETTER | RAW_DEAD_LETTER);
   }
 
   get isDeadLetter(): boolean {
     return this.#view.getUint16(this.#at + 10, true) >= DEAD_LETTER;
+  }
+
+  get hasEnvelope(): boolean {
+    return (
+      this.subscription !== 0 && (this.#view.getUint16(this.#at + 10, true) & RAW_DEAD_LETTER) === 0
+    );
   }
 
   get subscription(): number {
@@ -126,8 +141,11 @@ export function writeCopyTable(
     writer.u16(position);
     writer.u16(indexes[row++] ?? 0);
     writer.u48(envelope.target);
-    writer.u16(envelope.copy.distance + (envelope.copy.isDeadLetter ? DEAD_LETTER : 0));
-    writer.u48(envelope.notification?.subscription ?? 0);
+    const { distance, isDeadLetter, subscription = 0 } = envelope.copy;
+    writer.u16(
+      distance + (isDeadLetter ? DEAD_LETTER : 0) + (subscription === 0 ? 0 : RAW_DEAD_LETTER),
+    );
+    writer.u48(envelope.notification?.subscription ?? subscription);
   }
 }
 

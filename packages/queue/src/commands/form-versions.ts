@@ -134,7 +134,7 @@ export function purgeVersion(command: Uint8Array, fields: number): number {
   return command.length > fields ? 2 : 1;
 }
 
-/** A `startMove` needs version 5 if several partitions share its rate, or 7 if it selects one source. */
+/** A `startMove` needs version 5 if several partitions share its rate, or 7 if it has a source or subscriptions. */
 export function startMoveVersion(command: Uint8Array, fields: number): number {
   if (command.length > fields + START_MOVE_BYTES + 2) return 7;
   return command.length > fields + START_MOVE_BYTES ? 5 : 2;

@@ -61,6 +61,8 @@ describe("move tasks", () => {
     });
     const tasks = [ended, taskOf({ status: "cancelled" }), taskOf()];
     expect(reloaded(tasks)?.tasks).toEqual(tasks);
+    const redrive = taskOf({ subscribedQueues: new Map([[10, 3]]) });
+    expect(reloaded([ended, redrive])?.tasks).toEqual([ended, redrive]);
     expect(reloaded([ended])?.tasks).toEqual([ended]);
   });
 

@@ -3,7 +3,13 @@
  * most recent tasks, of which at most one is running. The tasks of a queue are checkpointed together and are deleted
  * with the queue.
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import {
+  decodeSubscribedQueues,
+  type SubscribedQueues,
+  writeSubscribedQueues,
+} from "../commands/subscribed-queues.ts";
 import { ID_END } from "../ids.ts";
 import {
   CLUSTER_TIME_END,
@@ -23,6 +29,8 @@ const SHARED_UNIT_VERSION = 2;
 const ROOMS_UNIT_VERSION = 3;
 /** The unit version in which each task also has its source filter. */
 const FILTER_UNIT_VERSION = 4;
+/** The unit version in which each task also has its subscribed queues. */
+const SUBSCRIPTIONS_UNIT_VERSION = 5;
 /** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
 export const ROOMS_MAX = 1_024;
 /** The size of a move task id. */
@@ -75,6 +83,8 @@ export interface MoveTask {
   /** The number of messages that were available when the task started, less those that `filter` has ruled out. */
   toMove: number;
   readonly filter?: SourceFilter | undefined;
+  /** Where the dead letters of subscriptions return to. It is dropped when the task ends. */
+  subscribedQueues?: SubscribedQueues | undefined;
   /** In cluster time. */
   readonly startedAt: number;
   /** In wall-clock ms. */
@@ -117,6 +127,8 @@ export class MoveTasks extends TrackedUnit {
 
   /** The oldest unit version that can hold the tasks. */
   get unitVersion(): number {
+    if (this.tasks.some((task) => task.subscribedQueues !== undefined))
+      return SUBSCRIPTIONS_UNIT_VERSION;
     if (this.tasks.some(({ filter }) => filter !== undefined)) return FILTER_UNIT_VERSION;
     if (this.tasks.some(({ rooms, awaited }) => rooms.size > 0 || awaited !== 0))
       return ROOMS_UNIT_VERSION;
@@ -143,6 +155,8 @@ export class MoveTasks extends TrackedUnit {
       if (version >= SHARED_UNIT_VERSION) writer.u16(task.shares);
       if (version >= ROOMS_UNIT_VERSION) encodeRooms(writer, task);
       if (version >= FILTER_UNIT_VERSION) encodeFilter(writer, task.filter);
+      if (version >= SUBSCRIPTIONS_UNIT_VERSION)
+        writeSubscribedQueues(writer, task.subscribedQueues);
     }
   }
 }
@@ -216,6 +230,8 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const shares = version >= SHARED_UNIT_VERSION ? reader.u16() : 1;
   const { awaited, rooms } = decodeRooms(reader, version);
   const filter = decodeFilter(reader, version);
+  const subscribedQueues =
+    version >= SUBSCRIPTIONS_UNIT_VERSION ? decodeSubscribedQueues(reader) : undefined;
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
   const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms, filter };
@@ -228,7 +244,7 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
     steppedAt < CLUSTER_TIME_END &&
     credit <= creditMax(task) &&
     (status === "failed") === (failure !== "none");
-  return isValid ? task : undefined;
+  return isValid ? { subscribedQueues, ...task } : undefined;
 }
 
 /** The move tasks of all queues. */
@@ -282,6 +298,7 @@ export class MoveTaskTable {
     task.failure = failure;
     task.awaited = 0;
     task.rooms.clear();
+    task.subscribedQueues = undefined;
     this.#running = this.#running.filter((other) => other !== tasks);
   }
 

@@ -8,6 +8,7 @@
  * goes through the outbox, and counts as moved only when that group has stored it.
  */
 
+import { readSubscribedQueues } from "../commands/subscribed-queues.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { recordFinished } from "../history/recording.ts";
@@ -46,7 +47,7 @@ import {
   nextStepOf,
   TASK_ID_BYTES,
 } from "./move-tasks.ts";
-import { countSelected, nextSelected } from "./source-filter.ts";
+import { countSelected, nextSelected, sourceOf } from "./source-filter.ts";
 
 /** Applies `startMove`. */
 export function applyStartMove(core: Core, call: Call): void {
@@ -56,9 +57,11 @@ export function applyStartMove(core: Core, call: Call): void {
   const destination = call.u48();
   const perSecond = call.u32();
   const shares = call.hasMore ? call.u16() : 1;
-  const filter = call.hasMore ? { source: call.u48(), counted: 0, next: 0 } : undefined;
+  const selected = call.hasMore ? call.u48() : 0;
+  const filter = selected === 0 ? undefined : { source: selected, counted: 0, next: 0 };
+  const subscribedQueues = call.hasMore ? readSubscribedQueues(call) : undefined;
   // The level of this group follows that of group 0, and may not have done so yet.
-  if (filter !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  if ((filter ?? subscribedQueues) !== undefined) raiseLevel(core, UNIFORM_LEVEL);
   const known = core.moves.of(source.id);
   // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
   const same = known?.find(id);
@@ -91,6 +94,7 @@ export function applyStartMove(core: Core, call: Call): void {
     rooms: new Map(),
     awaited: 0,
     filter,
+    subscribedQueues,
   };
   if (filter !== undefined) countSelected(source, task, filter, { left: HOUSEKEEPING_STEPS_MAX });
   core.moves.start(source.id, task);
@@ -317,7 +321,7 @@ function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean 
 }
 
 function destinationOf(task: MoveTask, { page, slot }: Found): number {
-  return task.destination === 0 ? page.sourceQueue(slot) : task.destination;
+  return task.destination === 0 ? sourceOf(task, page, slot) : task.destination;
 }
 
 /** Whether the message's destination is in this Raft group and has reached its maximum length. */

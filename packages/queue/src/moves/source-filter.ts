@@ -3,8 +3,10 @@
  * passes over the queue twice: first to count its messages, and then to move them. Every stored message that it
  * passes costs one step of the entry, so both cursors are replicated.
  */
+
 import type { Core } from "../core.ts";
 import type { Located } from "../jobs/job-index.ts";
+import { notificationRow } from "../pages/notifications.ts";
 import { isReady, STATE } from "../pages/page.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { MoveTask, SourceFilter } from "./move-tasks.ts";
@@ -12,6 +14,13 @@ import type { MoveTask, SourceFilter } from "./move-tasks.ts";
 /** The steps that a scan may still use. */
 export interface StepBudget {
   left: number;
+}
+
+/** Returns the queue that dead-lettered a message, or the queue whose subscription did, or else 0. */
+export function sourceOf({ subscribedQueues }: MoveTask, page: QueuePage, slot: number): number {
+  const source = page.sourceQueue(slot);
+  if (source !== 0) return source;
+  return subscribedQueues?.get(notificationRow(page, slot)?.subscription ?? 0) ?? 0;
 }
 
 /** Continues to take the messages of other sources out of the task's `toMove`. */
@@ -26,7 +35,7 @@ export function countSelected(
     { from: filter.counted, end: task.horizon },
     budget,
     (page, slot) => {
-      if (page.sourceQueue(slot) !== filter.source && isReady(page.state(slot)))
+      if (sourceOf(task, page, slot) !== filter.source && isReady(page.state(slot)))
         task.toMove = Math.max(0, task.toMove - 1);
       return false;
     },
@@ -45,7 +54,7 @@ export function nextSelected(
 ): Located | "blocked" | "out-of-steps" | undefined {
   countSelected(queue, task, filter, budget);
   filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, slot) => {
-    if (page.sourceQueue(slot) !== filter.source) return false;
+    if (sourceOf(task, page, slot) !== filter.source) return false;
     return queue.fifo === undefined ? isReady(page.state(slot)) : page.state(slot) !== STATE.outbox;
   });
   const page = filter.next < task.horizon ? queue.find(filter.next) : undefined;

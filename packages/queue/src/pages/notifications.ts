@@ -1,6 +1,6 @@
 /**
- * The notification plane of a page, which exists once the page holds a copy that is delivered in an SNS envelope. A row
- * has 8 bytes, and is all zero for any other message:
+ * The notification plane of a page, which exists once the page holds a copy that is delivered in an SNS envelope, or a
+ * dead letter of a subscription. A row has 8 bytes, and is all zero for any other message:
  *
  *     0  subscription, low 32 bits
  *     1  subscription, high 16 bits | distance << 16
@@ -11,6 +11,8 @@ import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 
 /** The number of words per row of the plane. */
 export const NOTIFICATION_WORDS = 2;
+/** The distance of a raw dead letter, whose row only records the subscription for a redrive. */
+export const NO_ENVELOPE = 0xffff;
 const HIGH = 0x1_0000_0000;
 
 /** What the envelope of a copy shows beyond its body record. It follows the copy to every other queue. */
@@ -31,6 +33,12 @@ interface NotificationPage {
 
 /** Returns the notification of a message, or undefined if the message has no envelope. */
 export function notificationOf(page: NotificationPage, slot: number): Notification | undefined {
+  const row = notificationRow(page, slot);
+  return row?.distance === NO_ENVELOPE ? undefined : row;
+}
+
+/** Returns the row of a message, or undefined if it is all zero. */
+export function notificationRow(page: NotificationPage, slot: number): Notification | undefined {
   if (page.notifications === undefined) return undefined;
   const at = page.row(slot) * NOTIFICATION_WORDS;
   const word = page.notifications[at + 1] ?? 0;
@@ -52,10 +60,10 @@ export function setNotification(
   page.notifications[at + 1] = Math.floor(value.subscription / HIGH) | (value.distance << 16);
 }
 
-/** Whether a live message of the page has a notification. */
+/** Whether a live message of the page has a row in the plane. */
 export function hasNotifications(page: NotificationPage): boolean {
   for (let slot = 0; slot < page.used && page.notifications !== undefined; slot++)
-    if (page.state(slot) !== 0 && notificationOf(page, slot) !== undefined) return true;
+    if (page.state(slot) !== 0 && notificationRow(page, slot) !== undefined) return true;
   return false;
 }
 
@@ -73,7 +81,7 @@ export function readNotification(
   const distance = reader.u16();
   if (distance === 0) return undefined;
   const subscription = reader.u48();
-  if (subscription === 0 || distance >= originSequence) reader.fail();
+  if (subscription === 0 || (distance >= originSequence && distance !== NO_ENVELOPE)) reader.fail();
   return { subscription, distance };
 }
 

@@ -51,7 +51,7 @@ import {
   TOKEN_WORD,
   widenColumn,
 } from "./lease-plane.ts";
-import { hasNotifications, notificationOf, writeNotification } from "./notifications.ts";
+import { hasNotifications, notificationRow, writeNotification } from "./notifications.ts";
 import type { Origin } from "./origin.ts";
 
 /**
@@ -594,7 +594,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       if (this.state(slot) === STATE.dead) continue;
       this.#encodeSlot(writer, slot);
       if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
-      if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationOf(this, slot));
+      if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(this, slot));
     }
     encodeReceivers(writer, this);
   }

@@ -15,7 +15,7 @@ test("entries and units above the supported version are reported as newer", () =
     page: 5,
     requests: 1,
     session: 1,
-    moves: 4,
+    moves: 5,
     fifo: 2,
   };
   for (const [name, supported] of Object.entries(newest)) {

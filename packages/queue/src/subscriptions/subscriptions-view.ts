@@ -97,6 +97,16 @@ export class SubscriptionsView {
     return this.#catalogue.subscriptions.ofQueue(queue);
   }
 
+  /** Returns the subscriptions that have this dead-letter queue and have not been removed. */
+  ofDeadLetterQueue(queue: string): readonly Subscription[] {
+    const { subscriptions } = this.#catalogue;
+    if (!subscriptions.deadLetterUses.has(queue)) return [];
+    const all = subscriptions.units().map(({ value }) => value);
+    return all.filter(
+      ({ deadLetterQueue, isDraining }) => deadLetterQueue === queue && !isDraining,
+    );
+  }
+
   /** Returns the ids of the existing queues that are the dead-letter queue of a subscription. */
   deadLetterQueues(): readonly QueueId[] {
     const names = [...this.#catalogue.subscriptions.deadLetterUses.keys()];

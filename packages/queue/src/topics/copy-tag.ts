@@ -48,6 +48,7 @@ export function envelopeOfCopy(copy: Slot, nowMs: number): Envelope {
   const distance = distanceOf(copy);
   const group = page.group(slot);
   const hasEnvelope = (page.leaseMs(slot) & HAS_ENVELOPE) !== 0;
+  const isDeadLetter = causeOf(copy) !== undefined;
   return {
     target: page.targetQueue(slot),
     isFifo: queue.fifo !== undefined,
@@ -59,7 +60,11 @@ export function envelopeOfCopy(copy: Slot, nowMs: number): Envelope {
     firstReceivedMs: 0,
     ageMs: Math.max(0, nowMs - page.visibleAt(slot)),
     failure: "",
-    copy: { distance, isDeadLetter: causeOf(copy) !== undefined },
+    copy: {
+      distance,
+      isDeadLetter,
+      subscription: isDeadLetter && !hasEnvelope ? subscriptionOf(copy) : undefined,
+    },
     notification: hasEnvelope ? { subscription: subscriptionOf(copy), distance } : undefined,
   };
 }

@@ -20,7 +20,7 @@ import { FIFO_GROUPS_MAX, UNIFORM_LEVEL } from "../limits.ts";
 import { NO_GROUP_KEY } from "../operations/dead-letter.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { setNotification } from "../pages/notifications.ts";
+import { NO_ENVELOPE, setNotification } from "../pages/notifications.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { appendMessage, openPage, putDue } from "../pages/state-transitions.ts";
 import { raiseLevel, turnsAway } from "../partitions/sealed.ts";
@@ -65,7 +65,7 @@ function decide(
 ): number {
   const isOfWrongType = queue.topic !== undefined || (queue.fifo !== undefined && !message.isFifo);
   if (isOfWrongType || turnsAway(queue, message.groupKey ?? NO_GROUP_KEY)) return DELIVERY.noQueue;
-  const isRaw = row.subscription === 0;
+  const isRaw = !row.hasEnvelope;
   const bytesMax = queue.attributes.maximumMessageBytes;
   // The default limit cannot be raised. If it counted the envelope, no queue could store some confirmed messages.
   const countsEnvelope = !isRaw && bytesMax < DEFAULT_ATTRIBUTES.maximumMessageBytes;
@@ -80,7 +80,7 @@ function decide(
 function store(core: Core, queue: QueueState, row: CopyRow, published: Measured): void {
   const { message, size, options, isReferenced } = published;
   const { offset, length, groupKey } = message;
-  const hasEnvelope = row.subscription !== 0;
+  const { hasEnvelope, subscription } = row;
   // The byte limit of a receive counts the envelope, which is rendered only then.
   const sizeClass = sizeClassOf(Math.max(length, hasEnvelope ? size.envelopeBytes : 0));
   const enqueuedSecond = Math.floor(core.now / 1_000);
@@ -98,6 +98,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   });
   recordCopy(queue, message.topic, message.sequence + row.distance);
   if (hasEnvelope) setNotification(page, slot, row);
+  else if (subscription !== 0) setNotification(page, slot, { subscription, distance: NO_ENVELOPE });
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);
   const publishedAt = core.now - message.ageMs;

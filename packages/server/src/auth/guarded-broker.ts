@@ -25,7 +25,7 @@ import {
   publishedBytes,
   queueTextBytes,
 } from "./limits/sent-bytes.ts";
-import { authorizeRedrive, authorizeSource } from "./move-authorization.ts";
+import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
@@ -218,7 +218,10 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
     return serializer.run(context.principal, async () => {
       const overLimit = await authorizer.admitMoveTask(context, queue);
       if (overLimit !== undefined) throw overLimit;
-      return broker.startMoveTask(context, queue, options);
+      // Subscribing a queue needs no right to it, so a redrive must not deliver the copies that the queue has refused.
+      const maySendTo = (name: string): boolean =>
+        authorizeTarget(authorizer, context, name) === undefined;
+      return broker.startMoveTask(context, queue, { ...options, maySendTo });
     });
   };
 }

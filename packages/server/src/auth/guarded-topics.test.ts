@@ -2,6 +2,7 @@
 import { must } from "@kqueuey/base";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
+import { message } from "../../test/partition-bench.ts";
 import type { CallContext } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
 import { loadConfig } from "../config/load.ts";
@@ -26,7 +27,8 @@ function policy(Effect: string, Action: string, Principal: unknown = "*") {
 
 /** Starts a node that requires keys, with the topic `t` and the queue `q`. */
 async function start() {
-  const { broker: unguarded, engine, settings } = new MemoryCluster().node;
+  const cluster = new MemoryCluster();
+  const { broker: unguarded, engine, settings } = cluster.node;
   const conditions = new Conditions(logger, () => 0);
   const { access, keys } = new NodeAccess(
     { ...config, auth: "all" },
@@ -49,7 +51,7 @@ async function start() {
       machine,
     );
   };
-  return { broker, keys, key, owner, isDelivered };
+  return { cluster, broker, keys, key, owner, isDelivered };
 }
 
 test("a publisher may repeat the creation of a topic, but may not create or change one", async () => {
@@ -61,6 +63,24 @@ test("a publisher may repeat the creation of a topic, but may not create or chan
     code: "TOPIC_EXISTS",
   });
 });
+
+test.each([
+  ["manage:dead", 0],
+  ["manage:dead send:late", 1],
+])(
+  "a redrive with the rights %s returns %i dead letters to the subscribed queue",
+  async (rights, available) => {
+    const { cluster, broker, key, owner } = await start();
+    await broker.createQueue(owner, "dead", QUEUE);
+    await broker.subscribe(owner, "t", { ...NATIVE, queue: "late", deadLetterQueue: "dead" });
+    await broker.publish(owner, "t", [message("a")]);
+    cluster.advance(1_000);
+    await broker.createQueue(owner, "late", QUEUE);
+    await broker.startMoveTask(await key(rights), "dead", {});
+    cluster.advance(1_000);
+    expect(await broker.describeQueue(owner, "late")).toMatchObject({ available });
+  },
+);
 
 test("lists show the topics that a right or a policy opens, unless a policy hides them", async () => {
   const { broker, key, owner } = await start();

@@ -435,6 +435,10 @@ export interface Broker extends InspectApi, JobApi, PublishApi, HistoryApi, Topi
       readonly messagesPerSecond?: number;
       /** Selects the dead letters that came from this queue. */
       readonly source?: string;
+      /** Makes the call fail with INVALID_ARGUMENT unless a subscription has `queue` as its dead-letter queue. */
+      readonly needsSubscription?: boolean;
+      /** Set by the guard. The dead letters of a subscription return only to a queue that it accepts. */
+      readonly maySendTo?: (queue: string) => boolean;
     },
   ): Promise<{ readonly taskId: string }>;
   /** Returns the ten most recent tasks, newest first. */

@@ -14,7 +14,7 @@ import { formatMessages } from "../../render/table.ts";
 const POLL_INTERVAL_MS = 500;
 
 const NO_SOURCE_ADVICE =
-  ": a message that was sent directly, or that a subscription could not deliver, has no queue to return to, so name one with --to";
+  ": a message that was sent directly, or whose subscription no longer leads to a queue that you may send to, has no queue to return to, so name one with --to";
 
 /** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
 export async function followTask(

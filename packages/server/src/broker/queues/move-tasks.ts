@@ -40,6 +40,7 @@ import {
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
 } from "./move-destinations.ts";
+import { findSubscribedQueues } from "./redriven-subscriptions.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
@@ -77,6 +78,7 @@ export class MoveTasks {
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
     const source = await this.#source(context, options.source);
+    const subscribedQueues = await findSubscribedQueues(this.#calls, context, queue, options);
     const started = this.#calls.onQueue(context, queue, async (location) => {
       const { queueId } = location;
       await this.#calls.confirmPartitions(context, queue, location);
@@ -90,6 +92,7 @@ export class MoveTasks {
         destination: target?.queueId,
         perSecond,
         source,
+        subscribedQueues,
       };
       if (location.partitions === undefined)
         await this.#start({ context, queue }, location, command);

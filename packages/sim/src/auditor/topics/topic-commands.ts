@@ -62,6 +62,7 @@ const KEY_BYTES = 16;
 const HAS_DEAD_LETTER_QUEUE = 2;
 const HAS_GROUP = 2;
 const IS_DEAD_LETTER = 0x8000;
+const DISTANCE_END = 0x4000;
 
 /** Whether a name in the catalogue is that of a topic. */
 export function namesTopic(name: string): boolean {
@@ -132,7 +133,7 @@ export function readCopies(reader: ByteReader, readBody: () => LocatedBody): Shi
     const message = must(messages[reader.u16()], "a message for each copy");
     const [target, word] = [reader.u48(), reader.u16()];
     reader.skip(6);
-    const sequence = message.sequence + (word % IS_DEAD_LETTER);
+    const sequence = message.sequence + (word % DISTANCE_END);
     return { ...message, sequence, target, isDeadLetter: word >= IS_DEAD_LETTER };
   });
 }

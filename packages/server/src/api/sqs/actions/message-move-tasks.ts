@@ -12,7 +12,6 @@ import { withPrefixOf } from "../../aws/written-arns.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
 import { findQueue } from "../validation/queue-attributes.ts";
-import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 
 const MESSAGES_PER_SECOND_MAX = 500;
 
@@ -54,16 +53,6 @@ export function numberOutOfRange(name: string, max: number): AwsError {
   return new AwsError(
     "InvalidParameterValue",
     `Value for parameter ${name} is invalid. Reason: You must enter a number that's between 1 and ${max}.`,
-  );
-}
-
-/** Throws InvalidParameterValue unless `queue` is the dead-letter queue of at least one queue. */
-export async function checkIsDeadLetterQueue(call: SqsCall, queue: string): Promise<void> {
-  const [source] = await sourcesOf(call, queue, { after: "", limit: 1 });
-  if (source !== undefined) return;
-  throw new AwsError(
-    "InvalidParameterValue",
-    "Source queue must be configured as a Dead Letter Queue.",
   );
 }
 

@@ -4,9 +4,9 @@ import { optionalString, requiredString } from "../../aws/input.ts";
 import { arnAsWritten } from "../../aws/written-arns.ts";
 import type { SqsAction } from "../call.ts";
 import { queueArn } from "../queue-url.ts";
+import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 import {
   checkDestination,
-  checkIsDeadLetterQueue,
   readMessagesPerSecond,
   readQueueArn,
   writeTaskHandle,
@@ -21,9 +21,10 @@ export const startMessageMoveTask: SqsAction = async (call, input) => {
     optionalString(input, "DestinationArn") === undefined
       ? undefined
       : await readQueueArn(call, input, "DestinationArn");
-  await checkIsDeadLetterQueue(call, source.name);
+  const sources = await sourcesOf(call, source.name, { after: "", limit: 1 });
   if (destination !== undefined) checkDestination(source, destination);
   const { taskId } = await call.broker.startMoveTask(call.context, source.name, {
+    ...(sources.length === 0 && { needsSubscription: true }),
     ...(destination === undefined ? {} : { destination: destination.name }),
     ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
   });
