@@ -1,4 +1,4 @@
-/** Runs OpenTofu with the configuration of docs/guides/terraform.md. Most of the time passes in the provider's waits. */
+/** Runs OpenTofu with the configuration of docs/guides/terraform.md. It mostly waits for the provider. */
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createClient } from "@kqueuey/client";
