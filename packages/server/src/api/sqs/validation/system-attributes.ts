@@ -1,8 +1,8 @@
 /**
  * Reads the `MessageSystemAttributes` of a send: the trace header and the deduplication key.
  *
- * The key is a system attribute because consumers often copy all message attributes to a new message. A copied key would
- * make that message a duplicate, and the queue would drop it.
+ * The key is a system attribute because consumers often copy all message attributes to a new message. A copied key
+ * would make that message a duplicate, and the queue would drop it.
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import { isTextId, TEXT_ID_FORM } from "@kqueuey/contract";
