@@ -46,6 +46,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/cli/src/commands/cluster/members.test.ts",
   "packages/client/src/jobs/long-delays.test.ts",
   "packages/client/src/jobs/text-ids.test.ts",
+  "packages/client/src/producer/keyed-batch.test.ts",
   "packages/client/src/testing/idle-skipper.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/queue/test/result-eviction.test.ts",

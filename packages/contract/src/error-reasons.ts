@@ -7,6 +7,8 @@ import { type ErrorCode, type ErrorDetails, KQueueyError } from "./errors.ts";
 /** A cause of an error to which clients react. */
 export type ErrorReason =
   | "backlog-full"
+  | "batch-changed"
+  | "batch-expired"
   | "deduplication-id-required"
   | "deduplication-scope"
   | "partition-unavailable"
@@ -16,6 +18,8 @@ export type ErrorReason =
 const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly text: RegExp }>> =
   {
     "backlog-full": { code: "THROTTLED", text: /^the backlog of / },
+    "batch-changed": { code: "UNSAFE", text: /^the batch key was used / },
+    "batch-expired": { code: "UNSAFE", text: /^the batch key is more than / },
     "deduplication-id-required": { code: "INVALID_ARGUMENT", text: /ContentBasedDeduplication/ },
     "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },
     "partition-unavailable": { code: "UNAVAILABLE", text: /^partition / },

@@ -52,6 +52,13 @@ export {
   rankBacklogs,
   scanBacklogs,
 } from "./backlog.ts";
+export {
+  BATCH_KEY_WINDOW_MS,
+  failWholeBatch,
+  formatBatchKey,
+  isBatchKey,
+  timeOfBatchKey,
+} from "./batch-key.ts";
 export type { Brand } from "./brand.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";

@@ -226,7 +226,13 @@ export { KEY_BYTES } from "./dedup/key-index.ts";
 export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
 export { decodeReplacements, isReplacement } from "./dedup/replacements.ts";
 export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
-export { asKeyHash, isKeyHash, withContent } from "./dedup/request-hash.ts";
+export {
+  asBatchHash,
+  asKeyHash,
+  isBatchHash,
+  isKeyHash,
+  withContent,
+} from "./dedup/request-hash.ts";
 export {
   isFifoTopic,
   measureEnvelope,

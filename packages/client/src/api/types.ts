@@ -41,6 +41,13 @@ export interface SendBatchOptions extends CallOptions {
    * `"return"`, the call resolves and lists the failures in its result.
    */
   readonly failures?: "throw" | "return";
+  /**
+   * Makes it safe for any process to repeat this call with the same messages, until 23 hours after `createdAt`. A later
+   * call fails with `UNSAFE`. Save both values before the first attempt; `id` is typically a UUID. The batch can have up
+   * to 1,000 messages and 4 MiB. If one of them is invalid, the others fail with `CANCELLED`. An error of the whole
+   * request always rejects the call.
+   */
+  readonly batchKey?: { readonly id: string; readonly createdAt: Date } | undefined;
 }
 
 /** The result of {@link JobQueue.sendBatch}. */

@@ -1,4 +1,5 @@
 /** The sending side of a queue handle or a topic handle. It validates each call's options and traces the call. */
+
 import { isRecord } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../api/types.ts";
@@ -14,6 +15,7 @@ import {
   rejectMisplacedOptions,
 } from "../validation/arguments.ts";
 import type { DataSchema, InvalidMessage } from "../validation/data-schema.ts";
+import { isBatchKeyOption } from "./keyed-batch.ts";
 import { rejectMessageOptions } from "./outgoing-message.ts";
 import { Sender, type SenderDeps } from "./sender.ts";
 import { serialiseMessage } from "./typed-messages.ts";
@@ -22,6 +24,7 @@ const SEND_BATCH: RulesOf<SendBatchOptions> = {
   ...CALL_RULES,
   ids: oneOf(true, false),
   failures: oneOf("throw", "return"),
+  batchKey: isBatchKeyOption,
 };
 const DELAY_EXAMPLE = "such as { data: …, delayMs: 5000 }";
 const MESSAGE_OPTIONS = [

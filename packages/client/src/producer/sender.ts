@@ -7,6 +7,8 @@ import {
   decodeFullSendResponse,
   encodePackedSendRequest,
   encodeSendRequest,
+  failWholeBatch,
+  formatBatchKey,
   type HotSendResponse,
   hasReason,
   isFifoQueueName,
@@ -26,13 +28,14 @@ import type {
 } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { TOPICS_FEATURE } from "../jobs/required-level.ts";
+import { TOPICS_FEATURE, UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
+import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
@@ -132,6 +135,7 @@ export class Sender {
     source: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     options: SendBatchOptions,
   ): Promise<SendBatchResult> {
+    if (options.batchKey !== undefined) return this.#sendWithKey(source, options);
     const wantIds = options.ids === true;
     const ids: (Sent | undefined)[] = [];
     const failures: SendFailure[] = [];
@@ -191,6 +195,30 @@ export class Sender {
     if (first !== undefined && options.failures !== "return")
       throw batchError(first, { sent, ...unlessZero(counts) }, failures);
     return { sent, failures, ids: wantIds ? ids : undefined, ...unlessZero(counts) };
+  }
+
+  async #sendWithKey(
+    source: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
+    options: SendBatchOptions,
+  ): Promise<SendBatchResult> {
+    const { messages, errors } = await readKeyedBatch(source, this.#traits);
+    const response: HotSendResponse =
+      messages.length === 0 || messages.length < errors.length
+        ? { results: failWholeBatch(errors) }
+        : await this.#call(messages, options.ids !== true, options);
+    const { results, duplicates = 0, replaced = 0 } = response;
+    const failures = results.flatMap((each) =>
+      each.ok ? [] : { index: each.index, error: each.error },
+    );
+    const counts = {
+      sent: errors.length - failures.length,
+      ...unlessZero({ duplicates, replaced }),
+    };
+    const cause = failures.find(({ error }) => error.code !== "CANCELLED");
+    if (cause !== undefined && options.failures !== "return")
+      throw batchError(cause, counts, failures);
+    const ids = results.map((each) => (each.ok ? sentOf(each) : undefined));
+    return { failures, ids: options.ids === true ? ids : undefined, ...counts };
   }
 
   /** Flushes, and resolves when no send is waiting or in flight. */
@@ -305,7 +333,7 @@ export class Sender {
   #call(
     messages: readonly OutgoingMessage[],
     omitSuccesses: boolean,
-    options: CallOptions,
+    options: SendBatchOptions,
     partition?: PartitionChoice,
   ): Promise<HotSendResponse> {
     const count = this.#rpc.partitionCountOf(this.#route);
@@ -314,10 +342,12 @@ export class Sender {
         this.#call(messages, omitSuccesses, options, chosen),
       );
     }
-    const requestId =
-      partition === undefined
-        ? this.#ids.next()
-        : this.#ids.nextFor(partition.index, partition.count);
+    const { batchKey } = options;
+    let requestId: string;
+    if (batchKey !== undefined)
+      requestId = formatBatchKey(batchKey.id, batchKey.createdAt.getTime());
+    else if (partition === undefined) requestId = this.#ids.next();
+    else requestId = this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#name, omitSuccesses, requestId };
     const isPacked = messages.every(isPlain);
     const hasJobs = !isPacked && messages.some(({ job }) => job !== undefined);
@@ -336,6 +366,7 @@ export class Sender {
         write,
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
+        ...(batchKey && { jobFeature: "batch keys", protocolMin: UNIFORM_PROTOCOL_VERSION }),
         ...(isTopic && TOPICS_FEATURE),
       },
       options,

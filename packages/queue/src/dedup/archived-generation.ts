@@ -1,19 +1,22 @@
 /**
  * The storage format of the request archive, which keeps the outcomes of past commands so that late retries are
  * recognised. The records are stored in immutable chunks and grouped by generation (about one minute of requests). A
- * record has one of two forms:
+ * record has one of three forms:
  *
  *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
  *     12 bytes of hash · u8 length · the command's encoded outcome      for other commands
+ *     12 bytes of hash · u8 1 · u16 length · the encoded outcome        for a batch key with a longer outcome
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import { CHUNK_BYTES, CHUNKS_MAX, RecordIndex } from "./record-index.ts";
-import { ARCHIVED_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
+import { ARCHIVED_HASH_BYTES as HASH_BYTES, isBatchHash } from "./request-hash.ts";
 
 /** The size of a send's retry record: kind, queue, first sequence number and count. */
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
+/** Announces a 16-bit length. No retry record is as short as this. */
+const LONG_OUTCOME = 1;
 /** Every retry record starts with the command's kind and its queue. */
 const OUTCOME_HEADER_BYTES = 7;
 /** The average size of a record's index entry, including free slots. */
@@ -127,11 +130,12 @@ export class RecordChunker {
     this.#onChunk = onChunk;
   }
 
-  /** Adds a record under the first 12 bytes of `hash`. A retry record over 255 bytes is not archived. */
+  /** Adds a record under the first 12 bytes of `hash`. One over 255 bytes is archived only for a batch key. */
   add(hash: Uint8Array, outcome: Uint8Array): void {
     const { length } = outcome;
-    if (length > OUTCOME_BYTES_MAX) return;
-    if (this.#open.length + HASH_BYTES + 1 + length > CHUNK_BYTES) this.end();
+    if (length > OUTCOME_BYTES_MAX && !isBatchHash(hash)) return;
+    if (this.#open.length + HASH_BYTES + (needsLongForm(length) ? 3 : 1) + length > CHUNK_BYTES)
+      this.end();
     this.#open.raw(hash.subarray(0, HASH_BYTES));
     writeOutcome(this.#open, outcome);
   }
@@ -145,7 +149,7 @@ export class RecordChunker {
 /** Moves the reader past a record. Returns the id of the record's queue, or 0 if it has none. */
 export function skipRecord(reader: ByteReader): number {
   reader.skip(HASH_BYTES);
-  const length = reader.u8();
+  const length = readLength(reader);
   if (length === 0) {
     const queue = reader.varint();
     reader.varint();
@@ -162,9 +166,21 @@ export function skipRecord(reader: ByteReader): number {
   return queue;
 }
 
+function needsLongForm(length: number): boolean {
+  return length > OUTCOME_BYTES_MAX || length === LONG_OUTCOME;
+}
+
+function readLength(reader: ByteReader): number {
+  const length = reader.u8();
+  return length === LONG_OUTCOME ? reader.u16() : length;
+}
+
 function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {
   if (outcome[0] !== COMMAND.send || outcome.length !== SEND_BYTES) {
-    writer.u8(outcome.length);
+    if (needsLongForm(outcome.length)) {
+      writer.u8(LONG_OUTCOME);
+      writer.u16(outcome.length);
+    } else writer.u8(outcome.length);
     writer.raw(outcome);
     return;
   }
@@ -177,7 +193,7 @@ function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {
 
 /** Decodes a record to its original form. Returns undefined if it is malformed. */
 function readOutcome(reader: ByteReader): Uint8Array | undefined {
-  const length = reader.u8();
+  const length = readLength(reader);
   if (length > 0) {
     const outcome = reader.raw(length);
     return reader.ok ? outcome : undefined;

@@ -1,6 +1,6 @@
 /**
  * The request archive, which recognises late retries. It keeps request ids for five more minutes, and the deduplication
- * keys of standard queues for a day.
+ * keys of standard queues and batch keys for a day.
  *
  * The request ledger (request-ledger.ts) is replicated state. It stores request ids in generations of up to one minute
  * and drops each generation after one to two minutes. Each generation is copied here before that happens. The archive
@@ -21,7 +21,7 @@ import {
 } from "./archived-generation.ts";
 import { createKeyArchive } from "./dedup-key-archive.ts";
 import { GenerationStore, STEP_BYTES } from "./generation-store.ts";
-import { isKeyHash } from "./request-hash.ts";
+import { isBatchHash, isKeyHash } from "./request-hash.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
@@ -99,9 +99,10 @@ export class RequestArchive {
   find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
     for (const { from } of this.#pending) {
       const record = from.find(hash);
-      if (record !== undefined && isHidden?.(record) !== true) return unlessSafeToRepeat(record);
+      if (record !== undefined && isHidden?.(record) !== true)
+        return isBatchHash(hash) ? record : unlessSafeToRepeat(record);
     }
-    return (isKeyHash(hash) ? this.#keys : this.#calls).find(hash, isHidden);
+    return (isKeyHash(hash) || isBatchHash(hash) ? this.#keys : this.#calls).find(hash, isHidden);
   }
 
   /**
@@ -246,7 +247,8 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
   while (reader.remaining > 0 && reader.position - offset < bytes) {
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
-    if (isSafeToRepeat(outcome)) source.skipped += 1;
+    if (isBatchHash(hash)) keyed.add(hash, outcome);
+    else if (isSafeToRepeat(outcome)) source.skipped += 1;
     else if (!isKeyHash(hash)) calls.add(hash, outcome);
     else if (!isSuperseded(outcome, source.from.find(hash))) keyed.add(hash, outcome);
   }

@@ -10,6 +10,8 @@ export const ARCHIVED_HASH_BYTES = 12;
  * by chance. That is harmless: such a request id is just kept for longer.
  */
 const KEY_MARK = Uint8Array.of(0x6b, 0x65, 0x79, 0x21);
+/** The last four bytes ("bat!") of a batch key's hash. */
+const BATCH_MARK = Uint8Array.of(0x62, 0x61, 0x74, 0x21);
 /** The size of the content checksum. */
 const CONTENT_BYTES = 4;
 
@@ -34,8 +36,24 @@ export function asKeyHash(hash: Uint8Array): Uint8Array {
 
 /** Whether `asKeyHash` marked the hash that begins at `start`. */
 export function isKeyHash(hash: Uint8Array, start = 0): boolean {
-  for (let at = 0; at < KEY_MARK.length; at++) {
-    if (hash[start + ARCHIVED_HASH_BYTES + at] !== KEY_MARK[at]) return false;
+  return hasMark(hash, start, KEY_MARK);
+}
+
+/** Marks a hash as that of a batch key, which is routed like a request id but kept as long as a deduplication key. */
+export function asBatchHash(hash: Uint8Array): Uint8Array {
+  const marked = new Uint8Array(hash);
+  marked.set(BATCH_MARK, ARCHIVED_HASH_BYTES);
+  return marked;
+}
+
+/** Whether `asBatchHash` marked the hash that begins at `start`. */
+export function isBatchHash(hash: Uint8Array, start = 0): boolean {
+  return hasMark(hash, start, BATCH_MARK);
+}
+
+function hasMark(hash: Uint8Array, start: number, mark: Uint8Array): boolean {
+  for (let at = 0; at < mark.length; at++) {
+    if (hash[start + ARCHIVED_HASH_BYTES + at] !== mark[at]) return false;
   }
   return true;
 }

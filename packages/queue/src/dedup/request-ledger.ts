@@ -24,7 +24,7 @@ import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "..
 import { wordAt } from "./key-index.ts";
 import { markHashOf, messageOfRecord } from "./key-marks.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
-import { isKeyHash } from "./request-hash.ts";
+import { isBatchHash, isKeyHash } from "./request-hash.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 18;
@@ -253,7 +253,7 @@ export class RequestLedger {
     if (this.#current.find(hash) !== undefined) return undefined;
     if (this.#previous.positionOf(hash) === undefined) return this.#findInArchive(hash);
     const record = this.findHash(hash);
-    return record && unlessSafeToRepeat(record);
+    return isBatchHash(hash) ? record : record && unlessSafeToRepeat(record);
   }
 
   /** Stores the retry record for an id that `find` did not know. */

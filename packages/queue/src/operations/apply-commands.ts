@@ -1,9 +1,12 @@
 /** Executes the commands of a log entry in order. A command whose request id is known gets its earlier outcome. */
+
 import { validateCommand } from "../commands/command-validation.ts";
 import { ENTRY_HEADER_BYTES } from "../commands/entry.ts";
 import type { OutcomeSink } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { replay } from "../dedup/replay.ts";
+import { isBatchHash } from "../dedup/request-hash.ts";
+import { keepForBatchKey } from "../partitions/sealed.ts";
 import { type Call, reject } from "./call.ts";
 import { dispatch } from "./dispatch.ts";
 
@@ -54,5 +57,8 @@ function execute(core: Core, call: Call): void {
   if (call.record.length > 0) {
     const { index, hasNarrowWindow } = call;
     core.requests.record(id, call.record.view(), { index, now: core.now, hasNarrowWindow });
+    // The tag precedes the hash.
+    if (call.spec.replay === "sent" && isBatchHash(id, 1))
+      keepForBatchKey(core, core.queues.get(call.queueId));
   }
 }

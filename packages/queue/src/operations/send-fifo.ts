@@ -159,7 +159,7 @@ export function recordDeduplication(
   keys: FifoKeys,
   sequence: number,
 ): void {
-  if (queue.sealedAtMs !== undefined) queue.keyedAtMs = core.now;
+  if (queue.sealedAtMs !== undefined) queue.keyedAtMs = Math.max(core.now, queue.keyedAtMs ?? 0);
   const { ageMs = 0, origin } = keys;
   const recorded = queue.fifo?.deduplications;
   // The record of a later send must stay, because that send may still be repeated.

@@ -6,6 +6,7 @@
  */
 
 import type { Core } from "../core.ts";
+import { KEY_WINDOW_MS } from "../dedup/dedup-key-archive.ts";
 import { KEY_WORDS, type Key, readKey } from "../dedup/key-index.ts";
 import { ID_END } from "../ids.ts";
 import { convertParking } from "../jobs/parking.ts";
@@ -68,6 +69,14 @@ export function keepsAnyKey(core: Core, { keepsGroups, fair, jobs }: QueueState)
 /** Keeps a sealed partition for as long as the current command can be retried. The caller must have touched it. */
 export function restartRetryWindow(core: Core, queue: QueueState): void {
   if (queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL) queue.sealedAtMs = core.now;
+}
+
+/** Keeps a partition, if it is or will be sealed, for as long as the batch that it has stored can be repeated. */
+export function keepForBatchKey(core: Core, queue: QueueState | undefined): void {
+  if (queue === undefined || core.level < UNIFORM_LEVEL) return;
+  core.touch(queue);
+  // A FIFO partition stays for only five minutes after this time, so the time is set a day ahead.
+  queue.keyedAtMs = core.now + (queue.fifo === undefined ? 0 : KEY_WINDOW_MS);
 }
 
 /** Raises the feature level. The level never decreases. */

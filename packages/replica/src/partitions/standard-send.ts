@@ -8,6 +8,7 @@ import {
   COMMAND,
   claimedFingerprint,
   commandForPartition,
+  isBatchHash,
   isKeyHash,
   type KeyClaim,
   keyClaimOf,
@@ -39,6 +40,7 @@ export class StandardSend {
   readonly #request: CommandRequest;
   /** The request id of the send's deduplication key, if it has one. */
   readonly #keyHash: Uint8Array | undefined;
+  readonly #hasBatchKey: boolean;
   /** Set once the send is known to need a claim. */
   #claim: KeyClaim | undefined;
   /** The number of claims of the deduplication key that are known to be revoked. */
@@ -53,6 +55,7 @@ export class StandardSend {
     this.#request = request;
     const hash = requestIdBytes(request.command)?.subarray(1);
     this.#keyHash = hash !== undefined && isKeyHash(hash) ? hash : undefined;
+    this.#hasBatchKey = hash !== undefined && isBatchHash(hash);
     this.#route = this.#keyHash === undefined ? request.route : routeOfKey(this.#keyHash);
   }
 
@@ -145,6 +148,7 @@ export class StandardSend {
   /** Returns false if a partition neither stores new sends nor can have stored this one. */
   #mayKnow({ stage }: Partition): boolean {
     if (this.#keyHash !== undefined || stage === "open" || stage === "sealing") return true;
+    if (this.#hasBatchKey) return true;
     // A first attempt is no exception, because its retry may have overtaken it before the seal.
     return stage === "sealed" && this.#request.route !== undefined;
   }

@@ -18,6 +18,8 @@ import {
   BASIC_SCALARS,
   describeOutOfRange,
   excludedBy,
+  failWholeBatch,
+  isBatchKey,
   isFifoQueueName,
   JOB_LIMITS,
   KQueueyError,
@@ -153,7 +155,9 @@ export async function send(
 ): Promise<readonly SendResult[]> {
   const { queue, messages } = request;
   const context = contextFor(caller, queue, request.requestId);
-  return storeValidMessages(queue, messages, (valid) => broker.send(context, queue, valid));
+  return storeValidMessages(queue, request.requestId, messages, (valid) =>
+    broker.send(context, queue, valid),
+  );
 }
 
 /** Publishes a batch of messages. The request was decoded as a send, so its `queue` is the name of the topic. */
@@ -165,12 +169,15 @@ export async function publish(
   const context = topicContextFor(caller, topic, requestId);
   if (packed !== undefined) checkBatchCount(packed.lengths.length);
   const all = packed === undefined ? messages : unpackBodies(packed);
-  return storeValidMessages(topic, all, (valid) => broker.publish(context, topic, valid));
+  return storeValidMessages(topic, requestId, all, (valid) =>
+    broker.publish(context, topic, valid),
+  );
 }
 
 /** Validates a batch for the queue or topic `name`, and passes its valid messages to `store`. */
 function storeValidMessages(
   name: string,
+  requestId: string,
   messages: readonly NewMessage[],
   store: (valid: readonly NewMessage[]) => Promise<readonly SendResult[]>,
 ): Promise<readonly SendResult[]> {
@@ -182,6 +189,10 @@ function storeValidMessages(
       `the messages total ${bytes} bytes; at most ${LIMITS.batchBytes.max} are allowed. Split them into smaller batches`,
       { details: { bytes, bytesMax: LIMITS.batchBytes.max } },
     );
+  }
+  if (isBatchKey(requestId)) {
+    const errors = messages.map((message) => validateMessage(message, LIMITS));
+    if (errors.some(Boolean)) return Promise.resolve(failWholeBatch(errors));
   }
   return executeValidEntries(
     messages,

@@ -6,7 +6,7 @@
 
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { failWholeBatch, isBatchKey, KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
 import {
   encodePackedSend,
@@ -25,6 +25,7 @@ import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
 import { resultOwnerOf } from "../jobs/ownership.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
+import { batchRequestId, withBatchKey } from "./batch-keys.ts";
 import { BatchOrder } from "./batch-order.ts";
 import {
   type JobSupport,
@@ -94,10 +95,10 @@ export class Sender {
     messages: readonly NewMessage[],
   ): Promise<readonly SendResult[]> {
     this.#calls.secret.get();
-    return this.#calls.onCurrentQueue(caller, queue, (location, context) => {
-      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
-        contentOfMessages(messages, crc),
-      );
+    return this.#onQueue(caller, queue, (location, context) => {
+      const requestId =
+        batchIdOf(context, location) ??
+        this.#calls.ids.make(context, "send", queue, (crc) => contentOfMessages(messages, crc));
       const isDelayed =
         messages.some(wantsRetentionFromDue) && hasRetentionFromDue(this.#calls.engine);
       const prepared = isDelayed ? messages.map(withRetentionFromDue) : messages;
@@ -111,10 +112,10 @@ export class Sender {
     bodies: PackedBodies,
   ): Promise<PackedSent | readonly SendResult[]> {
     const { bytes: secret } = this.#calls.secret.get();
-    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
-      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
-        contentOfBodies(bodies, crc),
-      );
+    return this.#onQueue(caller, queue, async (location, context) => {
+      const requestId =
+        batchIdOf(context, location) ??
+        this.#calls.ids.make(context, "send", queue, (crc) => contentOfBodies(bodies, crc));
       const sent = { context, queue, location, requestId };
       const { lengths } = bodies;
       const attributes = this.#calls.directory.localAttributes(location);
@@ -146,6 +147,17 @@ export class Sender {
       const run = { first: firstSequence, count };
       return { firstSequence, count, messageIds: () => messageIdRun(secret, queueId, run) };
     });
+  }
+
+  #onQueue<T>(
+    caller: CallContext,
+    queue: string,
+    call: (location: SendCall["location"], context: CallContext) => Promise<T>,
+  ): Promise<T> {
+    if (!isBatchKey(caller.requestId)) return this.#calls.onCurrentQueue(caller, queue, call);
+    return withBatchKey(this.#calls.engine, caller, this.#deps.wallMs(), () =>
+      this.#calls.onCurrentQueue(caller, queue, call),
+    );
   }
 
   async #send(sent: SendCall, messages: readonly NewMessage[]): Promise<readonly SendResult[]> {
@@ -244,8 +256,7 @@ export class Sender {
     const storedBelow = mayRepeat && !hasSlots ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
-      const accepted =
-        messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
+      const accepted = acceptedOf(sent, messages, messageErrors);
       const isRejected = batchError !== undefined || accepted.length === 0;
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
       if (
@@ -253,7 +264,9 @@ export class Sender {
         !(await this.#calls.isRetry(sent.context, sent.location, sent.requestId, hasSlots))
       ) {
         if (batchError !== undefined) throw batchError;
-        return this.#results(messages, validation, undefined);
+        return failWholeBatch(messages.map((_, at) => messageErrors?.get(at))).map(
+          ({ ok, error }) => ({ ok, error }),
+        );
       }
       const encoded = isRejected ? withoutInvalidOptions(messages, validation) : accepted;
       const command = this.#encode(sent, encoded, attributes);
@@ -347,20 +360,13 @@ export class Sender {
   #results(
     messages: readonly NewMessage[],
     { attributes, messageErrors }: Validation,
-    stored: Stored | undefined,
+    stored: Stored,
   ): readonly SendResult[] {
     const { bytes: secret } = this.#calls.secret.get();
     let ordinal = 0;
     const results = messages.map((message, at): SendResult => {
       const error = messageErrors?.get(at);
-      if (error !== undefined || stored === undefined) {
-        return {
-          ok: false,
-          error:
-            error ??
-            new KQueueyError("INTERNAL", "a message has no send result: please report this bug"),
-        };
-      }
+      if (error !== undefined) return { ok: false, error };
       const { queueId, sequence: number, isDuplicate, hasReplaced, original } = stored.at(ordinal);
       ordinal += 1;
       const id = messageId(secret, original?.queueId ?? queueId, original?.sequence ?? number);
@@ -373,10 +379,25 @@ export class Sender {
         ? sent
         : { sequenceNumber: sequenceNumberOf(number), ...sent };
     });
-    return stored?.mayRepeat === true && attributes.fifo !== undefined
-      ? markRepeats(results)
-      : results;
+    return stored.mayRepeat && attributes.fifo !== undefined ? markRepeats(results) : results;
   }
+}
+
+function batchIdOf(
+  { requestId = "" }: CallContext,
+  { queueId }: SendCall["location"],
+): SendCall["requestId"] | undefined {
+  return isBatchKey(requestId) ? batchRequestId(queueId, requestId) : undefined;
+}
+
+/** Returns the messages to store. A batch key stands for all messages of its command or for none. */
+function acceptedOf(
+  { context }: SendCall,
+  messages: readonly NewMessage[],
+  errors: Validation["messageErrors"],
+): readonly NewMessage[] {
+  if (errors === undefined) return messages;
+  return isBatchKey(context.requestId) ? [] : messages.filter((_, at) => !errors.has(at));
 }
 
 /** Waits for the commands of one call, and rejects if some partitions have rejected theirs but others have not. */

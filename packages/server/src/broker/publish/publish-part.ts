@@ -4,12 +4,15 @@
  * A retry may see other subscriptions, and divide the batch differently. On a standard topic, a part's request id
  * therefore depends only on where the part starts, and the outcome of the first attempt says where it ended. The
  * partitions of a FIFO topic each know only their share of a part. There the request id also covers the end, and the
- * deduplication ids recognise the messages of a batch that was divided differently.
+ * deduplication ids recognise the messages of a batch that was divided differently. These ids expire long before a
+ * batch key does, so a FIFO batch with such a key is never divided.
  */
+
 import { ByteWriter, type MonotonicMs, must } from "@kqueuey/base";
 import {
   encodePublish,
   PUBLISH_COPIES_MAX,
+  type RequestId,
   type Subscription,
   withCopyOptions,
 } from "@kqueuey/queue";
@@ -17,6 +20,7 @@ import type { CallSignal } from "../call-signal.ts";
 import { digestOf } from "../digests.ts";
 import { cancelled } from "../engine-call.ts";
 import { storedOptionsOf } from "../jobs/job-options.ts";
+import { batchRequestId } from "../messages/batch-keys.ts";
 import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import { recordOf } from "../messages/message-records.ts";
@@ -35,6 +39,8 @@ export interface Batch {
   readonly messages: readonly PublishedMessage[];
   /** The deduplication key of such a message, from which its request id is derived. */
   readonly key?: string;
+  /** The request id of the call if it is a batch key. */
+  readonly batchKey?: string | undefined;
   readonly sender: string;
   readonly address: TopicAddress;
   readonly signal: CallSignal;
@@ -49,16 +55,18 @@ type Matches = readonly Subscription[];
 
 const REQUEST_ID_BYTES = 16;
 
-/** Returns the command for the part that starts at the message `from`. */
+/** Returns the command for the part that starts at the message `from`, or undefined if the batch cannot be divided. */
 export async function encodePart(
   deps: PartDeps,
   batch: Batch,
   { queueId, version, fifo, subscriptions }: TopicRoute,
   from: number,
-): Promise<Uint8Array> {
+): Promise<Uint8Array | undefined> {
   const matched = await matchPart(deps, batch.messages.slice(from), subscriptions, batch.signal);
   const sentAtMs = deps.wallMs();
   const isFifo = fifo !== undefined;
+  if (isFifo && batch.batchKey !== undefined && matched.length < batch.messages.length)
+    return undefined;
   let bytes = 64;
   const messages = matched.map((matches, at) => {
     const message = must(batch.messages[from + at], "a message for each list of matches");
@@ -80,10 +88,10 @@ export async function encodePart(
     };
   });
   const part = `${batch.id} ${queueId} ${from} ${isFifo ? messages.length : 0}`;
-  const requestId =
-    batch.key === undefined
-      ? ({ kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) } as const)
-      : deduplicationRequestId(queueId, batch.key);
+  let requestId: RequestId;
+  if (batch.key !== undefined) requestId = deduplicationRequestId(queueId, batch.key);
+  else if (batch.batchKey !== undefined) requestId = batchRequestId(queueId, batch.batchKey, from);
+  else requestId = { kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) };
   const writer = new ByteWriter(bytes);
   encodePublish(writer, { requestId, queueId, isFifo, version, messages }, deps.crc32);
   return writer.view();

@@ -3,18 +3,22 @@
  * command carries the version of that view. If the topic's Raft group knows a later version, it rejects the command,
  * and the publisher refreshes its view and filters again. See docs/internals/topics/publish.md.
  */
+
 import { assert, must, toHex } from "@kqueuey/base";
 import {
   describeOutOfRange,
   errorWithReason,
+  failWholeBatch,
+  isBatchKey,
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
-import { messageId, sequenceNumberOf } from "@kqueuey/queue";
-import type { SentMessage } from "@kqueuey/replica";
+import { messageId, PUBLISH_COPIES_MAX, sequenceNumberOf, storedTopicName } from "@kqueuey/queue";
+import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
 import type { CallContext, SendResult } from "../broker.ts";
-import { rejectionError, throwAsPartial, unexpectedReply } from "../engine-call.ts";
+import { callEngine, rejectionError, throwAsPartial, unexpectedReply } from "../engine-call.ts";
+import { batchChanged, batchRequestId, withBatchKey } from "../messages/batch-keys.ts";
 import { markRepeats } from "../messages/duplicates.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishApi, PublishedMessage, PublishOptions } from "../publish-api.ts";
@@ -74,12 +78,15 @@ export class Publisher implements PublishApi {
     const isFifo = topic.endsWith(".fifo");
     const errors = given.map((message) => validatePublished(message, isFifo));
     const messages = given.filter((_, at) => errors[at] === undefined);
+    const batchKey = isBatchKey(context.requestId) ? context.requestId : undefined;
+    if (batchKey !== undefined && messages.length < given.length) return failWholeBatch(errors);
     const refusal =
       (isFifo || isAllOrNothing ? errors.find(Boolean) : undefined) ?? validateSize(messages);
     if (refusal !== undefined) throw refusal;
     const hash = this.#idOf(context, topic, messages);
     const batch = {
       id: toHex(hash),
+      batchKey,
       messages,
       address,
       sender: context.principal,
@@ -87,9 +94,13 @@ export class Publisher implements PublishApi {
     };
     const isKeyed =
       !isFifo && messages.some(({ deduplicationId }) => deduplicationId !== undefined);
-    const published = await (isKeyed
-      ? this.#keyed.publish(context, topic, batch, hash)
-      : this.#publishAll(context, topic, batch));
+    const store = (): Promise<readonly SentMessage[]> =>
+      isKeyed
+        ? this.#keyed.publish(context, topic, batch, hash)
+        : this.#publishAll(context, topic, batch);
+    const published = await (batchKey === undefined
+      ? store()
+      : withBatchKey(this.#calls.engine, context, this.#deps.wallMs(), store));
     let next = 0;
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };
@@ -120,6 +131,9 @@ export class Publisher implements PublishApi {
       published.push(
         ...messagesOf(await (published.length === 0 ? part : part.catch(throwAsPartial))),
       );
+      const missing = batch.messages.length - published.length;
+      const isChanged = topic.endsWith(".fifo") ? missing !== 0 : missing < 0;
+      if (batch.batchKey !== undefined && isChanged) throw batchChanged();
     }
     return published;
   }
@@ -136,6 +150,7 @@ export class Publisher implements PublishApi {
       const invalid = findMissingKey(batch.messages, route);
       if (invalid === undefined) {
         const command = await encodePart(this.#deps, batch, route, from);
+        if (command === undefined) throw await this.#tooManyCopies(context, topic);
         const result = await this.#propose(context, route, command);
         if (typeof result !== "string") return result;
         if (!OUTDATED.includes(result)) throw publishRejection(result, topic);
@@ -147,6 +162,22 @@ export class Publisher implements PublishApi {
       break;
     }
     throw new KQueueyError("UNAVAILABLE", `topic ${topic} is being changed: try again`);
+  }
+
+  /** BATCH_TOO_LARGE promises that nothing was stored, but an earlier attempt may have had fewer subscriptions. */
+  async #tooManyCopies(context: CallContext, topic: string): Promise<KQueueyError> {
+    const { signal: caller, requestId = "" } = context;
+    const find = { kind: "find", name: storedTopicName(topic), caller } as const;
+    const reply = await callEngine(this.#calls.engine, METADATA_GROUP, find);
+    if (reply.kind !== "found") return unexpectedReply(reply);
+    const { entry } = reply;
+    if (
+      entry &&
+      (await this.#calls.isRetry(context, entry, batchRequestId(entry.queueId, requestId), true))
+    )
+      return batchChanged();
+    const text = `a batch with a batch key can have at most ${PUBLISH_COPIES_MAX} copies in the FIFO topic ${topic}: publish fewer messages at a time`;
+    return new KQueueyError("BATCH_TOO_LARGE", text);
   }
 
   async #propose(
