@@ -59,6 +59,11 @@ export const SERVER_COMMANDS: readonly ServerCommand[] = [
     summary: "export a stopped node's data after a permanent loss of quorum",
     load: async () => (await import("./backup/recover.ts")).addRecover,
   },
+  {
+    name: "outbox",
+    summary: "send messages from inside PostgreSQL transactions",
+    load: async () => (await import("./outbox/outbox.ts")).addOutbox,
+  },
 ];
 
 /** Returns the server commands whose names are among `words`. */

@@ -48,6 +48,7 @@ const CLIENT_VARIABLES = [
   "KQUEUEY_ACCESS_KEY",
   "KQUEUEY_CONTEXT",
   "KQUEUEY_CONTEXTS",
+  "KQUEUEY_OUTBOX_DATABASE",
 ];
 
 /** Returns whether a variable with the KQUEUEY_ prefix is not meant as node configuration. */

@@ -1,0 +1,58 @@
+/** The options with which the outbox commands find their tables. */
+import { type Command, Option } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import type { CliContext } from "../../environment.ts";
+import { Database } from "../../outbox/database.ts";
+import { type Tables, tablesOf } from "../../outbox/schema.ts";
+
+/** The values of `--database`, `--table` and `--json`. */
+export interface DatabaseOptions {
+  readonly database?: string;
+  readonly table: string;
+  readonly json: boolean | undefined;
+}
+
+const URL_VARIABLE = "KQUEUEY_OUTBOX_DATABASE";
+
+/** Creates `--table`. */
+export function tableOption(): Option {
+  const help = "the outbox table, optionally with its schema";
+  return new Option("--table <name>", help).default("kqueuey_outbox");
+}
+
+/** Adds `--database` and `--table`. */
+export function addDatabaseOptions(command: Command): Command {
+  return command
+    .option("--database <url>", `the PostgreSQL connection URL (${URL_VARIABLE})`)
+    .addOption(tableOption());
+}
+
+/** Returns the tables that `--table` names. */
+export function tablesFor({ table }: DatabaseOptions): Tables {
+  const tables = tablesOf(table);
+  if (tables !== undefined) return tables;
+  throw new UsageError(
+    `--table is ${JSON.stringify(table)}; it must be a name of up to 50 lowercase letters, digits and underscores, such as outbox or app.outbox`,
+  );
+}
+
+/** Calls `run` with a connection pool, and always closes the pool afterwards. */
+export async function withDatabase<T>(
+  context: CliContext,
+  options: DatabaseOptions,
+  run: (database: Database, tables: Tables) => Promise<T>,
+): Promise<T> {
+  const tables = tablesFor(options);
+  const url = options.database ?? context.env[URL_VARIABLE] ?? "";
+  // The error does not repeat the value, which may contain a password.
+  if (!/^postgres(ql)?:\/\//.test(url))
+    throw new UsageError(
+      `set --database or ${URL_VARIABLE} to a URL such as postgres://user@host/shop`,
+    );
+  const database = new Database(url);
+  try {
+    return await run(database, tables);
+  } finally {
+    await database.close();
+  }
+}

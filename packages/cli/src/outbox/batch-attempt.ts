@@ -1,0 +1,161 @@
+/**
+ * Sends a batch once, and decides what becomes of its rows.
+ *
+ * A refused batch shrinks but keeps its key, because a frozen relay may still send the larger form. The cluster stores
+ * whichever arrives first, and reports `batch-changed` for the other.
+ */
+import type { JobClient, SendFailure } from "@kqueuey/client";
+import {
+  BATCH_KEY_WINDOW_MS,
+  type ErrorCode,
+  failWholeBatch,
+  hasReason,
+  isFifoQueueName,
+  KQueueyError,
+  parseQueueName,
+  parseTopicName,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { Batch, Settlement } from "./batch-store.ts";
+import { messageOf, type OutboxRow, ROW_BYTES_MAX } from "./outbox-row.ts";
+
+/** The errors that the content of a batch causes, so that repeating it unchanged cannot succeed. */
+const CONTENT_ERRORS: readonly ErrorCode[] = [
+  "INVALID_ARGUMENT",
+  "INVALID_MESSAGE",
+  "INVALID_QUEUE_NAME",
+  "MESSAGE_TOO_LARGE",
+  "BATCH_TOO_LARGE",
+  "REQUEST_TOO_LARGE",
+];
+/**
+ * The errors which prove that the target does not have the batch. A denial of access is not among them, because it may
+ * be the response to the client's own retry of a send that was stored.
+ */
+const CONCLUSIVE_ERRORS: readonly ErrorCode[] = [
+  "QUEUE_FULL",
+  "QUEUE_NOT_FOUND",
+  "TOPIC_NOT_FOUND",
+];
+/** A failed batch waits for a tenth of its age, within this range. */
+const RETRY_DELAY_MS = { min: 250, max: 10_000 };
+const ERROR_CHARACTERS_MAX = 500;
+const NOTHING: Settlement = { stored: [], failed: [], remaining: [] };
+
+/** Makes one attempt. It never rejects. */
+export async function attemptBatch(
+  client: Required<JobClient>,
+  batch: Batch,
+  rows: readonly OutboxRow[],
+): Promise<Settlement> {
+  if (rows.length === 0) return NOTHING;
+  if (batch.ageMs >= BATCH_KEY_WINDOW_MS)
+    return failAsUnknown(batch, rows, "its batch was not confirmed within 23 hours");
+  try {
+    return settleRows(batch, rows, await send(client, batch, rows));
+  } catch (thrown) {
+    const error = KQueueyError.from(thrown);
+    if (hasReason(error, "batch-changed"))
+      return failAsUnknown(batch, rows, "the cluster has stored an earlier form of its batch");
+    if (rows.length === 1 && CONTENT_ERRORS.includes(error.code))
+      return settleRows(batch, rows, [{ index: 0, error }]);
+    return planRetry(batch, rows, error);
+  }
+}
+
+async function send(
+  client: Required<JobClient>,
+  { target, key, createdAtMs }: Batch,
+  rows: readonly OutboxRow[],
+): Promise<readonly SendFailure[]> {
+  const isTopic = target.startsWith("topic ");
+  const name = target.slice(target.indexOf(" ") + 1);
+  const parsed = isTopic ? parseTopicName(name) : parseQueueName(name);
+  if (!parsed.ok) {
+    const error = new KQueueyError("INVALID_QUEUE_NAME", parsed.reason);
+    return rows.map((_, index) => ({ index, error }));
+  }
+  if (rows.some(({ bytes }) => bytes > ROW_BYTES_MAX)) return failWholeBatch(rows.map(sizeErrorOf));
+  const batchKey = { id: key, createdAt: new Date(createdAtMs) };
+  const options = { batchKey, failures: "return" } as const;
+  const messages = rows.map(messageOf);
+  const { failures } = await (isTopic
+    ? client.topic(name).publishBatch(messages, options)
+    : client.queue(name).sendBatch(messages, options));
+  return failures;
+}
+
+function sizeErrorOf({ bytes }: OutboxRow): KQueueyError | undefined {
+  if (bytes <= ROW_BYTES_MAX) return undefined;
+  const text = `the row has ${bytes} bytes; the limit is ${RELAXED_LIMITS.maximumMessageBytes.max}`;
+  return new KQueueyError("MESSAGE_TOO_LARGE", text);
+}
+
+function settleRows(
+  batch: Batch,
+  rows: readonly OutboxRow[],
+  failures: readonly SendFailure[],
+): Settlement {
+  const errors = new Map(failures.map(({ index, error }) => [index, error]));
+  const stored: string[] = [];
+  const failed: { id: string; error: string }[] = [];
+  const remaining: OutboxRow[] = [];
+  const blockedGroups = new Set<string | null>();
+  const isFifo = isFifoQueueName(batch.target);
+  let cause: KQueueyError | undefined;
+  for (const [index, row] of rows.entries()) {
+    const error = errors.get(index);
+    if (error === undefined) stored.push(row.id);
+    else if (CONTENT_ERRORS.includes(error.code)) {
+      failed.push({ id: row.id, error: describe(error) });
+      if (isFifo) blockedGroups.add(row.group_id);
+    } else if (!blockedGroups.has(row.group_id)) {
+      remaining.push(row);
+      cause = error;
+    }
+  }
+  if (cause === undefined || failed.length > 0)
+    return { stored, failed, remaining: idsOf(remaining) };
+  return { ...planRetry(batch, remaining, cause), stored };
+}
+
+/** Halves a batch if a smaller one may fit, and otherwise repeats it after a delay. */
+function planRetry(batch: Batch, rows: readonly OutboxRow[], error: KQueueyError): Settlement {
+  if (rows.length > 1 && (error.code === "QUEUE_FULL" || CONTENT_ERRORS.includes(error.code)))
+    return { ...NOTHING, remaining: idsOf(halve(batch, rows)) };
+  const { min, max } = RETRY_DELAY_MS;
+  const delayMs = Math.min(max, Math.max(min, Math.round(batch.ageMs / 10)));
+  return {
+    ...NOTHING,
+    remaining: idsOf(rows),
+    isInDoubt: !CONCLUSIVE_ERRORS.includes(error.code),
+    retry: { delayMs, error: describe(error) },
+  };
+}
+
+/**
+ * On a standard queue, the batch key covers only the rows without a key of their own. The smaller batch must keep one
+ * of them, so that it uses the batch key up.
+ */
+function halve({ target }: Batch, rows: readonly OutboxRow[]): readonly OutboxRow[] {
+  const half = rows.slice(0, Math.ceil(rows.length / 2));
+  const covered = isFifoQueueName(target) ? undefined : rows.find(({ key }) => key === null);
+  return covered === undefined || half.includes(covered) ? half : [...half.slice(0, -1), covered];
+}
+
+/** Sending these rows could duplicate them and deleting them could lose them, so an operator must decide. */
+function failAsUnknown(batch: Batch, rows: readonly OutboxRow[], why: string): Settlement {
+  const error = `OUTCOME_UNKNOWN: the row may have been stored, because ${why}: delete it, or clear its error to send it again`;
+  return {
+    ...NOTHING,
+    failed: [...idsOf(rows), ...batch.releasedIds].map((id) => ({ id, error })),
+  };
+}
+
+function idsOf(rows: readonly OutboxRow[]): string[] {
+  return rows.map(({ id }) => id);
+}
+
+function describe({ code, message }: KQueueyError): string {
+  return `${code}: ${message}`.slice(0, ERROR_CHARACTERS_MAX);
+}

@@ -1,0 +1,50 @@
+/** Reads a row of the outbox table as a message. The client and the cluster validate its values. */
+import type { AttributeValue, NewMessage } from "@kqueuey/client";
+import { RELAXED_LIMITS } from "@kqueuey/contract";
+
+/** The content of a larger row is never fetched. The margin is for attributes, which are larger as JSON. */
+export const ROW_BYTES_MAX: number = 2 * RELAXED_LIMITS.maximumMessageBytes.max;
+/** The SQL for the size of a row's content. PostgreSQL knows the length of a body without reading it. */
+export const ROW_BYTES =
+  "(coalesce(octet_length(body), octet_length(binary_body)) + coalesce(octet_length(attributes::text), 0))";
+/** The SQL for the columns of `OutboxRow` whose size the schema limits. */
+export const ROW_COLUMNS: string = `id, group_id, key, priority, slot, trace_header, ${ROW_BYTES} AS bytes,
+  max_delay_ms::float8, ttl_ms::float8, keep_result_ms::float8,
+  ceil((date_part('epoch', deliver_at) - date_part('epoch', now())) * 1000) AS delay_ms`;
+
+/** A row as the driver returns it. */
+export interface OutboxRow {
+  readonly id: string;
+  readonly bytes: number;
+  readonly body: string | null;
+  readonly binary_body: Uint8Array | null;
+  readonly attributes: Readonly<Record<string, AttributeValue>> | null;
+  readonly group_id: string | null;
+  readonly key: string | null;
+  /** The time until `deliver_at`, which is negative if that has passed. */
+  readonly delay_ms: number | null;
+  readonly priority: "high" | "normal" | "low" | null;
+  readonly slot: string | null;
+  readonly max_delay_ms: number | null;
+  readonly ttl_ms: number | null;
+  readonly keep_result_ms: number | null;
+  readonly trace_header: string | null;
+}
+
+/** Converts a row that is not oversized. */
+export function messageOf(row: OutboxRow): NewMessage {
+  return {
+    body: row.body ?? row.binary_body ?? "",
+    attributes: row.attributes ?? undefined,
+    groupId: row.group_id ?? undefined,
+    // The client would ignore an invalid `key` with a warning, but it refuses an invalid `deduplicationId`.
+    deduplicationId: row.key ?? undefined,
+    delayMs: row.delay_ms === null ? undefined : Math.max(0, row.delay_ms),
+    priority: row.priority ?? undefined,
+    slot: row.slot ?? undefined,
+    maxDelayMs: row.max_delay_ms ?? undefined,
+    ttlMs: row.ttl_ms ?? undefined,
+    keepResultMs: row.keep_result_ms ?? undefined,
+    traceHeader: row.trace_header ?? undefined,
+  };
+}
