@@ -223,7 +223,7 @@ function joinCommand(
   if (flags.length > 0) {
     lines.push(...flagLines(flags));
     const certificate = flags.some((flag) => flag.endsWith("-tls-directory"))
-      ? ` The certificate must be the new node's own: issue it with kqueuey certs ${id}=${host}.`
+      ? ` The certificate must be the new node's own: issue it with kqueuey certs ${id}=${host}. Add --out if the cluster's ca.key is not in ./certs.`
       : "";
     notes.push(
       `The security settings are the leader's: put the files at these paths first, or change the paths.${certificate}`,
