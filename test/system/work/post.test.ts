@@ -63,6 +63,18 @@ test("a request has the binary body and encoded metadata, and the response has t
   expect(worker.output).not.toContain("hunter2");
 });
 
+test("only a valid JSON object or array is declared as JSON", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((_, response) => response.end());
+  await queue.sendBatch([' {"a":1}', "[]", "[INFO] text", "7"]);
+  await work(app.post);
+  await deadLetters();
+  const json = app.requests.filter(
+    ({ head }) => head.headers["content-type"] === "application/json",
+  );
+  expect(json.map(({ body }) => body.toString()).sort()).toEqual([' {"a":1}', "[]"]);
+});
+
 test("the status decides the outcome, and only the header dead-letters a job at once", async () => {
   const { queue, work, deadLetters } = await prepareWork(await cluster(), { attempts: 2 });
   const postponed = new Set(["429:", "503:"]);

@@ -2,6 +2,7 @@
 import { unescape as percentDecode } from "node:querystring";
 import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
+import { bodyText } from "../render/json.ts";
 import {
   type Application,
   type ApplicationOptions,
@@ -22,6 +23,7 @@ const RETRY_AFTER_MIN_MS = 1_000;
  * full speed for as long as a reverse proxy has no application behind it.
  */
 const CONSECUTIVE_503_MAX = 100;
+const SPACE = 0x20;
 const REASON_BYTES_MAX = 1_000;
 
 interface HttpOptions extends ApplicationOptions {
@@ -36,16 +38,17 @@ export class HttpApplication implements Application {
   readonly #endpoint: HttpEndpoint;
   readonly #suspects: SuspectJobs;
   readonly #headers: readonly string[];
+  readonly #hasContentType: boolean;
   #consecutive503 = 0;
 
   constructor(url: URL, { headers, jobTimeoutMs, stopping, log }: HttpOptions) {
     this.name = `${url.origin}${url.pathname}`;
     this.#endpoint = new HttpEndpoint(url, jobTimeoutMs);
     this.#suspects = new SuspectJobs(this.#endpoint, stopping, log);
+    this.#hasContentType = "content-type" in headers;
     const login = percentDecode(`${url.username}:${url.password}`);
     this.#headers = Object.entries({
       host: url.host,
-      "content-type": "application/octet-stream",
       ...(login === ":" ? {} : { authorization: `Basic ${Buffer.from(login).toString("base64")}` }),
       ...headers,
     }).flat();
@@ -64,6 +67,7 @@ export class HttpApplication implements Application {
     }
     const { body } = message;
     const headers = [...this.#headers, "Content-Length", `${body.length}`];
+    if (!this.#hasContentType) headers.push("Content-Type", contentTypeOf(body));
     appendJobHeaders(headers, message);
     const response = await this.#suspects.post(message.id, { headers, body, signal });
     this.#consecutive503 = response.head.statusCode === 503 ? this.#consecutive503 + 1 : 0;
@@ -72,6 +76,22 @@ export class HttpApplication implements Application {
 
   close(): void {
     this.#endpoint.close();
+  }
+}
+
+/** Messages have no content type, but web frameworks parse a JSON body only if the request declares it. */
+function contentTypeOf(body: Uint8Array): string {
+  const first = String.fromCharCode(body.find((byte) => byte > SPACE) ?? 0);
+  const isJson = (first === "{" || first === "[") && isValidJson(bodyText(body) ?? "");
+  return isJson ? "application/json" : "application/octet-stream";
+}
+
+function isValidJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
 }
 
