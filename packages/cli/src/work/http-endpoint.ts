@@ -14,7 +14,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const IDLE_TIMEOUT_MS = 1_000;
 /** TCP keep-alive detects a vanished host during a long job, and keeps the connection open through NAT gateways. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** How long a probe must stay connected. A TCP proxy, such as Docker's, accepts and then closes if its target is down. */
+/** How long a probe must stay connected. A TCP proxy accepts and then closes if its target is down. */
 const PROBE_MS = 100;
 
 /** The connection closed before the response was complete. The application may or may not have seen the request. */

@@ -2,7 +2,7 @@
  * Decides whether a job is at fault for a broken connection.
  *
  * The worker cannot see why a connection broke. It may have been stale, the application may have been restarted, or any
- * of the running jobs may have crashed it. The first break therefore uses no attempt and only makes the job a *suspect*.
+ * of the running jobs may have crashed it. The first break uses no attempt, and only makes the job a *suspect*.
  * Suspects run one after another, each on a new connection to an application that has just passed a probe. If that
  * connection breaks too, the attempt counts. A job remains a suspect until the application responds to it.
  */
