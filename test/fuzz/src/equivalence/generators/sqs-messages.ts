@@ -15,7 +15,10 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     const [completes] = choices.uses("follow-ups", 2) ? choices.received() : [];
     const message = (completes === undefined ? anyMessage : followUpMessage)(choices, queue);
     const run = async (caller: Caller) => {
-      const input = { QueueUrl: urlOf(queue.name), ...toEntry(caller, message, completes) };
+      const input = {
+        QueueUrl: urlOf(queue.name),
+        ...toEntry(caller, queue.name, message, completes),
+      };
       const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
       caller.learn(message.body, queue.name, output.MessageId ?? "");
       // The digest of a completing send covers the receipt handle.
@@ -34,7 +37,7 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     const run = async (caller: Caller) => {
       const Entries = messages.map((message) => ({
         Id: message.body,
-        ...toEntry(caller, message),
+        ...toEntry(caller, queue.name, message),
       }));
       const input = { QueueUrl: urlOf(queue.name), Entries };
       const output = await callSqs<SendMessageBatchResult>(caller, "SendMessageBatch", input);
@@ -61,7 +64,12 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
   ),
 };
 
-function toEntry(caller: Caller, message: LabelledMessage, completes?: Target): object {
+function toEntry(
+  caller: Caller,
+  queue: string,
+  message: LabelledMessage,
+  completes?: Target,
+): object {
   const seconds = (ms: number | undefined) => (ms === undefined ? undefined : ms / 1_000);
   const options = {
     priority: message.priority,
@@ -80,7 +88,13 @@ function toEntry(caller: Caller, message: LabelledMessage, completes?: Target): 
   return {
     MessageBody: message.body,
     MessageGroupId: message.groupId,
-    MessageDeduplicationId: message.key,
+    ...(message.key === undefined || queue.endsWith(".fifo")
+      ? { MessageDeduplicationId: message.key }
+      : {
+          MessageSystemAttributes: {
+            "kqueuey.deduplicationId": { DataType: "String", StringValue: message.key },
+          },
+        }),
     DelaySeconds: seconds(message.delayMs),
     MessageAttributes: Object.fromEntries(attributes),
   };
