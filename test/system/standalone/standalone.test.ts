@@ -1,6 +1,7 @@
 /** Runs the standalone archive as on a machine without Node.js: nothing but its launcher is on the PATH. */
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   readFileSync,
   readlinkSync,
@@ -9,6 +10,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { createClient } from "@kqueuey/client";
 import { describe, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { browserPath, NO_BROWSER, openBrowser, visit } from "../console/browser.ts";
 import { edgesOf } from "../edges/edge-processes.ts";
@@ -139,6 +141,41 @@ describe("the standalone archive", () => {
     node.signal("SIGTERM");
     expect((await node.ended()).code).toBe(0);
     expect(node.output).not.toMatch(/\(node:\d+\)|unrecognized flag/);
+  });
+
+  test("work gives its command the user's NODE_OPTIONS and PATH, and none of the launcher's variables", async ({
+    skip,
+  }) => {
+    const standalone = await requireStandalone(skip);
+    const url = (await serve(standalone, 1)).url(1);
+    const client = createClient({ endpoints: [url] });
+    onTestFinished(() => client.close());
+    await client.createQueue("jobs");
+    await client.queue("jobs").send("job");
+    // The launcher has a shell variable with the name `file`.
+    const env = { file: "the user's value", ...standalone.env };
+    const command = ["/bin/sh", "-c", "/usr/bin/env > partial && /bin/mv partial environment"];
+    const worker = start(
+      { ...standalone, env },
+      "work",
+      "jobs",
+      "--endpoint",
+      url,
+      "--",
+      ...command,
+    );
+    const path = join(standalone.folder, "environment");
+    await until(() => !worker.running || existsSync(path), { what: "the job to run" });
+    expectBundledRuntime(standalone, worker.pid);
+    const variables = readFileSync(path, "utf8").split("\n");
+    const named = (name: string): string[] => variables.filter((line) => line.startsWith(name));
+    for (const [name, value] of Object.entries({ NODE_OPTIONS, ...env })) {
+      expect(named(`${name}=`)).toEqual([`${name}=${value}`]);
+    }
+    expect([...named("_KQUEUEY"), ...named("_kqueuey")]).toEqual([]);
+    worker.signal("SIGTERM");
+    expect((await worker.ended()).code).toBe(0);
+    expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
   });
 
   test("the console of the archive shows the queues in a browser", async ({ skip }) => {
