@@ -30,6 +30,8 @@ const LONGEST = [
   "packages/sim/src/run.property.test.ts",
   "test/system/versions/upgrade.test.ts",
   "test/system/install/install.test.ts",
+  "test/system/versions/client-api.test.ts",
+  "test/system/deploy/operations.test.ts",
   "test/system/faults/",
   "test/system/console/",
   "test/system/sdk/",
@@ -74,6 +76,12 @@ const EXTENDED = EXTENDED_TESTS.map(globOf);
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
 const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
 
+/** These extended tests import the sources of their package. */
+const IN_PACKAGES = EXTENDED.filter((path) => path.startsWith("packages/"));
+
+/** System tests need the build anyway, so Node loads the built packages, which is faster than Vite's module runner. */
+const BUILT = { server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } } };
+
 /** Settings for tests with real processes. The timeouts catch hangs and must hold on a slow machine. */
 const SYSTEM = {
   testTimeout: 300_000,
@@ -85,7 +93,6 @@ const SYSTEM = {
 };
 
 export default defineConfig({
-  ...dev,
   test: {
     // By default Vitest reserves a core for itself, which would leave one of two cores idle.
     maxWorkers: "100%",
@@ -149,26 +156,35 @@ export default defineConfig({
         },
       },
       {
-        ...dev,
         test: {
           name: "system",
+          ...BUILT,
           include: CORE_SYSTEM,
           ...SYSTEM,
         },
       },
       {
-        ...dev,
         test: {
           name: "extended",
+          ...BUILT,
           include: EXTENDED,
-          exclude: [...CORE_SYSTEM, ...LARGE, "**/node_modules/**"],
+          exclude: [...CORE_SYSTEM, ...LARGE, ...IN_PACKAGES, "**/node_modules/**"],
           ...SYSTEM,
         },
       },
       {
         ...dev,
         test: {
+          name: "extended-packages",
+          ...NATIVE,
+          include: IN_PACKAGES,
+          ...SYSTEM,
+        },
+      },
+      {
+        test: {
           name: "extended-large",
+          ...BUILT,
           include: LARGE,
           ...SYSTEM,
           maxWorkers: 1,
