@@ -1,6 +1,6 @@
 /** Bundles the simulator or another test program into one file, with or without a planted bug. */
 import { readFile } from "node:fs/promises";
-import { join, relative, sep } from "node:path";
+import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
 import type { Patch } from "./bug.ts";
@@ -42,7 +42,10 @@ function patching(patches: readonly Patch[], applied: Set<string>): Plugin {
   return {
     name: "planted-bug",
     setup: ({ onLoad }) => {
-      onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      // Every match costs a round trip from esbuild's process to this one.
+      const names = patches.map(({ file }) => basename(file));
+      if (names.length === 0) return;
+      onLoad({ filter: new RegExp(`(${names.join("|")})$`) }, async ({ path }) => {
         const file = relative(PACKAGES, path).split(sep).join("/");
         const own = patches.filter((patch) => patch.file === file);
         if (own.length === 0) return undefined;
