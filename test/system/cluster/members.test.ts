@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
+import { untilReady } from "../harness/pacing.ts";
 import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
@@ -18,7 +19,7 @@ async function kqueuey(cluster: Cluster, ...words: readonly string[]): Promise<u
 }
 
 async function waitForVoter(cluster: Cluster, id: number): Promise<void> {
-  await until(
+  await untilReady(
     async () => {
       const nodes = listAt(await kqueuey(cluster, "cluster", "nodes"), "nodes");
       const role = textAt(

@@ -4,6 +4,7 @@ import { createAdminClient } from "@kqueuey/client";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
+import { untilReady } from "../harness/pacing.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
@@ -92,7 +93,7 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
     const { token, nodeId } = await admin.inviteMember();
     expect(nodeId).toBe(id);
     start(id, ["--join", urls[0] ?? "", "--token", token]);
-    await until(
+    await untilReady(
       async () =>
         programs.get(id)?.running !== true || (await readinessOf(urls[id - 1] ?? "")).status !== 0,
       {

@@ -19,7 +19,13 @@ export async function openBrowser(): Promise<Browser> {
   return await chromium.launch({
     executablePath: browserPath,
     // Chromium's sandbox needs user namespaces, which root in a container does not have.
-    args: ["--no-sandbox", "--disable-dev-shm-usage"],
+    // Without a GPU, Chromium would emulate one, which takes more CPU time than drawing in software.
+    args: [
+      "--no-sandbox",
+      "--disable-dev-shm-usage",
+      "--disable-gpu",
+      "--disable-software-rasterizer",
+    ],
   });
 }
 

@@ -7,7 +7,7 @@ const ORDER = {
   items: [{ sku: "A-1", count: 2 }],
   note: "<b>Leave it at reception</b>",
 };
-const EVERY_MS = 100;
+const EVERY_MS = 300;
 const WORK_MS = 400;
 /** A call's timeout includes its wait behind the other calls, which is long on a busy machine. */
 const CREATIONS_AT_ONCE = 250;
@@ -47,7 +47,7 @@ export class Traffic {
     this.#timer = setInterval(() => {
       this.#round += 1;
       // The rate varies so that the charts are not flat.
-      const count = 6 + Math.round(4 * Math.sin(this.#round / 15));
+      const count = 18 + Math.round(12 * Math.sin(this.#round / 5));
       const bodies = Array.from({ length: count }, () => JSON.stringify(ORDER));
       // Sends fail during a failover, which the charts should show.
       orders.sendBatch(bodies).catch(() => undefined);

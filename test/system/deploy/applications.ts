@@ -2,9 +2,9 @@
  * The load of the operations test. One application calls the HTTP API and records a history for the checkers. The other
  * uses the client library over its WebSocket, and keeps one client and one worker from start to finish.
  */
-import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "@kqueuey/client";
 import { onTestFinished } from "vitest";
+import { pauseAfterCall } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
@@ -98,13 +98,14 @@ export class Applications {
   async #produce(): Promise<void> {
     while (this.#isProducing) {
       const body = `message ${this.#sent.length + this.#sendFailures.length}`;
+      const calledAtMs = performance.now();
       try {
         await this.#client.queue(this.#queue).send(body);
         this.#sent.push(body);
       } catch (error) {
         this.#sendFailures.push(`the library failed to send "${body}": ${String(error)}`);
       }
-      await pause(SEND_PAUSE_MS);
+      await pauseAfterCall(calledAtMs, SEND_PAUSE_MS);
     }
   }
 

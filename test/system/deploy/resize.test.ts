@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { createAdminClient } from "@kqueuey/client";
 import { expect, onTestFailed, onTestFinished, type TestContext, test } from "vitest";
 import { Program } from "../harness/node-process.ts";
+import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 import { requireTool } from "../tools/cache.ts";
@@ -112,7 +113,7 @@ async function openRelease(skip: TestContext["skip"]) {
     members: async () => (await admin.listMembers()).nodes.map(({ id }) => id),
     /** Waits until the release has this many pods and healthy members, and no replica has to move. */
     waitForNodes: (count: number) =>
-      until(
+      untilReady(
         async () => {
           const { nodes } = await admin.listMembers();
           if (nodes.length !== count || nodes.some(({ healthy }) => !healthy)) return false;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Links, LinksFactory } from "../lab/links.ts";
 import { httpRequest } from "./http-request.ts";
 import { Program } from "./node-process.ts";
+import { untilReady } from "./pacing.ts";
 import { freePorts } from "./ports.ts";
 import { type CallOptions, call, listAt, numberAt, textAt } from "./rpc.ts";
 import { until } from "./until.ts";
@@ -261,7 +262,7 @@ export class Cluster {
     const group = queue === undefined ? (options.group ?? 0) : await this.groupOf(queue, ids);
     const leaderIn = (status: Status): number =>
       group === 0 ? status.leader : (status.groups.find(({ id }) => id === group)?.leader ?? 0);
-    return await until(
+    return await untilReady(
       async () => {
         const statuses = await Promise.all(ids.map((id) => this.status(id)));
         const [first] = statuses;

@@ -1,5 +1,9 @@
-/** Sends one HTTP or HTTPS request. Node's `fetch` cannot take a custom CA, which nodes with test certificates need. */
-import { request } from "node:https";
+/**
+ * Sends one HTTP or HTTPS request. Node's `fetch` takes more CPU time, and it cannot take a custom CA, which nodes with
+ * test certificates need.
+ */
+import { request as plainRequest } from "node:http";
+import { request as secureRequest } from "node:https";
 
 interface RequestOptions {
   readonly method?: string;
@@ -11,17 +15,13 @@ interface RequestOptions {
 }
 
 /** Sends a request and returns the status and body of the response. */
-export async function httpRequest(
+export function httpRequest(
   url: string,
-  { ca, ...init }: RequestOptions,
+  { body, ...options }: RequestOptions,
 ): Promise<{ readonly status: number; readonly text: string }> {
-  if (ca === undefined) {
-    const response = await fetch(url, init);
-    return { status: response.status, text: await response.text() };
-  }
-  const { body, ...options } = init;
+  const request = url.startsWith("https:") ? secureRequest : plainRequest;
   return new Promise((resolve, reject) => {
-    const call = request(url, { ...options, ca }, (response) => {
+    const call = request(url, options, (response) => {
       let text = "";
       response.setEncoding("utf8").on("data", (part: string) => {
         text += part;

@@ -13,6 +13,8 @@ export interface WaitOptions {
   readonly what: string | (() => string);
   /** The default is two minutes, which is meant to catch a hang even on a slow machine. */
   readonly timeoutMs?: number;
+  /** The initial polling interval, for a probe that is expensive. */
+  readonly intervalMsMin?: number;
 }
 
 /**
@@ -23,7 +25,7 @@ export async function until<T>(
   probe: () => Promise<T | undefined | false> | T | undefined | false,
   options: WaitOptions,
 ): Promise<T> {
-  const timeoutMs = options.timeoutMs ?? 120_000;
+  const { timeoutMs = 120_000, intervalMsMin = POLL_MS } = options;
   const startedMs = performance.now();
   let cause: unknown;
   for (;;) {
@@ -38,6 +40,6 @@ export async function until<T>(
       const what = typeof options.what === "string" ? options.what : options.what();
       throw new Error(`waited ${timeoutMs} ms for ${what}`, { cause });
     }
-    await pause(Math.min(POLL_MS_MAX, Math.max(POLL_MS, POLL_FRACTION * waitedMs)));
+    await pause(Math.min(POLL_MS_MAX, Math.max(intervalMsMin, POLL_FRACTION * waitedMs)));
   }
 }

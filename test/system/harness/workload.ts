@@ -5,6 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Delivery, History } from "./history.ts";
+import { pauseAfterCall } from "./pacing.ts";
 import { CallFailure, type CallOptions, call, listAt, numberAt, textAt } from "./rpc.ts";
 import { until } from "./until.ts";
 
@@ -62,8 +63,9 @@ export class Workload {
     for (let index = 0; index < count; index += 1) {
       this.#senders.push(
         this.#loop(this.#sending.signal, async () => {
+          const calledAtMs = performance.now();
           await this.send(this.#batch);
-          await pause(SEND_PAUSE_MS);
+          await pauseAfterCall(calledAtMs, SEND_PAUSE_MS);
         }),
       );
     }

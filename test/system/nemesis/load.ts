@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Counters } from "@kqueuey/sim";
 import { type Delivery, History } from "../harness/history.ts";
+import { pauseAfterCall } from "../harness/pacing.ts";
 import { at, call, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { bodyOf, keyIn, keyOf } from "./bodies.ts";
@@ -180,12 +181,13 @@ export class Load {
     const step = async (): Promise<void> => {
       const keys = Array.from({ length: BATCH }, () => keyOf(caller.name, next++, bytes));
       for (const key of keys) history.attempted(key);
+      const calledAtMs = performance.now();
       const ids = await caller.send(keys.map(bodyOf));
       keys.forEach((key, index) => {
         const id = ids[index];
         if (id !== undefined) history.acknowledged(key, id);
       });
-      await pause(this.#options.sendPauseMs);
+      await pauseAfterCall(calledAtMs, this.#options.sendPauseMs);
     };
     this.#senders.push(this.#loop(`${caller.name} send`, this.#sending.signal, step));
   }

@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 import {
   disksUnavailable,
@@ -206,7 +207,7 @@ export class Nemesis {
     const { cluster } = this.#testbed;
     const program = this.#testbed.start(id);
     this.#testbed.expectExit(id);
-    const outcome = await until(
+    const outcome = await untilReady(
       async () => {
         if (!program.running) return "refused";
         return (await cluster.ready(id)) ? "ready" : undefined;

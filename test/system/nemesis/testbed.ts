@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { type Client, createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
+import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 import {
   disksUnavailable,
@@ -199,7 +200,7 @@ export class Testbed {
    */
   async waitUntilHealthy(timeoutMs = 60_000): Promise<number> {
     let last = "nothing";
-    const outcome = await until(
+    const outcome = await untilReady(
       async () => {
         // A process that exited unexpectedly will not return, and a timeout would hide the cause.
         const ended = this.unexpectedExits();

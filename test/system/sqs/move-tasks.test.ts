@@ -88,14 +88,17 @@ async function drain(client: SQSClient, queue: string, count: number): Promise<s
   await until(
     async () => {
       const input = { QueueUrl: queue, MaxNumberOfMessages: BATCH, VisibilityTimeout: 600 };
-      const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(input));
-      if (messages.length === 0) return bodies.length >= count;
-      bodies.push(...messages.map(({ Body: body }) => body ?? ""));
-      const entries = messages.map(({ ReceiptHandle: handle }, i) => {
-        return { Id: `${i}`, ReceiptHandle: handle };
+      const before = bodies.length;
+      await forEachConcurrently(BATCHES_AT_ONCE, async () => {
+        const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(input));
+        if (messages.length === 0) return;
+        bodies.push(...messages.map(({ Body: body }) => body ?? ""));
+        const entries = messages.map(({ ReceiptHandle: handle }, i) => {
+          return { Id: `${i}`, ReceiptHandle: handle };
+        });
+        await client.send(new DeleteMessageBatchCommand({ QueueUrl: queue, Entries: entries }));
       });
-      await client.send(new DeleteMessageBatchCommand({ QueueUrl: queue, Entries: entries }));
-      return false;
+      return bodies.length === before && before >= count;
     },
     { what: () => `${bodies.length} of ${count} messages`, timeoutMs: 120_000 },
   );
