@@ -9,6 +9,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
+import { untilReady } from "../harness/pacing.ts";
 import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
@@ -137,7 +138,7 @@ async function replaceDeadLeader(site: SecureSite, admin: Administrator): Promis
   await site.node(3).kill();
   const printed = textAt(await admin("cluster replace 3"), "command");
   await site.join(4, printed);
-  await until(
+  await untilReady(
     async () => {
       const nodes = listAt(await admin("cluster nodes"), "nodes");
       const ids = nodes.map((node) => numberAt(node, "id"));

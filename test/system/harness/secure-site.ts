@@ -12,8 +12,8 @@ import { promisify } from "node:util";
 import { onTestFailed, onTestFinished } from "vitest";
 import { httpRequest } from "./http-request.ts";
 import { Program } from "./node-process.ts";
+import { untilReady } from "./pacing.ts";
 import { freePortBase } from "./ports.ts";
-import { until } from "./until.ts";
 
 const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
 const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));
@@ -201,7 +201,7 @@ export class SecureSite {
         return status === 200;
       };
       const lastLogged = (): string => this.node(id).output.split("\n").slice(-3).join(" | ");
-      await until(isReady, {
+      await untilReady(isReady, {
         what: () => `node ${id} to be ready (${last}; its last output: ${lastLogged()})`,
       });
     }
