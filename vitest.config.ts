@@ -29,6 +29,7 @@ const LONGEST = [
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
   "test/system/versions/upgrade.test.ts",
+  "test/system/sdk/terraform.test.ts",
   "test/system/install/install.test.ts",
   "test/system/versions/client-api.test.ts",
   "test/system/deploy/operations.test.ts",

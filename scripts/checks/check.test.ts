@@ -18,6 +18,12 @@ test("a failing step fails the check and skips the remaining steps", async () =>
   expect(run).toMatchObject({ outcome: "failed", output: "" });
 });
 
+test("a low-priority check runs its steps at the lowest priority", async () => {
+  const step = "setInterval(() => os.getPriority() === 19 && process.exit(), 5)";
+  const run = await runCheck({ lowPriority: true, ...checkOf(step) }, tmpdir(), 150_000);
+  expect(run.outcome).toBe("passed");
+});
+
 test("a step that produces no output for too long is killed as hung", async () => {
   const run = await runCheck(checkOf("setInterval(() => {}, 1000)"), tmpdir(), 300);
   expect(run.outcome).toBe("hung");

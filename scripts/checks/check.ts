@@ -6,6 +6,8 @@
  * output, which indicates a hang.
  */
 import { type ChildProcess, spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { constants, setPriority } from "node:os";
 
 /** Longer than any single test's timeout, and than the installation of any one external tool. */
 const SILENCE_MS_MAX = 25 * 60_000;
@@ -23,6 +25,8 @@ export interface Check {
   readonly kinds?: readonly TestKind[];
   /** Whether to show the output while the check runs, instead of only after a failure. */
   readonly live?: boolean;
+  /** Whether the check gets only the CPU time that others leave idle. It must then have no limits in real time. */
+  readonly lowPriority?: boolean;
 }
 
 /** The name of a project in `vitest.config.ts`. */
@@ -54,8 +58,9 @@ export async function runCheck(
     if (check.live === true) process.stdout.write(text);
   };
   let outcome: CheckRun["outcome"] = "passed";
+  const { lowPriority = false } = check;
   for (const step of check.steps) {
-    outcome = await runStep(step, { root, silenceMsMax, onOutput });
+    outcome = await runStep(step, { root, silenceMsMax, lowPriority, onOutput });
     if (outcome !== "passed") break;
   }
   return { outcome, output, durationMs: performance.now() - startedMs };
@@ -64,6 +69,7 @@ export async function runCheck(
 interface StepOptions {
   readonly root: string;
   readonly silenceMsMax: number;
+  readonly lowPriority: boolean;
   onOutput(text: string): void;
 }
 
@@ -76,6 +82,7 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
       env: { ...process.env, FORCE_COLOR: "0", NO_COLOR: "1" },
     });
     running.add(child);
+    if (options.lowPriority) lowerPriority(child);
     const finish = (outcome: CheckRun["outcome"]): void => {
       if (!running.delete(child)) return;
       clearTimeout(watchdog);
@@ -96,6 +103,18 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
     });
     child.once("exit", (code) => finish(code === 0 ? "passed" : "failed"));
   });
+}
+
+function lowerPriority({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  const { PRIORITY_LOW } = constants.priority;
+  try {
+    setPriority(pid, PRIORITY_LOW);
+    // Linux first divides CPU time among autogroups, and a detached process has an autogroup of its own.
+    writeFileSync(`/proc/${pid}/autogroup`, String(PRIORITY_LOW));
+  } catch {
+    // The process has already exited, or the system has no autogroups.
+  }
 }
 
 function killGroup(child: ChildProcess): void {

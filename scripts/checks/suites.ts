@@ -110,11 +110,12 @@ export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
       "extended",
       [
         [BUILD],
-        // The installation mostly waits for downloads, so other checks run beside it.
-        [PREPARE_TOOLS, ...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE, OTHER_FIXED_SEEDS],
-        [campaigns],
-        [DOCS_SITE, FRESH_SEEDS],
-        [extended],
+        // The installation often waits for downloads, so the campaigns run beside it.
+        [PREPARE_TOOLS, campaigns],
+        STATIC,
+        [DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE],
+        // The simulator measures its limits in CPU time, so it can run in the gaps that the system tests leave.
+        [extended, lowPriority(FRESH_SEEDS), lowPriority(OTHER_FIXED_SEEDS)],
       ],
     ],
   ]);
@@ -122,6 +123,10 @@ export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
 
 function check(name: string, ...steps: (readonly string[])[]): Check {
   return { name, steps };
+}
+
+function lowPriority(normal: Check): Check {
+  return { ...normal, lowPriority: true };
 }
 
 function live(quiet: Check): Check {

@@ -130,7 +130,9 @@ function condaTool(name: string, ...specifications: readonly string[]): Tool {
 }
 
 function buildGo(source: string, output: string, target = "."): Promise<RunResult> {
-  const args = ["build", "-mod=readonly", "-o", output, target];
+  // These programs run for seconds, so optimisation and debug information would cost more time than they save.
+  const quick = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
+  const args = ["build", "-mod=readonly", ...quick, "-o", output, target];
   return run("go", args, { cwd: sourceFolder(source), env: GO_ENV });
 }
 
