@@ -1,7 +1,9 @@
 /** Defines the workloads (see docs/benchmarks.md) and the systems that take part in each. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { JobFeature, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
+import { OUTBOX } from "./outbox.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
 import { elasticmq } from "./systems/elasticmq.ts";
@@ -91,6 +93,7 @@ export function workloads(): readonly Workload[] {
     fanOut(),
     ...TOPIC_COSTS,
     PYTHON_JOBS,
+    OUTBOX,
   ];
 }
 
