@@ -137,7 +137,7 @@ export class SecureSite {
   }
 
   async #installFolder(id: number): Promise<void> {
-    const copy = this.pathOn(id, `/home/node-${id}`);
+    const copy = this.pathOn(id, `node-${id}`);
     cpSync(join(this.folder, CLUSTER_FOLDER, `node-${id}`), copy, { recursive: true });
     await this.shell(`sh "${copy}/install.sh"; rm -r "${copy}"`, { DESTDIR: this.pathOn(id, "") });
     this.#editConfig(id, (text) =>
