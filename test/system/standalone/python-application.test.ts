@@ -101,7 +101,7 @@ test("a Python handler completes every committed job while the leader and the re
   expect(handledOrders(handler.output)).toEqual(orders);
 });
 
-/** Returns the order of each distinct message. A redelivery counts once, but an order that was stored twice does not. */
+/** Returns the order id of each distinct message, so only an order that was stored twice appears twice. */
 function handledOrders(output: string): number[] {
   return [...new Set(output.match(/(?<=^order )\d+, message \S+$/gm))]
     .map((line) => Number.parseInt(line, 10))
