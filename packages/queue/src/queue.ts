@@ -92,7 +92,7 @@ export class QueueState implements Unit {
   keepsGroups = false;
   /**
    * The cluster time of the last message with a deduplication key. For a FIFO queue, it is that of the last message
-   * since the seal. It determines how long a sealed partition is kept.
+   * since the seal. It determines how long a sealed partition is kept, so `keepForBatchKey` sets it too.
    */
   keyedAtMs: number | undefined = undefined;
   /** Whether this FIFO queue has had a follow-up message with a deduplication id from an outbox. */

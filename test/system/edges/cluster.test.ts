@@ -145,6 +145,18 @@ test("the native client's workers process every message of a standard queue", as
   expect(seen.size).toBe(500);
 });
 
+test("edges recognise a batch key that another access key repeats", async () => {
+  const batchKey = { id: "shared", createdAt: new Date() };
+  for (const accessKey of [admin, await createKey("relay")]) {
+    await using client = createClient({ endpoints: [url], accessKey });
+    await client.ensureQueue("batches");
+    await client.topic("batches").subscribe("batches");
+    await client.queue("batches").sendBatch(["a", "b"], { batchKey });
+    await client.topic("batches").publishBatch(["c"], { batchKey });
+    expect(await client.describeQueue("batches")).toMatchObject({ available: 3 });
+  }
+});
+
 test("a key's rate limit counts the calls of all edges together", async () => {
   // The first message exceeds the limit by so much that the key is throttled for the rest of the test.
   const key = await createKey("slow", { bytesPerSecond: 1 });

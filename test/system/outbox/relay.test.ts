@@ -10,7 +10,7 @@ import { HAS_POSTGRES, Postgres } from "../harness/postgres.ts";
 import { until } from "../harness/until.ts";
 
 const GUIDE = new URL("../../../docs/guides/outbox.md", import.meta.url);
-const FIFO = { deduplicationScope: "messageGroup" } as const;
+const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
 const sharedCluster = shareCluster();
 let sharedPostgres: Postgres | undefined;
 let schema: string | undefined;

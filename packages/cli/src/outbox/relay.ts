@@ -19,7 +19,7 @@ import {
 
 /** The collaborators of `Relay`. */
 export interface RelayDeps {
-  readonly store: BatchStore;
+  readonly store: Omit<BatchStore, "check">;
   readonly client: Required<JobClient>;
   /** Stops the relay after the turns in progress. */
   readonly signal: AbortSignal;

@@ -14,7 +14,9 @@ async function setUp(kind: string, name: string, partitions = 1, nodes = 1) {
   const kq = await startTestCluster({ nodes });
   onTestFinished(() => kq.stop());
   const client = kq.client();
-  const scope = name.endsWith(".fifo") && ({ deduplicationScope: "messageGroup" } as const);
+  const scope =
+    name.endsWith(".fifo") &&
+    ({ deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const);
   const partition = (count: number) =>
     kind === "topic"
       ? client.updateTopic(name, { attributes: { partitions: count } })

@@ -187,3 +187,13 @@ test("postponing, checking and cancelling a lease need level 6, and then work on
   for (const call of calls) results.push(await bench.run(call));
   expect(results).toMatchObject(["cancelled", [{ isCancelled: true }], [{ effective: true }]]);
 });
+
+test("below level 6 a batch key names the upgrade, and afterwards it works on a queue in group 0", async () => {
+  const bench = await atLevelFour();
+  const requestId = `kqueuey.batch.${Date.UTC(2200, 0)}.first`;
+  const send = () =>
+    bench.run((broker) => broker.send({ ...context(), requestId }, "old", [message("a")]));
+  await expect(send()).rejects.toMatchObject(REFUSAL);
+  await raiseLevel(bench, UNIFORM_LEVEL);
+  expect(await send()).toEqual(await send());
+});
