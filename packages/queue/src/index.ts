@@ -39,6 +39,12 @@ export {
   decodeAllAttributes,
   encodeAttributes,
 } from "./commands/attributes.ts";
+export {
+  BatchRecord,
+  batchRowCount,
+  expandRecords,
+  isBatchRecord,
+} from "./commands/batch-record.ts";
 export type { BodyAttribute, BodyRecord, PlainRecord } from "./commands/body-record.ts";
 export {
   BODY_RECORD_PREFIX_BYTES,
@@ -206,6 +212,12 @@ export {
   type ScheduleDefinition,
   scheduleNameOf,
 } from "./commands/schedule-commands.ts";
+export {
+  BATCH_ROW_BYTES,
+  batchRecordOffset,
+  encodeSendBatch,
+  extractMessages,
+} from "./commands/stored-batch.ts";
 export { REDRIVEN_SUBSCRIPTIONS_MAX } from "./commands/subscribed-queues.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
 export type { DeliveredMessage } from "./commands/transfer-commands.ts";

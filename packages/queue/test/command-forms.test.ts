@@ -29,6 +29,7 @@ form                            bytes  CRC-32    entry version  operations  body
 send                            96     d64f3ec1  1              2           [34 74]       3
 send, request hash              112    8667f928  1              2           [50 90]       3
 send, session                   112    5132fd5c  1              2           [50 90]       3
+sendBatch                       71     59774009  7              2           [38]          6
 receive                         22     c6fbe90f  1              3           []            3
 receive, request hash           38     00523b61  1              3           []            3
 receive, session                38     45517f48  1              3           []            3
@@ -140,6 +141,7 @@ holdGroups                      32     93171efd  7              1           []  
 const RETRIES = `
 command           recorded kind  outcome of a retry  archived
 send              1              sent                yes
+sendBatch         1              sent                yes
 tombstone         3              settled             no
 extend            4              settled             no
 release           5              settled             no

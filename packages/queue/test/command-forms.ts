@@ -71,6 +71,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   send: command({ op: "send", queue, messages }),
   "send, request hash": command({ op: "send", queue, messages, id: "a" }),
   "send, session": command({ op: "send", queue, messages, id: session }),
+  sendBatch: command({ op: "send", queue, messages: [{ size: 3 }, { size: 5 }], isBatch: true }),
   receive: command({ op: "receive", queue, limit: 3 }),
   "receive, request hash": command({ op: "receive", queue, limit: 3, id: "a" }),
   "receive, session": command({ op: "receive", queue, limit: 3, id: session }),

@@ -1,5 +1,6 @@
 /** Test support: describes queue commands as plain values and encodes them. */
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
+import { encodeSendBatch } from "../src/commands/stored-batch.ts";
 import {
   DEFAULT_ATTRIBUTES,
   encodeBodyRecord,
@@ -48,6 +49,8 @@ export type TestLease = readonly [sequence: number, token: number, ms?: number];
 export type TestCommand = { readonly id?: TestRequest } & (
   | {
       readonly op: "send";
+      /** Encodes the messages as a stored batch. They must have no delays and no groups. */
+      readonly isBatch?: boolean;
       readonly queue: number;
       /** The body size of each message in bytes, with an optional delay and message group. */
       readonly messages: readonly {
@@ -141,6 +144,14 @@ function bodyOf(size: number, delayMs?: number | undefined): SendMessage {
   };
 }
 
+function encodeBatch({ id, queue, messages }: Extract<TestCommand, { op: "send" }>): Uint8Array {
+  const lengths = Uint32Array.from(messages, ({ size }) => size);
+  const { body: bodies, sentAtMs, sender } = bodyOf(lengths.reduce((sum, size) => sum + size, 0));
+  const address = { requestId: requestIdOf(id), queueId: queueId(queue) };
+  encodeSendBatch(writer, { bodies, lengths, sentAtMs, sender, ...address }, sum32);
+  return writer.take();
+}
+
 export function requestIdOf(id: TestRequest): RequestId {
   if (id === undefined) return NO_REQUEST_ID;
   if (typeof id !== "string") {
@@ -171,6 +182,7 @@ export function encodeCommand(command: TestCommand): Uint8Array {
   const requestId = requestIdOf(command.id);
   switch (command.op) {
     case "send": {
+      if (command.isBatch === true) return encodeBatch(command);
       const messages = command.messages.map(({ size, delayMs, group }) => ({
         ...bodyOf(size, delayMs),
         groupKey: group === undefined ? undefined : keyOf(group),

@@ -7,7 +7,7 @@
  *     u48 send time, wall-clock ms
  *     16 bytes MD5 of the body, or zeroes if the API that received the message does not expose one
  *     u8  flags: bit 0, trace header; bit 1, message group; bit 2, deduplication id; bit 3, topic (feature level 6);
- *         bit 4, copy options (feature level 6)
+ *         bit 4, copy options (feature level 6); bits 5 and 6 belong to batch records (see batch-record.ts)
  *     text sender · [topic] · [text trace header] · [text group] · [text deduplication id] · [copy options]
  *     varint attribute count · for each attribute (text name, text type, blob value)
  *     the body, up to the end of the record
@@ -26,13 +26,16 @@ export const BODY_RECORD_PREFIX_BYTES = 8;
 /** The minimum size after the prefix: send time, digest, flags, an empty sender, no attributes and no body. */
 export const BODY_RECORD_REST_MIN: number = 6 + 16 + 1 + 1 + 1;
 const ATTRIBUTES_MAX = 64;
-const TRACE = 1;
+/** The flag of a trace header. */
+export const TRACE = 1;
 const GROUP = 2;
 const DEDUPLICATION = 4;
 const TOPIC = 8;
 const COPY_OPTIONS = 16;
-const FLAGS_OFFSET = BODY_RECORD_PREFIX_BYTES + 6 + 16;
-const NO_MD5 = new Uint8Array(16);
+/** The position of the flags in a record. */
+export const FLAGS_OFFSET: number = BODY_RECORD_PREFIX_BYTES + 6 + 16;
+/** The digest of a record whose sender has not computed one. */
+export const NO_MD5: Uint8Array = new Uint8Array(16);
 
 /** A message attribute supplied by the sender. */
 export interface BodyAttribute {
@@ -231,13 +234,8 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const groupId = (flags & GROUP) === 0 ? undefined : reader.text();
   const deduplicationId = (flags & DEDUPLICATION) === 0 ? undefined : reader.text();
   const copyOptions = (flags & COPY_OPTIONS) === 0 ? undefined : readCopyOptions(reader);
-  const count = reader.varint();
-  if (flags > (TRACE | GROUP | DEDUPLICATION | TOPIC | COPY_OPTIONS) || count > ATTRIBUTES_MAX)
-    return undefined;
-  const attributes: BodyAttribute[] = [];
-  for (let i = 0; i < count && reader.ok; i++) {
-    attributes.push({ name: reader.text(), type: reader.text(), value: reader.blob() });
-  }
+  if (flags > (TRACE | GROUP | DEDUPLICATION | TOPIC | COPY_OPTIONS)) return undefined;
+  const attributes = readAttributes(reader);
   const body = reader.raw(reader.remaining);
   if (!reader.ok) return undefined;
   const record = { sentAtMs, bodyMd5, sender, traceHeader, attributes, body };
@@ -245,6 +243,17 @@ export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   if (topic !== undefined) return { topic, groupId, deduplicationId, ...record };
   if (groupId === undefined && deduplicationId === undefined) return record;
   return { ...record, groupId, deduplicationId };
+}
+
+/** Reads an attribute count and the attributes. Too large a count fails the reader. */
+export function readAttributes(reader: ByteReader): BodyAttribute[] {
+  const count = reader.varint();
+  if (count > ATTRIBUTES_MAX) reader.fail();
+  const attributes: BodyAttribute[] = [];
+  for (let i = 0; i < count && reader.ok; i++) {
+    attributes.push({ name: reader.text(), type: reader.text(), value: reader.blob() });
+  }
+  return attributes;
 }
 
 /** Returns the size of the envelope that a record's copies may have, or 0, without decoding the record. */

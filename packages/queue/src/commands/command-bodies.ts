@@ -7,6 +7,7 @@ import { readPublish } from "../topics/publish-commands.ts";
 import { walkBodyRecord } from "./body-record.ts";
 import { readComplete, readSendJobs } from "./job-commands.ts";
 import { readFireSchedule } from "./schedule-commands.ts";
+import { walkSendBatch } from "./stored-batch.ts";
 import { readDeliver } from "./transfer-commands.ts";
 
 /** The body records of one kind of command. */
@@ -25,6 +26,16 @@ export const SEND_BODIES: CommandBodies = bodiesAfter(DELAY_BYTES);
 export const GROUPED_BODIES: CommandBodies = bodiesAfter(DELAY_BYTES + KEY_BYTES);
 /** The bodies of a `sendFifo`. */
 export const FIFO_BODIES: CommandBodies = bodiesAfter(2 * KEY_BYTES);
+
+/** The batch records of a `sendBatch`. */
+export const BATCH_BODIES: CommandBodies = {
+  areOptional: false,
+  locate: (reader) => {
+    const offsets: number[] = [];
+    walkSendBatch(reader, offsets);
+    return offsets;
+  },
+};
 
 /** The bodies of a `sendJobs` or a `sendFifoJobs`, which have the same layout. */
 export const JOB_BODIES: CommandBodies = {

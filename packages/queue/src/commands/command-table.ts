@@ -30,6 +30,7 @@ import {
 import { readDiscardCopies, walkPublish } from "../topics/publish-commands.ts";
 import type { CommandKind } from "./command.ts";
 import {
+  BATCH_BODIES,
   DELIVERED_BODIES,
   FIFO_BODIES,
   FOLLOW_UP_BODIES,
@@ -93,6 +94,7 @@ import {
   readFireSchedule,
   readPutSchedule,
 } from "./schedule-commands.ts";
+import { walkSendBatch } from "./stored-batch.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
 import {
   countShipped,
@@ -125,6 +127,17 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: SEND_BODIES,
     replay: "sent",
     partitionBy: "route",
+  },
+  sendBatch: {
+    version: 7,
+    target: "queue",
+    walk: walkSendBatch,
+    bodies: BATCH_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+    admittedEarly: [{ ...JOBS_IN_DATA_GROUPS, version: 7 }],
+    raisesLevel: UNIFORM_LEVEL,
   },
   sendGrouped: {
     version: 2,

@@ -90,6 +90,8 @@ function walkRequestId(reader: ByteReader): boolean {
  */
 export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number): number {
   const { kind } = commandSpec(command);
+  if (kind === "sendBatch" && queueDelayMs === 0)
+    return new ByteReader(command, fieldsOffset(command)).u16();
   if (kind !== "send" && kind !== "sendGrouped" && kind !== "sendJobs") return 0;
   const reader = new ByteReader(command, fieldsOffset(command));
   if (kind === "sendJobs") {

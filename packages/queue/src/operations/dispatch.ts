@@ -55,6 +55,7 @@ type Apply = (core: Core, call: Call) => void;
 
 const APPLY: Readonly<Record<CommandKind, Apply>> = {
   send: applySend,
+  sendBatch: applySend,
   sendGrouped: applySend,
   sendFifo: applySendFifo,
   receive: applyReceive,

@@ -1,5 +1,4 @@
 /** Applies sends to standard queues. */
-import { bodyRecordLength } from "../commands/body-record.ts";
 import { QUEUE_DEFAULT } from "../commands/command.ts";
 import { durationMs } from "../commands/duration.ts";
 import type { Core } from "../core.ts";
@@ -10,8 +9,7 @@ import type { Sequence } from "../ids.ts";
 import { applySendJobs } from "../jobs/send-jobs.ts";
 import { PARTITIONS_LEVEL } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
-import { appendRun } from "../pages/runs.ts";
-import { sizeClassOf } from "../pages/size-class.ts";
+import { appendRun, passMessage } from "../pages/runs.ts";
 import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/state-transitions.ts";
 import { takeSequence } from "../queue.ts";
 import type { Call } from "./call.ts";
@@ -19,7 +17,10 @@ import { queueOf, reject, rejectAsFull } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 
-/** Applies `send` or `sendGrouped`. The latter has a group key before each record, which is all zero for no group. */
+/**
+ * Applies `send`, `sendBatch` or `sendGrouped`. The last has a group key before each record, which is all zero for no
+ * group.
+ */
 export function applySend(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -27,8 +28,11 @@ export function applySend(core: Core, call: Call): void {
     reject(core, call, "wrong-kind");
     return;
   }
+  const isBatch = call.kind === "sendBatch";
   if (queue.sealedAtMs !== undefined) {
-    applySendJobs(core, call);
+    // A sealed partition keeps only messages with a routing key, which those of a stored batch never have.
+    if (isBatch) reject(core, call, "moved");
+    else applySendJobs(core, call);
     return;
   }
   const count = call.u16();
@@ -44,15 +48,14 @@ export function applySend(core: Core, call: Call): void {
   const second = Math.floor(core.now / 1_000);
   const index = call.index;
   for (let i = 0; i < count; i++) {
-    const delayWord = call.u32();
+    const delayWord = isBatch ? QUEUE_DEFAULT : call.u32();
     const delayMs = delayWord === QUEUE_DEFAULT ? queue.attributes.delayMs : durationMs(delayWord);
     const isOfGroup = call.kind === "sendGrouped" && call.key(groupKey) && isGroup(groupKey);
     const offset = call.at;
-    const length = bodyRecordLength(call.data, offset) ?? 0;
-    call.at = offset + length;
+    const sizeClass = passMessage(call, isBatch);
     const page = openPage(core, queue, count - i, second);
     takeSequence(queue);
-    const slot = page.append(index, offset, { sizeClass: sizeClassOf(length), second });
+    const slot = page.append(index, offset, { sizeClass, second });
     if (isOfGroup) {
       joinTenant(core, page, slot, groupKey);
       core.chain.mix(groupKey[0] ?? 0);
@@ -63,7 +66,8 @@ export function applySend(core: Core, call: Call): void {
     } else {
       putReady(core, page, slot);
       const max = count - i - 1;
-      if (max > 0 && call.kind === "send") i += appendRun(core, call, page, { max, delayWord });
+      if (max > 0 && call.kind !== "sendGrouped")
+        i += appendRun(core, call, page, { max, delayWord });
     }
   }
   trackEnqueueSecond(core, queue, second);

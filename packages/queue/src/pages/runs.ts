@@ -8,6 +8,7 @@
  */
 import { assert } from "@kqueuey/base";
 import { BODY_RECORD_PREFIX_BYTES } from "../commands/body-record.ts";
+import { nextRow, rowSizeClass } from "../commands/stored-batch.ts";
 import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import type { Call } from "../operations/call.ts";
@@ -27,8 +28,20 @@ const DELAY_BYTES = 4;
 /** The size of a sequence number and a fencing token in a `tombstone` command. */
 const RECEIPT_BYTES = 12;
 
+/** Advances the call past a body record, or past a row of a stored batch, and returns the message's size class. */
+export function passMessage(call: Call, isBatch: boolean): number {
+  const { at, data } = call;
+  if (isBatch) {
+    call.at = nextRow(data, at);
+    return rowSizeClass(data, at);
+  }
+  const length = call.view.getUint32(at, true) + BODY_RECORD_PREFIX_BYTES;
+  call.at = at + length;
+  return sizeClassOf(length);
+}
+
 /**
- * Appends up to `max` further messages of a `send` command while they have `delayWord` and fit into the page. The last
+ * Appends up to `max` further messages of a send while they have `delayWord` and fit into the page. The last
  * message of the page must be the command's previous one, and ready. Returns the number of messages appended.
  */
 export function appendRun(
@@ -39,26 +52,25 @@ export function appendRun(
 ): number {
   if (!core.usesRuns) return 0;
   const { base, ready, queue, used: start } = page;
-  const { view } = call;
+  const isBatch = call.kind === "sendBatch";
   const first = (start - 1) * BASE_WORDS;
   const end = Math.min(page.size, start + max);
-  let { at } = call;
   let slot = start;
-  for (; slot < end && view.getUint32(at, true) === delayWord; slot++) {
-    const offset = at + DELAY_BYTES;
-    const length = view.getUint32(offset, true) + BODY_RECORD_PREFIX_BYTES;
+  for (; slot < end; slot++) {
+    if (!isBatch) {
+      if (call.view.getUint32(call.at, true) !== delayWord) break;
+      call.at += DELAY_BYTES;
+    }
     const row = slot * BASE_WORDS;
     base[row] = base[first] ?? 0;
-    base[row + 1] = (offset << 8) | STATE.fresh;
+    base[row + 1] = (call.at << 8) | STATE.fresh;
     base[row + 2] = 0;
-    base[row + 3] = sizeClassOf(length);
+    base[row + 3] = passMessage(call, isBatch);
     base[row + 4] = 0;
     base[row + 5] = base[first + 5] ?? 0;
     ready[slot >>> 5] = (ready[slot >>> 5] ?? 0) | (1 << (slot & 31));
-    at = offset + length;
   }
   const count = slot - start;
-  call.at = at;
   page.used = slot;
   page.live += count;
   page.freshCount += count;

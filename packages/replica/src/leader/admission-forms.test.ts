@@ -16,6 +16,7 @@ form                            group 0  data group  with full disks  reply
 send                            1        1           STORAGE_FULL     direct
 send, request hash              1        1           STORAGE_FULL     direct
 send, session                   1        1           admitted         direct
+sendBatch                       6        3           STORAGE_FULL     direct
 receive                         1        1           admitted         direct
 receive, request hash           1        1           admitted         direct
 receive, session                1        1           admitted         direct

@@ -26,7 +26,8 @@ import { isRevocation } from "./claimed-send.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
 import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitioned-call.ts";
 
-const OTHER_CONTENT = failure(
+/** The reply to a send whose request id belongs to a different send. */
+export const OTHER_CONTENT: EngineReply = failure(
   "OUTCOME_UNKNOWN",
   "an earlier attempt stored other messages under this request id: send them in a new call",
 );

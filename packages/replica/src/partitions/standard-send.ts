@@ -31,7 +31,7 @@ import {
   type PartitionDeps,
   type PartitionedCall,
 } from "./partitioned-call.ts";
-import { SplitSend } from "./split-send.ts";
+import { OTHER_CONTENT, SplitSend } from "./split-send.ts";
 
 /** One send to a partitioned standard queue. */
 export class StandardSend {
@@ -82,8 +82,8 @@ export class StandardSend {
 
   /** Whether a routing key can lead this send away from its route. */
   #hasRoutingKeys({ partitions }: PartitionList): boolean {
-    if (partitions.length === 1) return false;
     const { command } = this.#request;
+    if (partitions.length === 1 || command[0] === COMMAND.sendBatch) return false;
     const byGroup = partitions.find(({ isByGroup }) => isByGroup === true);
     const mayHaveKeys =
       byGroup === undefined ? command[0] === COMMAND.sendJobs : command[0] !== COMMAND.send;
@@ -140,8 +140,10 @@ export class StandardSend {
         this.#passed = partition.generation;
         this.#offer(list, route);
       } else if (isRejected(reply, "queue-not-found")) this.#refresh(list);
-      else if (isPartlyStored(reply)) this.#split(route);
-      else this.#call.end(naming(partition, reply));
+      else if (!isPartlyStored(reply)) this.#call.end(naming(partition, reply));
+      // A stored batch is never divided, so a partial outcome belongs to other messages with the same batch key.
+      else if (command[0] === COMMAND.sendBatch) this.#call.end(OTHER_CONTENT);
+      else this.#split(route);
     });
   }
 
