@@ -31,6 +31,9 @@ export interface StoragePorts {
 /**
  * Describes how body records are framed inside an entry. The queue package owns the layout; the store only needs to
  * find the records and verify them.
+ *
+ * A *batch record* is a record that holds several messages. It directly follows one *row* for each of them, and the
+ * offset of such a message is that of its row.
  */
 export interface BodyFraming {
   /** Length of the record prefix, which is enough to determine the record's length: 1 … 64 bytes. */
@@ -43,6 +46,17 @@ export interface BodyFraming {
   statedCrc(bytes: Uint8Array, at: number): number;
   /** Returns the offsets of the records in an entry's data, ascending, or undefined if the data is malformed. */
   records(entry: Uint8Array): readonly number[] | undefined;
+  /** Length of a row. */
+  readonly rowBytes: number;
+  /** Returns the offset of the batch record if a row starts at `at`, and undefined if a record starts there. */
+  batchOffset(entry: Uint8Array, at: number): number | undefined;
+  /** Returns the number of rows before the intact record at `at`, which is 0 unless it is a batch record. */
+  rowCount(entry: Uint8Array, at: number): number;
+  /**
+   * Returns a record with the messages of `count` rows, whose batch record the caller has verified. The result is an
+   * ordinary record for one row, a batch record for several, and undefined if the data is malformed.
+   */
+  extract(entry: Uint8Array, rowAt: number, count: number, crc32: Crc32): Uint8Array | undefined;
 }
 
 /** Why a request failed, and what that means for the node. */
@@ -69,10 +83,15 @@ export type StoreResult<T> =
 /** Completion callback of a store request. */
 export type StoreDone<T> = (result: StoreResult<T>) => void;
 
-/** Identifies a message body by its log entry and the offset of its record in that entry's data. */
+/** Identifies a message body by its log entry and the offset of its record or row in that entry's data. */
 export interface BodyRef {
   readonly entry: LogIndex;
   readonly offset: number;
+  /**
+   * For a read, the number of consecutive rows of one batch record; 1 by default. The result has either one batch
+   * record for all of them or one element for each.
+   */
+  readonly count?: number;
 }
 
 /** Placeholder for a body that no reachable replica has an intact copy of. A real record is never empty. */

@@ -1,5 +1,14 @@
 /** Tells the storage layer, which treats entry data as opaque, how to find and verify message body records. */
-import { bodyRecordCrc, bodyRecordLength, bodyRecordsOf, isIntactBodyRecord } from "@kqueuey/queue";
+import {
+  BATCH_ROW_BYTES,
+  batchRecordOffset,
+  batchRowCount,
+  bodyRecordCrc,
+  bodyRecordLength,
+  bodyRecordsOf,
+  extractMessages,
+  isIntactBodyRecord,
+} from "@kqueuey/queue";
 import type { BodyFraming } from "@kqueuey/storage";
 
 /** The queue package's body record format, in the form that the store expects. */
@@ -9,4 +18,8 @@ export const BODY_FRAMING: BodyFraming = {
   verify: isIntactBodyRecord,
   statedCrc: bodyRecordCrc,
   records: bodyRecordsOf,
+  rowBytes: BATCH_ROW_BYTES,
+  batchOffset: batchRecordOffset,
+  rowCount: batchRowCount,
+  extract: extractMessages,
 };

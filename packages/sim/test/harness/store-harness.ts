@@ -6,7 +6,6 @@
 import { crc32 } from "node:zlib";
 import {
   assert,
-  ByteReader,
   equalBytes,
   type GroupId,
   groupId,
@@ -33,7 +32,13 @@ import {
   type StoreFailure,
   type StoreResult,
 } from "@kqueuey/storage";
-import { encodeToyEntry, TOY_FRAMING, ToyMachine, toyBody } from "@kqueuey/storage/testing";
+import {
+  encodeToyEntry,
+  TOY_FRAMING,
+  ToyMachine,
+  toyBodies,
+  toyRecordAt,
+} from "@kqueuey/storage/testing";
 import { digest16 } from "../../src/digests.ts";
 import { type CrashKind, SimulatedDisk } from "../../src/disk/disk.ts";
 import { World } from "../../src/world.ts";
@@ -53,6 +58,10 @@ export interface HarnessOptions {
   readonly wrapDisk?: (disk: Disk) => Disk;
   /** Whether there are peers that can repair anything that was ever durable on this node. */
   readonly hasPeers?: boolean;
+  /** Whether the peers have compacted every entry, so that they can supply only single messages. */
+  readonly havePeersCompacted?: boolean;
+  /** Whether some of the records are batch records. */
+  readonly hasBatches?: boolean;
 }
 
 /** Runs random operations and crashes, asserting the store's guarantees throughout, and ends with a full check. */
@@ -310,10 +319,14 @@ export class StoreHarness {
     if (limit !== undefined) refs = this.random.shuffle(refs).slice(0, limit);
     for (let at = 0; at < refs.length; at += 100) {
       const some = refs.slice(at, at + 100);
-      const read = this.call<readonly Uint8Array[]>((done) => this.store.readBodies(some, done));
+      const read = this.call<readonly Uint8Array[]>((done) =>
+        this.store.readBodies(joinRows(some), done),
+      );
       assert(read.ok, `reading the bodies must succeed: ${text(read)}`);
+      const bodies = read.value.flatMap(toyBodies);
+      assert(bodies.length === some.length, "a read must return one body for each message");
       some.forEach((ref, index) => {
-        const body = toyBody(must(read.value[index], "a record for each ref"));
+        const body = must(bodies[index], "a body");
         assert(
           equalBytes(body, this.#bodyOf(ref)),
           `body ${ref.entry}:${ref.offset} must match the one that was sent`,
@@ -354,11 +367,9 @@ export class StoreHarness {
       fetch: ({ target, isValid }, done) => {
         this.repairRequests += 1;
         const entry = this.entries.get(target.entry);
-        const from = target.kind === "body" ? target.offset : 0;
-        let bytes = entry?.data.subarray(from);
-        if (bytes !== undefined && target.kind === "body") {
-          bytes = bytes.subarray(0, TOY_FRAMING.recordLength(bytes, 0));
-        }
+        const whole = this.#options.havePeersCompacted === true ? undefined : entry?.data;
+        const bytes =
+          target.kind === "body" ? entry && toyRecordAt(entry.data, target.offset, crc32) : whole;
         const isAvailable = bytes !== undefined && isValid(bytes);
         this.world.schedule(1, () => done(isAvailable ? bytes : undefined));
       },
@@ -430,8 +441,7 @@ export class StoreHarness {
 
   #bodyOf(ref: BodyRef): Uint8Array {
     const { data } = must(this.entries.get(ref.entry), "an entry of the model");
-    const length = new ByteReader(data, ref.offset).u32();
-    return toyBody(data.subarray(ref.offset, ref.offset + length));
+    return toyRecordAt(data, ref.offset, crc32).subarray(TOY_FRAMING.prefixBytes);
   }
 
   /** Checks that the state machine equals the result of applying the model's log up to its index. */
@@ -454,9 +464,9 @@ export class StoreHarness {
     const alive = this.machine.refs();
     for (let at = 0; at < options.kills && alive.length > 0; at++)
       kills.push(this.random.pick(alive));
-    const bodies: Uint8Array[] = [];
+    const bodies: (Uint8Array | Uint8Array[])[] = [];
     const count = this.random.between(0, 4);
-    for (let at = 0; at < count; at++) bodies.push(this.#makeBody(options.bodyBytesMax));
+    for (let at = 0; at < count; at++) bodies.push(this.#makeBodyOrBatch(options.bodyBytesMax));
     const noop = this.random.chance(1, 10);
     const data = noop ? new Uint8Array(0) : encodeToyEntry({ kills, bodies }, crc32);
     this.last = index;
@@ -471,11 +481,31 @@ export class StoreHarness {
     return entry;
   }
 
+  #makeBodyOrBatch(bytesMax: number): Uint8Array | Uint8Array[] {
+    if (this.#options.hasBatches !== true || this.random.chance(1, 2))
+      return this.#makeBody(bytesMax);
+    const length = this.random.between(1, 6);
+    const eachMax = this.random.pick([2, Math.ceil(bytesMax / length)]);
+    return Array.from({ length }, () => this.#makeBody(eachMax));
+  }
+
   #makeBody(bytesMax: number): Uint8Array {
     const body = new Uint8Array(this.random.between(1, bytesMax));
     for (let at = 0; at < body.length; at += 7) body[at] = this.random.between(0, 255);
     return body;
   }
+}
+
+/** Joins the references to consecutive rows, as a receive does. */
+function joinRows(refs: readonly BodyRef[]): BodyRef[] {
+  const joined: (BodyRef & { count: number })[] = [];
+  for (const { entry, offset } of refs) {
+    const last = joined.at(-1);
+    if (last?.entry === entry && last.offset + last.count * TOY_FRAMING.rowBytes === offset)
+      last.count += 1;
+    else joined.push({ entry, offset, count: 1 });
+  }
+  return joined;
 }
 
 function text(value: unknown): string {

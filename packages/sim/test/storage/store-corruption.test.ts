@@ -7,14 +7,14 @@ import { assert, logIndex, must, Prng } from "@kqueuey/base";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { TOY_FRAMING } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
-import { StoreHarness } from "../harness/store-harness.ts";
+import { type HarnessOptions, StoreHarness } from "../harness/store-harness.ts";
 
 // Each test simulates long node lifetimes, which takes seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 /** Prepares a store with a checkpoint, bodies in the WAL and bodies that were compacted out of it. */
-function prepared(seed: number, hasPeers = false): StoreHarness {
-  const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0, hasPeers });
+function prepared(seed: number, options: HarnessOptions = {}): StoreHarness {
+  const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0, ...options });
   harness.start();
   for (let round = 0; round < 40; round++) {
     harness.append(5, { bodyBytesMax: 1500, kills: 0 });
@@ -77,8 +77,9 @@ function isCorruptionDetected(harness: StoreHarness): boolean {
 /** Flips a bit of the body in every file that holds it. */
 function corruptBody(harness: StoreHarness, { entry, offset }: BodyRef): void {
   const { data } = must(harness.entries.get(entry), "its entry");
-  const length = TOY_FRAMING.recordLength(data, offset);
-  const record = data.subarray(offset, offset + length);
+  const start = TOY_FRAMING.batchOffset(data, offset) ?? offset;
+  const length = TOY_FRAMING.recordLength(data, start);
+  const record = data.subarray(start, start + length);
   for (const path of filesLike(harness, /bodies-|seg$/)) {
     const at = Buffer.from(harness.disk.contents(path)).indexOf(record);
     if (at >= 0) harness.disk.flipBit(path, at + length - 1, 2);
@@ -141,7 +142,7 @@ describe("store corruption", () => {
     const random = new Prng(8);
     let repaired = 0;
     for (let round = 0; round < 24; round++) {
-      const harness = prepared(round + 30, true);
+      const harness = prepared(round + 30, { hasPeers: true, hasBatches: round % 4 < 2 });
       const path = random.pick(filesLike(harness, round % 2 === 0 ? /bodies-/ : /wal\/.*seg$/));
       const bytes = harness.disk.contents(path).length;
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
@@ -157,35 +158,46 @@ describe("store corruption", () => {
     expect(repaired).toBeGreaterThan(4);
   });
 
-  test("corruption found during compaction is repaired, and all bodies are copied", () => {
-    const harness = new StoreHarness(new Prng(11), { cacheBytesMax: 0, hasPeers: true });
-    harness.start();
-    for (let round = 0; round < 40; round++) {
-      harness.append(5, { bodyBytesMax: 1_500, kills: 0 });
-      harness.settle();
-    }
-    const { last } = harness;
-    const before = filesLike(harness, /wal\/.*seg$/);
-    const goal = harness.machine.refs().length / 3;
-    while (harness.machine.refs().length > goal) {
-      harness.append(1, { bodyBytesMax: 20, kills: 10 });
-      harness.settle();
-    }
-    // The most recent bodies stay in the WAL.
-    const moving = harness.machine.refs().filter(({ entry }) => entry <= last / 2);
-    for (const ref of moving.filter((_, at) => at % 10 === 0)) corruptBody(harness, ref);
-    harness.finishCheckpoint();
-    harness.run(8_000);
-    harness.finishCheckpoint();
-    harness.run(8_000);
-    const { repairRequests } = harness;
-    expect(repairRequests).toBeGreaterThan(0);
-    expect(harness.store.stats().bodySegments).toBeGreaterThan(0);
-    const left = filesLike(harness, /wal\/.*seg$/);
-    expect(before.filter((path) => left.includes(path)).length).toBeLessThan(before.length / 2);
-    harness.checkBodies();
-    expect(harness.repairRequests, "all compacted bodies are intact").toBe(repairRequests);
-  });
+  test.each<HarnessOptions>([
+    {},
+    { hasBatches: true },
+    { hasBatches: true, havePeersCompacted: true },
+  ])(
+    "corruption found during compaction is repaired, and all bodies are copied (%o)",
+    (options) => {
+      const harness = new StoreHarness(new Prng(11), {
+        cacheBytesMax: 0,
+        hasPeers: true,
+        ...options,
+      });
+      harness.start();
+      for (let round = 0; round < 40; round++) {
+        harness.append(5, { bodyBytesMax: 1_500, kills: 0 });
+        harness.settle();
+      }
+      const { last } = harness;
+      const before = filesLike(harness, /wal\/.*seg$/);
+      const goal = harness.machine.refs().length / 3;
+      while (harness.machine.refs().length > goal) {
+        harness.append(1, { bodyBytesMax: 20, kills: 10 });
+        harness.settle();
+      }
+      // The most recent bodies stay in the WAL.
+      const moving = harness.machine.refs().filter(({ entry }) => entry <= last / 2);
+      for (const ref of moving.filter((_, at) => at % 10 === 0)) corruptBody(harness, ref);
+      harness.finishCheckpoint();
+      harness.run(8_000);
+      harness.finishCheckpoint();
+      harness.run(8_000);
+      const { repairRequests } = harness;
+      expect(repairRequests).toBeGreaterThan(0);
+      expect(harness.store.stats().bodySegments).toBeGreaterThan(0);
+      const left = filesLike(harness, /wal\/.*seg$/);
+      expect(before.filter((path) => left.includes(path)).length).toBeLessThan(before.length / 2);
+      harness.checkBodies();
+      expect(harness.repairRequests, "all compacted bodies are intact").toBe(repairRequests);
+    },
+  );
 
   test("without peers a corrupt body is reported as lost, and all other bodies stay readable", () => {
     const harness = prepared(90);

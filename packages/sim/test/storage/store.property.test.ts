@@ -10,6 +10,7 @@ function smallNode(seed: number): StoreHarness {
   return new StoreHarness(random, {
     cacheBytesMax: random.pick([0, 4 * 1024, 64 * 1024]),
     bodySegmentBytes: random.pick([8 * 1024, 64 * 1024]),
+    hasBatches: seed % 2 === 1,
   });
 }
 

@@ -27,10 +27,10 @@ describe("BlockTable", () => {
   test("find locates offsets inside the block's ranges and no others", () => {
     const table = new BlockTable(1, RANGES);
     const start = table.tableBytes;
-    expect(table.find(10)).toEqual({ position: start, available: 5 });
-    expect(table.find(14)).toEqual({ position: start + 4, available: 1 });
-    expect(table.find(40)).toEqual({ position: start + 5, available: 1 });
-    expect(table.find(1100)).toEqual({ position: start + 6 + 100, available: 100 });
+    expect(table.find(10)).toEqual({ position: start, ...RANGES[0] });
+    expect(table.find(14)).toEqual({ position: start, ...RANGES[0] });
+    expect(table.find(40)).toEqual({ position: start + 5, ...RANGES[1] });
+    expect(table.find(1100)).toEqual({ position: start + 6, ...RANGES[2] });
     for (const offset of [0, 9, 15, 39, 41, 999, 1200]) expect(table.find(offset)).toBeUndefined();
   });
 
@@ -45,7 +45,11 @@ describe("BlockTable", () => {
     }));
     const table = new BlockTable(1, ranges);
     accesses = 0;
-    expect(table.find(9_991)).toEqual({ position: table.tableBytes + 4_996, available: 4 });
+    expect(table.find(9_991)).toEqual({
+      position: table.tableBytes + 4_995,
+      offset: 9_990,
+      length: 5,
+    });
     expect(accesses).toBeLessThan(10);
   });
 

@@ -5,8 +5,11 @@
  *     block length u32 | CRC-32 of the table u32 | table | the bytes of the ranges, concatenated
  *     table: entry index u53 | range count u32 | for each range: offset in the entry's data u32, length u32
  *
- * Each message body is a record with its own checksum. Ranges ascend and are not adjacent, and each record lies inside
- * one range. A snapshot stores a whole entry as one range; compaction stores only the records that are still needed.
+ * A range at offset 0 is a whole entry, which is how a snapshot stores it. Any other range consists of ordinary records,
+ * which compaction or repair has copied. The offsets of the ranges ascend, and ranges are not adjacent.
+ *
+ * A message that was extracted from a batch record keeps the offset of its row. Its record is longer than the row, so
+ * its range may overlap the following ones. An offset belongs to the last range that starts at or before it.
  */
 import { assert, ByteReader, ByteWriter, type Crc32 } from "@kqueuey/base";
 
@@ -22,6 +25,28 @@ export interface DataRange {
   readonly length: number;
 }
 
+/** A body record and the offset of its message in its entry's data. */
+export interface OffsetRecord {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Returns the chunks of a block that holds the records, whose offsets must ascend. */
+export function encodeBlock(
+  index: number,
+  records: readonly OffsetRecord[],
+  crc32: Crc32,
+): readonly Uint8Array[] {
+  const ranges: DataRange[] = [];
+  for (const { offset, bytes } of records) {
+    const last = ranges.at(-1);
+    if (last !== undefined && last.offset + last.length === offset) {
+      ranges[ranges.length - 1] = { offset: last.offset, length: last.length + bytes.length };
+    } else ranges.push({ offset, length: bytes.length });
+  }
+  return [encodeBlockTable(index, ranges, crc32), ...records.map(({ bytes }) => bytes)];
+}
+
 /** Size of a block's header and table for the given number of ranges. */
 export function blockTableBytes(ranges: number): number {
   return BLOCK_FIXED_BYTES + ranges * RANGE_BYTES;
@@ -35,12 +60,14 @@ export function encodeBlockTable(
 ): Uint8Array {
   const writer = new ByteWriter(blockTableBytes(ranges.length));
   let length = blockTableBytes(ranges.length);
+  let start = -1;
   let end = -1;
   for (const range of ranges) {
     assert(
-      range.offset > end && range.length > 0,
+      range.offset > start && range.offset !== end && range.length > 0,
       "block ranges must ascend and must not be adjacent",
     );
+    start = range.offset;
     end = range.offset + range.length;
     length += range.length;
   }
@@ -79,11 +106,8 @@ export class BlockTable {
     this.blockBytes = at;
   }
 
-  /**
-   * Returns the position in the block of the entry's byte `offset`, and how many bytes remain in its range. Returns
-   * undefined if the block does not contain that byte.
-   */
-  find(offset: number): { readonly position: number; readonly available: number } | undefined {
+  /** Returns the range that covers the entry's byte `offset`, with its position in the block, if there is one. */
+  find(offset: number): (DataRange & { readonly position: number }) | undefined {
     let low = 0;
     let high = this.ranges.length;
     while (low < high) {
@@ -93,8 +117,7 @@ export class BlockTable {
     }
     const range = this.ranges[low - 1];
     if (range === undefined || offset >= range.offset + range.length) return undefined;
-    const inside = offset - range.offset;
-    return { position: (this.#starts[low - 1] ?? 0) + inside, available: range.length - inside };
+    return { position: this.#starts[low - 1] ?? 0, ...range };
   }
 }
 

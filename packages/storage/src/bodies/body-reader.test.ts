@@ -1,10 +1,10 @@
 /** Tests `BodyReader`: merging of reads, read-ahead, the entry cache and corrupt bodies. */
 import { crc32 } from "node:zlib";
-import { equalBytes, type LogIndex, logIndex, Prng, term } from "@kqueuey/base";
+import { equalBytes, type LogIndex, logIndex, must, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type BodyRef, LOST_BODY, type StoreResult } from "../store-types.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
-import { TOY_FRAMING } from "../testing/toy-machine.ts";
+import { TOY_FRAMING, toyBodies } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
 import { RUN_BYTES_MAX } from "./run-cache.ts";
@@ -286,5 +286,47 @@ describe("reading corrupt bodies", () => {
     const results = harness.startRead([ref]);
     harness.fixture.disk.run();
     expect(results).toMatchObject([{ ok: false, failure: { code: "damaged" } }]);
+  });
+});
+
+describe("reading batch records", () => {
+  const batch = [body(1), body(2), body(3)];
+
+  test.each(["disk", "cache"])(
+    "consecutive rows are read from the %s as one batch record",
+    (from) => {
+      const harness = new Harness();
+      const { fixture } = harness;
+      const refs = fixture.add(1, 0, [batch, body(4)]);
+      const data = must(fixture.data.get(1), "the entry");
+      if (from === "cache")
+        harness.cache.push({ index: logIndex(1), term: OWN, kind: "commands", data });
+      const records = harness.read([{ count: 2, ...must(refs[1], "a row") }]);
+      expect(records.map(toyBodies)).toEqual([batch.slice(1)]);
+      expect(harness.areIntact(refs)).toEqual([true, true, true, true]);
+      expect(fixture.reads).toHaveLength(from === "disk" ? 1 : 0);
+    },
+  );
+
+  test("each row of a corrupt batch record is requested from peers and reported as lost by itself", () => {
+    const harness = new Harness();
+    const refs = harness.fixture.add(1, 0, [batch, batch, batch]);
+    harness.fixture.corrupt(must(refs[3], "a row"));
+    const records = harness.read([0, 3, 6].map((at) => ({ count: 3, ...must(refs[at], "a row") })));
+    expect(records.map((record) => (record === LOST_BODY ? "lost" : toyBodies(record)))).toEqual([
+      batch,
+      "lost",
+      "lost",
+      "lost",
+      batch,
+    ]);
+    expect(harness.wanted).toEqual(refs.slice(3, 6));
+  });
+
+  test("a read in flight wants every row of its references", () => {
+    const harness = new Harness();
+    const refs = harness.fixture.add(1, 0, [batch]);
+    harness.startRead([{ count: 3, ...must(refs[0], "a row") }]);
+    expect(harness.reader.wantedOf(logIndex(1))).toEqual(refs.map(({ offset }) => offset));
   });
 });

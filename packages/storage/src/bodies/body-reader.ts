@@ -5,6 +5,7 @@
  * Corrupt entries are repaired first.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
+import type { Entry } from "@kqueuey/raft";
 import type { BodyRepairer } from "../repair/body-repair.ts";
 import {
   type BodyFraming,
@@ -42,8 +43,8 @@ export interface BodyReaderDeps {
 }
 
 interface Request {
-  readonly refs: readonly BodyRef[];
-  readonly records: (Uint8Array | undefined)[];
+  refs: readonly BodyRef[];
+  records: (Uint8Array | undefined)[];
   readonly done: StoreDone<readonly Uint8Array[]>;
   /** Positions in `refs` whose record has not been found yet. */
   pending: number[];
@@ -66,6 +67,8 @@ export class BodyReader {
   /** In-flight requests by sequence number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
+  /** The cached batch record that the current call of `read` verified last. Its other messages need no second pass. */
+  #verifiedBatch: BodyRef | undefined;
 
   constructor(deps: BodyReaderDeps) {
     this.#deps = deps;
@@ -91,7 +94,8 @@ export class BodyReader {
     for (const { refs, pending } of this.#active.values()) {
       for (const at of pending) {
         const ref = must(refs[at], "ref");
-        if (ref.entry === entry) offsets.push(ref.offset);
+        if (ref.entry !== entry) continue;
+        for (const { offset } of this.#singleRefs(ref)) offsets.push(offset);
       }
     }
     return offsets;
@@ -114,6 +118,7 @@ export class BodyReader {
   read(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
     const pending: number[] = [];
     const records: (Uint8Array | undefined)[] = [];
+    this.#verifiedBatch = undefined;
     for (let at = 0; at < refs.length; at++) {
       const record = this.#fromEntry(must(refs[at], "ref"));
       records.push(record);
@@ -130,11 +135,22 @@ export class BodyReader {
     const { framing, cache, crc32 } = this.#deps;
     const entry = cache.get(ref.entry);
     if (entry === undefined) return undefined;
-    const { data, term } = entry;
-    assert(ref.offset + framing.prefixBytes <= data.length, "a body lies in its entry");
-    const length = framing.recordLength(data, ref.offset);
-    assert(length > 0 && ref.offset + length <= data.length, "a body lies in its entry");
-    const record = data.subarray(ref.offset, ref.offset + length);
+    const batch = framing.batchOffset(entry.data, ref.offset);
+    if (batch === undefined) return this.#cachedRecord(entry, ref.offset);
+    if (this.#verifiedBatch?.entry !== ref.entry || this.#verifiedBatch.offset !== batch) {
+      if (this.#cachedRecord(entry, batch) === undefined) return undefined;
+      this.#verifiedBatch = { entry: ref.entry, offset: batch };
+    }
+    return framing.extract(entry.data, ref.offset, ref.count ?? 1, crc32);
+  }
+
+  /** Returns the record at `offset` of a cached entry, unless it is corrupt. */
+  #cachedRecord({ data, term }: Entry, offset: number): Uint8Array | undefined {
+    const { framing, cache, crc32 } = this.#deps;
+    assert(offset + framing.prefixBytes <= data.length, "a body lies in its entry");
+    const length = framing.recordLength(data, offset);
+    assert(length > 0 && offset + length <= data.length, "a body lies in its entry");
+    const record = data.subarray(offset, offset + length);
     return term === cache.ownTerm || framing.verify(record, crc32) ? record : undefined;
   }
 
@@ -146,6 +162,7 @@ export class BodyReader {
     const stillPending: number[] = [];
     const missing: Missing[] = [];
     const corrupt = new Map<LogIndex, number[]>();
+    const toSplit: number[] = [];
     let source: EntrySource | undefined;
     for (const at of request.pending) {
       const ref = must(request.refs[at], "ref");
@@ -154,6 +171,10 @@ export class BodyReader {
       const found = source.find(ref);
       if (found.kind === "record") {
         request.records[at] = found.record;
+        continue;
+      }
+      if (found.kind === "corrupt" && (ref.count ?? 1) > 1) {
+        toSplit.push(at);
         continue;
       }
       const last = found.kind === "corrupt" ? this.#heldOrLost(request, ref) : undefined;
@@ -167,9 +188,31 @@ export class BodyReader {
       else if (isNextEntry) missing.push(found);
     }
     request.pending = stillPending;
-    if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
+    if (toSplit.length > 0) this.#split(number, request, new Set(toSplit));
+    else if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
     else if (corrupt.size > 0) this.#repair(number, request, corrupt);
     else this.#finish(number, request);
+  }
+
+  /** Continues a request with one reference for each row whose batch record has been compacted or is corrupt. */
+  #split(number: number, request: Request, positions: ReadonlySet<number>): void {
+    const refs: BodyRef[] = [];
+    const records: (Uint8Array | undefined)[] = [];
+    for (const [at, ref] of request.refs.entries()) {
+      for (const part of positions.has(at) ? this.#singleRefs(ref) : [ref]) {
+        refs.push(part);
+        records.push(request.records[at]);
+      }
+    }
+    request.refs = refs;
+    request.records = records;
+    request.pending = [...records.keys()].filter((at) => records[at] === undefined);
+    this.#advance(number, request);
+  }
+
+  #singleRefs({ entry, offset, count = 1 }: BodyRef): BodyRef[] {
+    const { rowBytes } = this.#deps.framing;
+    return Array.from({ length: count }, (_, row) => ({ entry, offset: offset + row * rowBytes }));
   }
 
   /**

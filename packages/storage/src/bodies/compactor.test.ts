@@ -487,3 +487,31 @@ test("a stopped compactor moves nothing and reports nothing", () => {
     expect(harness.open, `after ${steps} steps`).toBe(0);
   }
 });
+
+describe("compaction of batch records", () => {
+  test("a few surviving messages do not retain their batch, and can be compacted again", () => {
+    const harness = new Harness(1);
+    const { fixture } = harness;
+    const refs = fixture.add(1, 0, [Array.from({ length: 50 }, (_, at) => body(at))]);
+    for (const ref of refs.slice(3)) fixture.kill(ref);
+    for (const segment of [1, bodySegmentRef(1)]) {
+      harness.compact(segment);
+      expect(fixture.map.locate(1)?.length).toBe(blockTableBytes(3) + 3 * 108);
+      expect(fixture.areIntact(refs)).toEqual(refs.map((_, at) => at < 3));
+    }
+  });
+
+  test("an entry is copied whole, and counts as live, while that is smaller than its live records", () => {
+    const harness = new Harness(1);
+    const { fixture } = harness;
+    const refs = fixture.add(1, 0, [Array.from({ length: 100 }, (_, at) => body(at, 1))]);
+    const wholeBytes = blockTableBytes(1) + (fixture.data.get(1)?.length ?? 0);
+    for (const ref of refs.slice(45)) fixture.kill(ref);
+    harness.compact(1);
+    harness.compact(bodySegmentRef(1));
+    expect(fixture.map.ledger.liveBytes(bodySegmentRef(2))).toBe(wholeBytes);
+    for (const ref of refs.slice(5)) fixture.kill(ref);
+    harness.compact(bodySegmentRef(2));
+    expect(fixture.areIntact(refs)).toEqual(refs.map((_, at) => at < 5));
+  });
+});

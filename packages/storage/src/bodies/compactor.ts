@@ -23,9 +23,9 @@ import {
 } from "../io/files.ts";
 import type { BodyRepairer } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
-import { blockTableBytes, type DataRange, encodeBlockTable } from "./body-block.ts";
+import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
-import type { VerifiedRead } from "./record-finder.ts";
+import { findRecord, type VerifiedRead } from "./record-finder.ts";
 import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
@@ -296,31 +296,24 @@ export class Compactor {
     },
   ): void {
     const offsets = [...new Set(io.offsets.get(entry.index))].sort((a, b) => a - b);
-    const records = this.#extractRecords(entry, io.read, offsets);
-    const ranges: DataRange[] = [];
-    const parts: Uint8Array[] = [];
-    for (const { offset, bytes } of records) {
-      const last = ranges.at(-1);
-      if (last !== undefined && last.offset + last.length === offset) {
-        ranges[ranges.length - 1] = { offset: last.offset, length: last.length + bytes.length };
-      } else {
-        ranges.push({ offset, length: bytes.length });
-      }
-      parts.push(bytes);
+    const { index } = entry;
+    const { crc32 } = this.#deps;
+    const { records, areAllLocal } = this.#extractRecords(entry, io.read, offsets);
+    let block = encodeBlock(index, records, crc32);
+    // Small messages take more space as records than in their batch, and compaction must not make an entry larger.
+    if (io.read.isIntact && areAllLocal && io.read.verifiedBatches.size > 0) {
+      const { bytes } = io.read;
+      const isBlock = isBodySegment(entry.location.segment);
+      const whole = isBlock ? [bytes] : encodeBlock(index, [{ offset: 0, bytes }], crc32);
+      if (lengthOf(whole) < lengthOf(block)) block = whole;
     }
     const target = must(this.#target, "a body segment is open");
-    let position = target.appender.length;
-    for (const chunk of io.chunks) position += chunk.length;
-    const table = encodeBlockTable(entry.index, ranges, this.#deps.crc32);
-    io.chunks.push(table, ...parts);
-    const length = parts.reduce((sum, part) => sum + part.length, table.length);
-    assert(
-      table.length === blockTableBytes(ranges.length),
-      "the block table has the expected length",
-    );
-    const { index } = entry;
-    let crc = this.#deps.crc32(table);
-    for (const part of parts) crc = this.#deps.crc32(part, crc);
+    const position = target.appender.length + lengthOf(io.chunks);
+    io.chunks.push(...block);
+    const length = lengthOf(block);
+    let crc = 0;
+    for (const chunk of block) crc = crc32(chunk, crc);
+    // An entry that is copied whole also counts as entirely live, so it is not copied again until more of it has died.
     const bodies = records.length;
     const previous = io.read.isIntact && bodies < entry.total ? entry.location : undefined;
     this.#moves.push({ index, from: task.segment, position, length, crc, bodies, previous });
@@ -334,30 +327,17 @@ export class Compactor {
     entry: BodyEntry,
     read: VerifiedRead,
     offsets: readonly number[],
-  ): { readonly offset: number; readonly bytes: Uint8Array }[] {
-    const { repairer } = this.#deps;
-    const isBlock = isBodySegment(entry.location.segment);
-    const records: { offset: number; bytes: Uint8Array }[] = [];
+  ): { readonly records: readonly OffsetRecord[]; readonly areAllLocal: boolean } {
+    const records: OffsetRecord[] = [];
+    let areAllLocal = true;
     for (const offset of offsets) {
-      const at = isBlock ? read.table?.find(offset) : rangeFrom(read.bytes, offset);
-      const intact = at === undefined ? undefined : this.#extractRecord(read, at);
-      const bytes = intact ?? repairer.heldRecord({ entry: logIndex(entry.index), offset });
+      const ref = { entry: logIndex(entry.index), offset };
+      const found = findRecord(this.#deps, { ref, location: entry.location }, () => read);
+      areAllLocal &&= found.kind === "record";
+      const bytes = found.kind === "record" ? found.record : this.#deps.repairer.heldRecord(ref);
       if (bytes !== undefined) records.push({ offset, bytes });
     }
-    return records;
-  }
-
-  #extractRecord(
-    read: VerifiedRead,
-    at: { readonly position: number; readonly available: number },
-  ): Uint8Array | undefined {
-    const { crc32, framing } = this.#deps;
-    if (read.corrupt === undefined || read.corrupt.has(at.position)) return undefined;
-    const rest = read.bytes.subarray(at.position, at.position + at.available);
-    const length = rest.length < framing.prefixBytes ? 0 : framing.recordLength(rest, 0);
-    if (length <= 0 || length > rest.length) return undefined;
-    const record = rest.subarray(0, length);
-    return framing.verify(record, crc32) ? record : undefined;
+    return { records, areAllLocal };
   }
 
   #ensureTarget(): void {
@@ -403,7 +383,7 @@ export class Compactor {
       done(undefined);
       return;
     }
-    const needed = chunks.reduce((sum, { length }) => sum + length, minFreeBytes);
+    const needed = lengthOf(chunks) + minFreeBytes;
     disk.freeBytes((free) => {
       if (this.#task !== task) return;
       if (!free.ok || free.value >= needed) done(undefined);
@@ -499,10 +479,6 @@ export class Compactor {
   }
 }
 
-/** The range from `offset` to the end of an entry's data. */
-function rangeFrom(
-  bytes: Uint8Array,
-  offset: number,
-): { readonly position: number; readonly available: number } {
-  return { position: offset, available: Math.max(0, bytes.length - offset) };
+function lengthOf(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
 }

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
+import { encodeToyEntry, TOY_FRAMING, toyRecordAt } from "../testing/toy-machine.ts";
 import { encodeBlockTable } from "./body-block.ts";
 import { findCorruptRecords, intactRecords } from "./corruption-locator.ts";
 import { verifyRead } from "./run-cache.ts";
@@ -87,6 +87,23 @@ describe("locating corruption in an entry", () => {
       expect(taken()).toEqual(all.slice(0, -1));
       bytes[0] = 77;
       expect(taken()).toEqual([]);
+    }
+  });
+
+  test("a corrupt batch record affects no other, whose messages are extracted with the offsets of their rows", () => {
+    const data = encodeToyEntry({ kills: [], bodies: [BODIES, BODIES] }, crc32);
+    const location = { segment: 1, position: 0, length: data.length, kind: 1, crc: crc32(data) };
+    expectCorruptionLocated(data, location, TOY_FRAMING.records(data) ?? []);
+    data[data.length - 1] = 77;
+    const intact = [4, 8, 12].map((offset) => ({
+      offset,
+      bytes: toyRecordAt(data, offset, crc32),
+    }));
+    // An entry that was already corrupt when it was replicated has a matching checksum.
+    for (const crc of [location.crc, crc32(data)]) {
+      expect(intactRecords(DEPS, location, verifyRead(DEPS, { ...location, crc }, data))).toEqual(
+        intact,
+      );
     }
   });
 

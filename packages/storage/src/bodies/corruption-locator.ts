@@ -3,13 +3,12 @@
  *
  * Each body record stores the CRC of its contents, and the CRCs of parts can be combined into the CRC of the whole. The
  * entry's checksum is recomputed from these stored CRCs instead of the records' actual contents. If it then matches,
- * only record contents are corrupt. A bad sector therefore loses only the messages in that sector. The other messages
+ * only record contents are corrupt. A bad sector therefore loses only the records in that sector. The other messages
  * survive, and so does the entry's effect on the state machine, which does not depend on body contents.
  */
 import { type Crc32, must } from "@kqueuey/base";
-import type { OffsetRecord } from "../repair/repaired-body-writer.ts";
 import type { BodyFraming } from "../store-types.ts";
-import { BlockTable, decodeBlockTable } from "./body-block.ts";
+import { BlockTable, decodeBlockTable, type OffsetRecord } from "./body-block.ts";
 import type { EntryLocation } from "./entry-map.ts";
 import type { VerifiedRead } from "./record-finder.ts";
 import { isBodySegment } from "./segment-ledger.ts";
@@ -54,7 +53,7 @@ export function findCorruptRecords(
   return crc32(bytes.subarray(at), crc) === location.crc ? corrupt : undefined;
 }
 
-/** Returns all intact records of the data that was read, including those of released bodies, in ascending order. */
+/** Returns an ordinary record for each intact message that was read, including released ones, in ascending order. */
 export function intactRecords(
   deps: VerifyDeps,
   location: Pick<EntryLocation, "segment">,
@@ -77,11 +76,28 @@ export function intactRecords(
       range += 1;
       ({ offset, length } = must(ranges[range], "a record lies in a range"));
     }
-    if (corrupt.has(start)) continue;
-    const end = start + framing.recordLength(bytes, start);
-    records.push({ offset: offset + start - begin, bytes: bytes.subarray(start, end) });
+    for (const record of messagesOfRecord(deps, bytes, start))
+      records.push({ offset: offset + record.offset - begin, bytes: record.bytes });
   }
   return records;
+}
+
+/**
+ * Returns the messages of the record at `start` with their positions in `bytes`, or none if it is corrupt. A record can
+ * be corrupt in an entry whose checksum matches, because a leader replicates what it cannot repair.
+ */
+function messagesOfRecord(deps: VerifyDeps, bytes: Uint8Array, start: number): OffsetRecord[] {
+  const { framing, crc32 } = deps;
+  const record = bytes.subarray(start, start + framing.recordLength(bytes, start));
+  if (!framing.verify(record, crc32)) return [];
+  const rows = framing.rowCount(bytes, start);
+  if (rows === 0) return [{ offset: start, bytes: record }];
+  const messages: OffsetRecord[] = [];
+  for (let offset = start - rows * framing.rowBytes; offset < start; offset += framing.rowBytes) {
+    const extracted = framing.extract(bytes, offset, 1, crc32);
+    if (extracted !== undefined) messages.push({ offset, bytes: extracted });
+  }
+  return messages;
 }
 
 /** Combines CRC `before` with the CRC and length of the bytes that follow, giving the CRC of the concatenation. */

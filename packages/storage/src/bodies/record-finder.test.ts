@@ -1,10 +1,10 @@
 /** Tests `findRecord` on entry data and on body segment blocks. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { body } from "../testing/body-fixture.ts";
 import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
-import { encodeBlockTable } from "./body-block.ts";
+import { encodeBlock, encodeBlockTable } from "./body-block.ts";
 import { findRecord } from "./record-finder.ts";
 import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
@@ -91,4 +91,26 @@ test("a block's table is decoded once, however many of its records are looked up
   });
   expect(found).toEqual(parts.map((record) => ({ kind: "record", record })));
   expect(summed).toBeLessThan(3 * bytes.length);
+});
+
+test("an omitted row is not found in the body of an earlier message that looks like a record", () => {
+  const bodies = [DATA.subarray(FIRST, SECOND)];
+  const bytes = encodeToyEntry({ kills: [], bodies }, crc32).subarray(FIRST);
+  const block = new Uint8Array(Buffer.concat(encodeBlock(9, [{ offset: 4, bytes }], crc32)));
+  expect(find(block, bodySegmentRef(1), { entry: 9, offset: 4 }).kind).toBe("record");
+  expect(find(block, bodySegmentRef(1), { entry: 9, offset: 12 }).kind).toBe("corrupt");
+});
+
+test("a batch record is verified once, however many of its messages are looked up", () => {
+  const batch = Array.from({ length: 50 }, (_, at) => body(at));
+  const bytes = encodeToyEntry({ kills: [], bodies: [batch] }, crc32);
+  const location = { segment: 1, position: 0, length: bytes.length, kind: 1, crc: crc32(bytes) };
+  const verify = vi.fn(TOY_FRAMING.verify);
+  const deps = { framing: { ...TOY_FRAMING, verify }, crc32 };
+  const read = verifyRead(deps, location, bytes);
+  for (const row of batch.keys()) {
+    const ref = { entry: logIndex(9), offset: FIRST + row * TOY_FRAMING.rowBytes };
+    expect(findRecord(deps, { ref, location }, () => read).kind).toBe("record");
+  }
+  expect(verify).toHaveBeenCalledTimes(1);
 });

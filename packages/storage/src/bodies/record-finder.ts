@@ -31,6 +31,8 @@ export interface VerifiedRead {
   readonly corrupt: ReadonlySet<number> | undefined;
   /** For a block in a body segment, its table, decoded once for all records. Undefined if the table is corrupt. */
   readonly table: BlockTable | undefined;
+  /** Offsets of the batch records that were found intact, so that each is verified once for all of its messages. */
+  readonly verifiedBatches: Set<number>;
 }
 
 /** Returns the data at a location if it is in memory. */
@@ -42,9 +44,13 @@ export interface RecordFinderDeps {
   readonly crc32: Crc32;
 }
 
+const NOT_IN_BLOCK: Found = { kind: "corrupt", what: "block does not contain the record" };
+
 /**
  * Finds the record `ref` in the entry at `location`. The record's own checksum is not sufficient, because a misdirected
  * write can leave a valid record of another entry there. The surrounding data must be verified too.
+ *
+ * Several rows are found together only in an intact batch record. Otherwise the caller must ask for each of them.
  */
 export function findRecord(
   deps: RecordFinderDeps,
@@ -59,27 +65,53 @@ export function findRecord(
   }
   const { bytes, corrupt, table } = read;
   if (corrupt === undefined) return { kind: "corrupt", what: "entry checksum mismatch" };
-  if (!isBodySegment(segment)) return extractRecord(deps, read, ref.offset);
+  if (!isBodySegment(segment)) return findInEntry(deps, bytes, ref, read.verifiedBatches);
   if (table === undefined || table.blockBytes !== length) {
     return { kind: "corrupt", what: "invalid block table" };
   }
   if (table.index !== ref.entry) return { kind: "corrupt", what: "block belongs to another entry" };
-  const found = table.find(ref.offset);
-  if (found === undefined) return { kind: "corrupt", what: "block does not contain the record" };
-  const end = found.position + found.available;
-  return extractRecord(deps, { bytes: bytes.subarray(0, end), corrupt }, found.position);
+  const range = table.find(ref.offset);
+  if (range === undefined) return NOT_IN_BLOCK;
+  const data = bytes.subarray(range.position, range.position + range.length);
+  if (range.offset === 0) return findInEntry(deps, data, ref, read.verifiedBatches);
+  const start = ref.offset - range.offset;
+  const isPresent = (ref.count ?? 1) === 1 && isRecordStart(deps.framing, data, start);
+  return isPresent ? extractRecord(deps, data, start) : NOT_IN_BLOCK;
+}
+
+/** Finds a record, or the messages of some rows, in the complete data of an entry. */
+function findInEntry(
+  deps: RecordFinderDeps,
+  data: Uint8Array,
+  { offset, count = 1 }: BodyRef,
+  verifiedBatches: Set<number>,
+): Found {
+  const batch = deps.framing.batchOffset(data, offset);
+  if (batch === undefined) return extractRecord(deps, data, offset);
+  if (!verifiedBatches.has(batch)) {
+    const found = extractRecord(deps, data, batch);
+    if (found.kind !== "record") return found;
+    verifiedBatches.add(batch);
+  }
+  const record = deps.framing.extract(data, offset, count, deps.crc32);
+  if (record === undefined) return { kind: "corrupt", what: "malformed batch record" };
+  return { kind: "record", record };
+}
+
+/**
+ * Whether one of the consecutive `records` starts at `start`. The offset of a row that a block omits can point into
+ * another message, whose body may itself look like a record.
+ */
+function isRecordStart(framing: BodyFraming, records: Uint8Array, start: number): boolean {
+  let at = 0;
+  while (at < start) at += Math.max(framing.prefixBytes, framing.recordLength(records, at));
+  return at === start;
 }
 
 /** Extracts and verifies the record that starts at `start`. */
-function extractRecord(
-  deps: RecordFinderDeps,
-  read: Pick<VerifiedRead, "bytes" | "corrupt">,
-  start: number,
-): Found {
+function extractRecord(deps: RecordFinderDeps, data: Uint8Array, start: number): Found {
   const { framing, crc32 } = deps;
-  if (read.corrupt?.has(start) === true)
-    return { kind: "corrupt", what: "corrupt record contents" };
-  const rest = read.bytes.subarray(start);
+  const rest = data.subarray(start);
   const length = rest.length < framing.prefixBytes ? 0 : framing.recordLength(rest, 0);
   if (length < framing.prefixBytes || length > rest.length) {
     return { kind: "corrupt", what: "invalid record length" };

@@ -49,8 +49,14 @@ export function verifyRead(
 ): VerifiedRead {
   const decoded = isBodySegment(location.segment) ? decodeBlockTable(bytes, deps.crc32) : undefined;
   const table = decoded instanceof BlockTable ? decoded : undefined;
-  if (deps.crc32(bytes) === location.crc) return { bytes, isIntact: true, corrupt: NONE, table };
-  return { bytes, isIntact: false, corrupt: findCorruptRecords(deps, location, bytes), table };
+  if (deps.crc32(bytes) === location.crc) return intactRead(bytes, table);
+  const corrupt = findCorruptRecords(deps, location, bytes);
+  return { bytes, isIntact: false, corrupt, table, verifiedBatches: new Set() };
+}
+
+/** Describes data that matches its entry's checksum. Its records still have to be verified. */
+export function intactRead(bytes: Uint8Array, table?: BlockTable): VerifiedRead {
+  return { bytes, isIntact: true, corrupt: NONE, table, verifiedBatches: new Set() };
 }
 
 /** Maximum number of cached runs, and their total size. The newest run is kept even if it is larger. */

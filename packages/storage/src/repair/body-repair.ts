@@ -5,6 +5,7 @@
  * recorded as lost and retried periodically, because a peer that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
+import type { OffsetRecord } from "../bodies/body-block.ts";
 import { intactRecords } from "../bodies/corruption-locator.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
@@ -17,11 +18,7 @@ import {
 import type { BodyRef, LiveBodies, StoreFailure } from "../store-types.ts";
 import { EntryRepairer, type EntryRepairerDeps } from "./entry-repair.ts";
 import { readVerified } from "./repair-source.ts";
-import {
-  type OffsetRecord,
-  RepairedBodyWriter,
-  type RepairedBodyWriterDeps,
-} from "./repaired-body-writer.ts";
+import { RepairedBodyWriter, type RepairedBodyWriterDeps } from "./repaired-body-writer.ts";
 
 /** Backoff between attempts to fetch a lost body. It starts at this delay and doubles up to a minute. */
 const RETRY_MS = 5_000;

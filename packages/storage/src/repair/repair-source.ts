@@ -7,7 +7,7 @@ import type { VerifyDeps } from "../bodies/corruption-locator.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
-import { verifyRead } from "../bodies/run-cache.ts";
+import { intactRead, verifyRead } from "../bodies/run-cache.ts";
 import { IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import type {
@@ -89,8 +89,7 @@ function serveBody(deps: RepairSourceDeps, target: BodyRepairTarget, done: Done)
   };
   const cached = deps.cache?.get(entry)?.data;
   if (cached !== undefined) {
-    const read = { bytes: cached, isIntact: true, corrupt: new Set<number>(), table: undefined };
-    respond(read, { ...location, segment: IN_MEMORY });
+    respond(intactRead(cached), { ...location, segment: IN_MEMORY });
   } else if (location.segment === IN_MEMORY) done(undefined);
   else readVerified(deps, location, (read) => respond(read, location));
 }

@@ -3,7 +3,7 @@
  * segment (a file that holds only message bodies), one block per Raft log entry.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import { type DataRange, encodeBlockTable } from "../bodies/body-block.ts";
+import { encodeBlock, type OffsetRecord } from "../bodies/body-block.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
@@ -24,12 +24,6 @@ export interface RepairedBodyWriterDeps {
   readonly folder: string;
   /** A body segment is closed once it reaches `bodySegmentBytes`. */
   readonly limits: Pick<GroupStoreLimits, "bodySegmentBytes">;
-}
-
-/** A body record and its offset in its entry's data. */
-export interface OffsetRecord {
-  readonly offset: number;
-  readonly bytes: Uint8Array;
 }
 
 interface Job {
@@ -88,7 +82,7 @@ export class RepairedBodyWriter {
     const { number, appender } = this.#target;
     const header = isNew ? [encodeFileHeader({ kind: "bodies", group, number }, crc32)] : [];
     const position = isNew ? FILE_HEADER_BYTES : appender.length;
-    const chunks = blockOf(job, crc32);
+    const chunks = encodeBlock(job.index, job.records, crc32);
     runSteps(
       [
         (next) => (isNew ? appender.create(next) : next(undefined)),
@@ -121,17 +115,6 @@ export class RepairedBodyWriter {
       },
     );
   }
-}
-
-function blockOf({ index, records }: Job, crc32: Crc32): readonly Uint8Array[] {
-  const ranges: DataRange[] = [];
-  for (const { offset, bytes } of records) {
-    const last = ranges.at(-1);
-    if (last !== undefined && last.offset + last.length === offset) {
-      ranges[ranges.length - 1] = { offset: last.offset, length: last.length + bytes.length };
-    } else ranges.push({ offset, length: bytes.length });
-  }
-  return [encodeBlockTable(index, ranges, crc32), ...records.map(({ bytes }) => bytes)];
 }
 
 function locationOf(

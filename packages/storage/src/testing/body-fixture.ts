@@ -20,7 +20,13 @@ import type { RepairPeers, RepairRequest, RepairTarget } from "../repair/repair-
 import type { BodyRef } from "../store-types.ts";
 import type { SegmentPosition, SegmentRange, Wal, WalResult } from "../wal/types.ts";
 import { MemoryDisk } from "./memory-disk.ts";
-import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
+import {
+  encodeToyEntry,
+  TOY_FRAMING,
+  type ToyEntry,
+  ToyMachine,
+  toyRecordAt,
+} from "./toy-machine.ts";
 
 /** The part of the WAL that the body components use. */
 type FakeWal = Pick<Wal, "has" | "read" | "pin" | "unpin" | "repair">;
@@ -73,7 +79,7 @@ export class BodyFixture {
   add(
     segment: number,
     position: number,
-    bodies: readonly Uint8Array[] = [body(this.last + 1)],
+    bodies: ToyEntry["bodies"] = [body(this.last + 1)],
   ): readonly BodyRef[] {
     const data = encodeToyEntry({ kills: [], bodies }, this.crc32);
     this.last += 1;
@@ -92,7 +98,7 @@ export class BodyFixture {
       bodiesAdded: (entry, count) => this.map.addBodies(entry, count),
       bodiesReleased: () => undefined,
     });
-    return must(TOY_FRAMING.records(data), "records").map((offset) => ({ entry: index, offset }));
+    return [...(this.machine.live.get(index) ?? [])].map((offset) => ({ entry: index, offset }));
   }
 
   /** Writes raw bytes into a WAL segment. */
@@ -111,14 +117,16 @@ export class BodyFixture {
   /** Returns the original, uncorrupted record. */
   record({ entry, offset }: BodyRef): Uint8Array {
     const data = must(this.data.get(entry), "an entry that was added");
-    return data.slice(offset, offset + TOY_FRAMING.recordLength(data, offset));
+    return toyRecordAt(data, offset, this.crc32);
   }
 
-  /** Flips a bit in the record's last byte in the WAL. */
+  /** Flips a bit in the WAL, in the last byte of the record that holds the message. */
   corrupt(ref: BodyRef): void {
     const { segment, position } = must(this.map.locate(ref.entry), "its entry");
     const bytes = this.disk.contents(`wal/${segment}`);
-    const at = position + ref.offset + this.record(ref).length - 1;
+    const data = must(this.data.get(ref.entry), "an entry that was added");
+    const start = TOY_FRAMING.batchOffset(data, ref.offset) ?? ref.offset;
+    const at = position + start + TOY_FRAMING.recordLength(data, start) - 1;
     bytes[at] = (bytes[at] ?? 0) ^ 4;
   }
 

@@ -5,4 +5,4 @@ export type { DiskRequest, FaultPlan } from "./memory-disk.ts";
 export { MemoryDisk } from "./memory-disk.ts";
 export { openFilesOf } from "./open-files.ts";
 export type { ToyEntry } from "./toy-machine.ts";
-export { encodeToyEntry, TOY_FRAMING, ToyMachine, toyBody } from "./toy-machine.ts";
+export { encodeToyEntry, TOY_FRAMING, ToyMachine, toyBodies, toyRecordAt } from "./toy-machine.ts";

@@ -4,8 +4,11 @@
  *
  * An entry's data is the kill count (u32), an entry index (u53) and offset (u32) for each kill, and then the body
  * records. A record is its length (u32), the CRC-32 of its contents (u32) and the contents.
+ *
+ * A batch record has its number of messages in the top byte of its length, and one blob for each as its contents. Each
+ * of the rows before it is its distance from the record (u16) and a marker (u16).
  */
-import { ByteReader, ByteWriter, type Crc32, type LogIndex, logIndex } from "@kqueuey/base";
+import { ByteReader, ByteWriter, type Crc32, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type {
   BodyFraming,
   BodyRef,
@@ -16,6 +19,10 @@ import type {
 
 /** Bytes before a record's contents. */
 const PREFIX_BYTES = 8;
+const ROW_BYTES = 4;
+const ROW_MARKER = 0xffff;
+/** A record's length is below this, which leaves the top byte for its number of rows. */
+const LENGTH_END = 0x100_0000;
 /** Bytes of a kill: an entry and an offset. */
 const KILL_BYTES = 12;
 /** Number of entries whose live bodies form one checkpoint unit. */
@@ -27,12 +34,12 @@ const INDEX_KEY = 0;
 export const TOY_FRAMING: BodyFraming = {
   prefixBytes: PREFIX_BYTES,
   recordLength: (bytes, at) => {
-    const length = new ByteReader(bytes, at).u32();
+    const length = new ByteReader(bytes, at).u32() % LENGTH_END;
     return length < PREFIX_BYTES ? 0 : length;
   },
   verify: (record, crc32) => {
     const reader = new ByteReader(record);
-    const length = reader.u32();
+    const length = reader.u32() % LENGTH_END;
     return length === record.length && reader.u32() === crc32(record.subarray(PREFIX_BYTES));
   },
   statedCrc: (bytes, at) => new ByteReader(bytes, at + 4).u32(),
@@ -41,19 +48,37 @@ export const TOY_FRAMING: BodyFraming = {
     reader.skip(reader.u32() * KILL_BYTES);
     const records: number[] = [];
     while (reader.ok && reader.remaining > 0) {
-      records.push(reader.position);
-      const length = reader.u32();
+      const start = TOY_FRAMING.batchOffset(entry, reader.position) ?? reader.position;
+      reader.skip(start - reader.position);
+      records.push(start);
+      const length = reader.u32() % LENGTH_END;
       if (length < PREFIX_BYTES) return undefined;
       reader.skip(length - 4);
     }
     return reader.ok ? records : undefined;
+  },
+  rowBytes: ROW_BYTES,
+  batchOffset: (entry, at) => {
+    const reader = new ByteReader(entry.subarray(at));
+    const distance = reader.u16();
+    return reader.u16() === ROW_MARKER ? at + distance : undefined;
+  },
+  rowCount: (entry, at) => entry[at + 3] ?? 0,
+  extract: (entry, rowAt, count, crc32) => {
+    const batch = must(TOY_FRAMING.batchOffset(entry, rowAt), "a row");
+    const fromRow = toyBodies(entry.subarray(batch)).slice((rowAt - batch) / ROW_BYTES);
+    const writer = new ByteWriter();
+    if (count === 1) writeRecord(writer, must(fromRow[0], "a body"), 0, crc32);
+    else writeBatchRecord(writer, fromRow.slice(0, count), crc32);
+    return writer.take();
   },
 };
 
 /** The bodies that a toy entry kills and adds. */
 export interface ToyEntry {
   readonly kills: readonly BodyRef[];
-  readonly bodies: readonly Uint8Array[];
+  /** A nested list of 1 … 254 bodies is stored as a batch record. */
+  readonly bodies: readonly (Uint8Array | readonly Uint8Array[])[];
 }
 
 /** Encodes the data of a toy entry. */
@@ -65,16 +90,44 @@ export function encodeToyEntry(entry: ToyEntry, crc32: Crc32): Uint8Array {
     writer.u32(kill.offset);
   }
   for (const body of entry.bodies) {
-    writer.u32(PREFIX_BYTES + body.length);
-    writer.u32(crc32(body));
-    writer.raw(body);
+    if (body instanceof Uint8Array) {
+      writeRecord(writer, body, 0, crc32);
+      continue;
+    }
+    for (let left = body.length; left > 0; left--) {
+      writer.u16(left * ROW_BYTES);
+      writer.u16(ROW_MARKER);
+    }
+    writeBatchRecord(writer, body, crc32);
   }
   return writer.take();
 }
 
-/** The contents of a record. */
-export function toyBody(record: Uint8Array): Uint8Array {
-  return record.subarray(PREFIX_BYTES);
+function writeBatchRecord(writer: ByteWriter, bodies: readonly Uint8Array[], crc32: Crc32): void {
+  const contents = new ByteWriter();
+  for (const body of bodies) contents.blob(body);
+  writeRecord(writer, contents.view(), bodies.length, crc32);
+}
+
+function writeRecord(writer: ByteWriter, contents: Uint8Array, rows: number, crc32: Crc32): void {
+  writer.u32(rows * LENGTH_END + PREFIX_BYTES + contents.length);
+  writer.u32(crc32(contents));
+  writer.raw(contents);
+}
+
+/** Returns the ordinary record of the message at `offset` of an entry. */
+export function toyRecordAt(entry: Uint8Array, offset: number, crc32: Crc32): Uint8Array {
+  if (TOY_FRAMING.batchOffset(entry, offset) !== undefined)
+    return must(TOY_FRAMING.extract(entry, offset, 1, crc32), "a record");
+  return entry.slice(offset, offset + TOY_FRAMING.recordLength(entry, offset));
+}
+
+/** The bodies of an ordinary record or a batch record. */
+export function toyBodies(record: Uint8Array): Uint8Array[] {
+  const length = TOY_FRAMING.rowCount(record, 0);
+  if (length === 0) return [record.subarray(PREFIX_BYTES)];
+  const reader = new ByteReader(record, PREFIX_BYTES);
+  return Array.from({ length }, () => reader.blob());
 }
 
 /** A state machine whose whole state is the set of live bodies and the applied index. */
@@ -109,8 +162,9 @@ export class ToyMachine implements CheckpointSource, LiveBodies {
     const offsets = new Set<number>();
     while (reader.remaining > 0) {
       const offset = reader.position;
-      offsets.add(offset);
-      reader.skip(reader.u32() - 4);
+      const isRow = TOY_FRAMING.batchOffset(data, offset) !== undefined;
+      if (isRow || TOY_FRAMING.rowCount(data, offset) === 0) offsets.add(offset);
+      reader.skip(isRow ? ROW_BYTES : (reader.u32() % LENGTH_END) - 4);
     }
     if (offsets.size > 0) {
       this.live.set(index, offsets);
