@@ -190,10 +190,12 @@ export { TOPIC_PAGE_SIZE } from "./topics.ts";
 export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
-export type { HotAttribute } from "./wire/attributes.ts";
+export type { HotAttribute, HotAttributeInput } from "./wire/attributes.ts";
 export type { HotJobOptions } from "./wire/job-options.ts";
 export { jobOptionsOf } from "./wire/job-options.ts";
 export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";
+export type { PackedColumn } from "./wire/metadata.ts";
+export { METADATA_PROTOCOL_VERSION, MetadataReader } from "./wire/metadata.ts";
 export type { HotPackedMessages, HotReceiptRun, PackedBodies } from "./wire/packed.ts";
 export {
   checkReceiptParts,

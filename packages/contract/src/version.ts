@@ -102,7 +102,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 17,
-    schemas: "bf9f014845ba760f",
-    summary: "Messages in transit in queue descriptions, the history of finished messages, topics.",
+    schemas: "a04d04ea4d45057d",
+    summary:
+      "Messages in transit in queue descriptions, the history of finished messages, topics, packed metadata.",
   },
 ];

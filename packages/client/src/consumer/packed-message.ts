@@ -8,6 +8,7 @@ import {
   type HotReceiptRun,
   type HotReceivedMessage,
   MESSAGE_ID_BYTES,
+  MetadataReader,
   RECEIPT_PART_BYTES,
   uuidText,
 } from "@kqueuey/contract";
@@ -20,12 +21,14 @@ export class PackedMessage implements HotReceivedMessage {
   /** The message's index in the columns. */
   readonly index: number;
   readonly #bodyStart: number;
+  readonly #metadataStart: number;
   #body: Uint8Array | undefined;
 
-  constructor(packed: HotPackedMessages, index: number, bodyStart: number) {
+  constructor(packed: HotPackedMessages, index: number, bodyStart: number, metadataStart: number) {
     this.packed = packed;
     this.index = index;
     this.#bodyStart = bodyStart;
+    this.#metadataStart = metadataStart;
   }
 
   get messageId(): string {
@@ -48,15 +51,25 @@ export class PackedMessage implements HotReceivedMessage {
   }
 
   get attributes(): readonly HotAttribute[] {
-    return NO_ATTRIBUTES;
+    return this.#readMetadata()?.attributes() ?? NO_ATTRIBUTES;
   }
 
-  get traceHeader(): undefined {
-    return undefined;
+  get traceHeader(): string | undefined {
+    return this.#readMetadata()?.traceHeader();
+  }
+
+  /** Returns a reader at this message's item of the metadata column, if the response has that column. */
+  #readMetadata(): MetadataReader | undefined {
+    const { metadata } = this.packed.bodies;
+    if (metadata === undefined) return undefined;
+    const reader = new MetadataReader(metadata.bytes, this.#metadataStart);
+    reader.nextItem(metadata.lengths[this.index] ?? 0);
+    return reader;
   }
 
   get sender(): string {
-    return this.packed.sender;
+    const { sender, senders } = this.packed;
+    return senders?.names[senders.indexes[this.index] ?? 0] ?? sender;
   }
 
   get sentAtMs(): number {
@@ -88,9 +101,11 @@ export class PackedMessage implements HotReceivedMessage {
 export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
   const messages: PackedMessage[] = [];
   let start = 0;
-  const { lengths } = packed.bodies;
+  let metadataStart = 0;
+  const { lengths, metadata } = packed.bodies;
   for (let index = 0; index < lengths.length; index++) {
-    messages.push(new PackedMessage(packed, index, start));
+    messages.push(new PackedMessage(packed, index, start, metadataStart));
+    metadataStart += metadata?.lengths[index] ?? 0;
     start += lengths[index] ?? 0;
   }
   return messages;

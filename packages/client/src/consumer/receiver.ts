@@ -112,6 +112,7 @@ export class Receiver {
       attemptId,
       bodiesAsData: true,
       packed: true,
+      packedMetadata: true,
       firstAttempt: true,
       worker: WORKER,
       requestId: "",

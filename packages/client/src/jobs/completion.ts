@@ -89,7 +89,7 @@ export class FollowUps {
     const body = typeof message.body === "string" ? message.body : new Uint8Array(message.body);
     const attributes = message.attributes?.map((each) => ({
       ...each,
-      value: new Uint8Array(each.value),
+      value: typeof each.value === "string" ? each.value : new Uint8Array(each.value),
     }));
     const { delayMs } = message;
     const hasOwnDelay =

@@ -24,7 +24,7 @@ export function toProtobufMessage(message: OutgoingMessage): ProtobufMessage {
     attributes: (message.attributes ?? []).map(({ name, type, value }) => ({
       name,
       type,
-      value: textOrData(type.startsWith("Binary") ? value : utf8.decode(value)),
+      value: attributeValueOf(type, value),
     })),
     ...(delayMs !== undefined && toDelayFields(delayMs)),
     traceHeader,
@@ -32,6 +32,11 @@ export function toProtobufMessage(message: OutgoingMessage): ProtobufMessage {
     deduplicationId,
     job: job && { priority, ttlMs, slot, maxDelayMs, keepResultMs },
   });
+}
+
+function attributeValueOf(type: string, value: string | Uint8Array): ReturnType<typeof textOrData> {
+  const bytes = typeof value === "string" ? Buffer.from(value) : value;
+  return textOrData(type.startsWith("Binary") ? bytes : utf8.decode(bytes));
 }
 
 /** Returns the protobuf `oneof` for a string or bytes. */

@@ -1,6 +1,6 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
 import {
-  type HotAttribute,
+  type HotAttributeInput,
   type HotJobOptions,
   isRecord,
   KQueueyError,
@@ -36,11 +36,12 @@ import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
 export interface OutgoingMessage {
   readonly body: Uint8Array | string;
   readonly delayMs: number | undefined;
-  readonly attributes: readonly HotAttribute[] | undefined;
+  readonly attributes: readonly HotAttributeInput[] | undefined;
   readonly traceHeader: string | undefined;
   readonly groupId?: string | undefined;
   readonly deduplicationId?: string | undefined;
   readonly job?: HotJobOptions | undefined;
+  readonly bodyBytes: number;
   readonly bytes: number;
 }
 
@@ -84,12 +85,14 @@ export function toOutgoingMessage(
 ): OutgoingMessage {
   if (typeof input === "string" || input instanceof Uint8Array) {
     if (queue.isFifo) throw missingGroupError(queue);
+    const bytes = checkSize(sizeOfBody(input));
     return {
       body: input,
       delayMs: undefined,
       attributes: undefined,
       traceHeader: undefined,
-      bytes: checkSize(bodyBytes(input)),
+      bodyBytes: bytes,
+      bytes,
     };
   }
   checkIsObject(input);
@@ -105,11 +108,9 @@ export function toOutgoingMessage(
   if (!isForwarded && input.body !== undefined && input.data !== undefined) warnIgnored("data");
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
   const attributes = input.attributes === undefined ? undefined : attributesOf(input.attributes);
-  let bytes = bodyBytes(body);
-  for (const { name, type, value } of attributes ?? []) {
-    bytes += Buffer.byteLength(name) + type.length + value.length;
-  }
-  const message = { body, delayMs, attributes, traceHeader, bytes: checkSize(bytes) };
+  const bodyBytes = sizeOfBody(body);
+  const bytes = checkSize(attributes?.reduce(addAttributeSize, bodyBytes) ?? bodyBytes);
+  const message = { body, delayMs, attributes, traceHeader, bodyBytes, bytes };
   const job = jobOptionsOf(input, queue.isFifo);
   if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
   return { groupId, deduplicationId, job, ...message };
@@ -118,6 +119,10 @@ export function toOutgoingMessage(
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
 export function checkMessageOptions(options: MessageOptions): void {
   const { delayMs, at, traceHeader, groupId, key, deduplicationId = key } = options;
+  // Most messages have at most a trace header, and need no pass over the table of rules.
+  const hasIds = groupId !== undefined || key !== undefined || deduplicationId !== undefined;
+  const isTraceValid = traceHeader === undefined || isTraceHeader(traceHeader) === undefined;
+  if (delayMs === undefined && at === undefined && !hasIds && isTraceValid) return;
   checkValues({ delayMs, at, traceHeader, groupId, key, deduplicationId }, OPTIONS);
   if (key !== undefined && deduplicationId !== key) {
     throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
@@ -205,10 +210,21 @@ function missingGroupError({ name, kind = "queue" }: QueueTraits): KQueueyError 
   return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-function bodyBytes(body: Uint8Array | string): number {
-  const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
+function sizeOfBody(body: Uint8Array | string): number {
+  const bytes = sizeOf(body);
   if (bytes === 0) throw new KQueueyError("INVALID_MESSAGE", "a message's body must not be empty");
-  if (typeof body === "string" && bytes !== body.length) warnIfAltered(body);
+  return bytes;
+}
+
+/** A valid name is ASCII, so its length is its size. */
+function addAttributeSize(sum: number, { name, type, value }: HotAttributeInput): number {
+  return sum + name.length + type.length + sizeOf(value);
+}
+
+function sizeOf(value: Uint8Array | string): number {
+  if (typeof value !== "string") return value.length;
+  const bytes = Buffer.byteLength(value);
+  if (bytes !== value.length) warnIfAltered(value);
   return bytes;
 }
 
@@ -229,21 +245,16 @@ function checkSize(bytes: number): number {
   );
 }
 
-function encodeText(text: string): Uint8Array {
-  warnIfAltered(text);
-  return Buffer.from(text);
-}
-
-function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttribute[] {
+function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttributeInput[] {
   if (!isRecord(record))
     throw invalidValue("attributes", record, 'an object, such as { kind: "new" }');
-  return Object.entries(record).map(([name, value]) => {
-    if (typeof value === "string") return { name, type: "String", value: encodeText(value) };
+  return Object.keys(record).map((name) => {
+    const value = record[name];
+    if (typeof value === "string") return { name, type: "String", value };
     if (value instanceof Uint8Array) return { name, type: "Binary", value };
     const { type, value: raw } = isRecord(value) ? value : { type: undefined, value: undefined };
-    const bytes = typeof raw === "string" ? encodeText(raw) : raw;
-    if (typeof type === "string" && bytes instanceof Uint8Array)
-      return { name, type, value: bytes };
+    if (typeof type === "string" && (typeof raw === "string" || raw instanceof Uint8Array))
+      return { name, type, value: raw };
     const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
     throw invalidValue(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
   });

@@ -5,8 +5,6 @@
 
 import {
   decodeFullSendResponse,
-  encodePackedSendRequest,
-  encodeSendRequest,
   failWholeBatch,
   formatBatchKey,
   type HotSendResponse,
@@ -15,7 +13,6 @@ import {
   KQueueyError,
   METHOD,
   RELAXED_LIMITS,
-  type WireWriter,
 } from "@kqueuey/contract";
 import type { BatchOptions } from "../api/client-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
@@ -39,6 +36,7 @@ import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
+import { writeSendRequest } from "./send-request.ts";
 
 /**
  * The default time for which a partial batch waits for the batch in flight. Waiting is faster than sending two
@@ -349,11 +347,7 @@ export class Sender {
     else if (partition === undefined) requestId = this.#ids.next();
     else requestId = this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#name, omitSuccesses, requestId };
-    const isPacked = messages.every(isPlain);
-    const hasJobs = !isPacked && messages.some(({ job }) => job !== undefined);
-    const write = isPacked
-      ? packedWriter(head, messages)
-      : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
+    const hasJobs = messages.some(({ job }) => job !== undefined);
     const isTopic = this.#traits.kind === "topic";
     return this.#rpc.call(
       {
@@ -363,7 +357,7 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         jobFeature: hasJobs ? "the job options of a message" : undefined,
-        write,
+        write: (writer, version) => writeSendRequest(writer, head, messages, version),
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
         ...(batchKey && { jobFeature: "batch keys", protocolMin: UNIFORM_PROTOCOL_VERSION }),
@@ -426,25 +420,6 @@ function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"
     last = last.then(() => send(messages, first));
     return last;
   };
-}
-
-/** Whether a message has only a body, so that it can use the packed encoding. */
-function isPlain(message: OutgoingMessage): boolean {
-  const { delayMs, attributes, traceHeader, groupId, deduplicationId, job } = message;
-  if (groupId !== undefined || deduplicationId !== undefined || job !== undefined) return false;
-  return delayMs === undefined && attributes === undefined && traceHeader === undefined;
-}
-
-function packedWriter(
-  head: { readonly queue: string; readonly omitSuccesses: boolean; readonly requestId: string },
-  messages: readonly OutgoingMessage[],
-): (writer: WireWriter) => void {
-  const bodies = messages.map(({ body }) => body);
-  const bodyBytes = new Uint32Array(messages.length);
-  messages.forEach(({ bytes }, at) => {
-    bodyBytes[at] = bytes;
-  });
-  return (writer) => encodePackedSendRequest(writer, { bodies, bodyBytes, ...head });
 }
 
 function sentOf({ messageId, sequence, duplicate, replaced }: Sent): Sent {

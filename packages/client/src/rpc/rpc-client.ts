@@ -67,7 +67,8 @@ export interface Call<A> {
   begin?(): void;
   /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */
   mayYieldPermit?(): boolean;
-  write(writer: WireWriter): void;
+  /** Encodes the request of one attempt, for a node with the given protocol version. */
+  write(writer: WireWriter, protocolVersion: number): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
   read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
   /** Called when an attempt has failed with an error that may be retried. */
@@ -390,7 +391,11 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#connection = connection;
     let id: number | undefined;
     try {
-      id = connection.request(method, (writer) => this.#call.write(writer), this);
+      id = connection.request(
+        method,
+        (writer) => this.#call.write(writer, connection.protocolVersion),
+        this,
+      );
     } catch (error) {
       this.fail(KQueueyError.from(error));
       return;

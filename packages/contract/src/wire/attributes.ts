@@ -10,18 +10,29 @@ export interface HotAttribute {
   readonly value: Uint8Array;
 }
 
+/** An attribute to encode: a text value is written as UTF-8. */
+export interface HotAttributeInput extends Omit<HotAttribute, "value"> {
+  readonly value: Uint8Array | string;
+}
+
 /** The empty list shared by all messages without attributes. */
 export const NO_ATTRIBUTES: readonly HotAttribute[] = Object.freeze([]);
 
 /**
  * Writes one attribute as field `field`. Binary values use the `data` field, and other values (UTF-8) the `text` field.
  */
-export function encodeAttribute(writer: WireWriter, field: number, attribute: HotAttribute): void {
+export function encodeAttribute(
+  writer: WireWriter,
+  field: number,
+  attribute: HotAttributeInput,
+): void {
   const { name, type, value } = attribute;
   const mark = writer.begin(field, name.length + type.length + value.length + 12);
   writer.textFieldUnlessEmpty(1, name);
   writer.textFieldUnlessEmpty(2, type);
-  writer.bytesField(isBinary(type) ? 4 : 3, value);
+  const valueField = isBinary(type) ? 4 : 3;
+  if (typeof value === "string") writer.textField(valueField, value);
+  else writer.bytesField(valueField, value);
   writer.end(mark);
 }
 
@@ -61,7 +72,8 @@ export function defaultType(binary: boolean): string {
   return binary ? "Binary" : "String";
 }
 
-function isBinary(type: string): boolean {
+/** Returns whether values of this type are raw bytes instead of UTF-8. */
+export function isBinary(type: string): boolean {
   return type === "Binary" || type.startsWith("Binary.");
 }
 

@@ -101,6 +101,8 @@ describe("packed encoding", () => {
     const one = fc.record({
       body: data,
       id: fc.uint8Array({ minLength: 16, maxLength: 16 }),
+      item: fc.uint8Array({ minLength: 1 }),
+      sender: text,
       part: fc.uint8Array({ minLength: 8, maxLength: 8 }),
       sentAfterMs: u32,
       firstReceivedAfterMs: u32,
@@ -116,59 +118,86 @@ describe("packed encoding", () => {
       leaseRemainingMs: u32,
     });
     fc.assert(
-      fc.property(fc.array(one, { maxLength: 6 }), rest, (all, common) => {
-        const { head, tail, ...scalars } = common;
-        const columns = {
-          messageIds: joined(all.map(({ id }) => id)),
-          sentAfterMs: Uint32Array.from(all, (each) => each.sentAfterMs),
-          firstReceivedAfterMs: Uint32Array.from(all, (each) => each.firstReceivedAfterMs),
-          receiveCounts: Uint32Array.from(all, (each) => each.receiveCount),
-        };
-        const parts = joined(all.map(({ part }) => part));
-        const lengths = Uint32Array.from(all, ({ body }) => body.length);
-        const bytes = joined(all.map(({ body }) => body));
-        const hot: HotPackedMessages = {
-          ...scalars,
-          ...columns,
-          bodies: { bytes, lengths },
-          receipts: { head, parts, tail },
-        };
-        const expected = create(ReceiveResponseSchema, {
-          packed: {
-            bodies: bytes,
-            bodyLengths: [...lengths],
-            messageIds: columns.messageIds,
-            receiptHead: head,
-            receiptParts: parts,
-            receiptTail: tail,
-            fencingToken: BigInt(scalars.fencingToken),
-            sender: scalars.sender,
-            sentAtMs: BigInt(scalars.sentAtMs),
-            sentAfterMs: [...columns.sentAfterMs],
-            firstReceivedAtMs: BigInt(scalars.firstReceivedAtMs),
-            firstReceivedAfterMs: [...columns.firstReceivedAfterMs],
-            receiveCounts: [...columns.receiveCounts],
-            leaseRemainingMs: scalars.leaseRemainingMs,
-          },
-        });
-        const made = written(() =>
-          encodePackedMessages(writer, 2, {
-            ...hot,
-            bodyLengths: lengths,
-            bodyBytes: bytes.length,
-            writeBodies: (into) => into.raw(bytes),
-          }),
-        );
-        expectSame(ReceiveResponseSchema, made, expected);
-        const back = decodeReceiveResponse(toBinary(ReceiveResponseSchema, expected));
-        expect(plain(back)).toEqual(plain({ messages: [], packed: hot }));
-        expect(plain(decodeReceiveResponse(made))).toEqual(plain({ messages: [], packed: hot }));
-      }),
+      fc.property(
+        fc.array(one, { maxLength: 6 }),
+        rest,
+        fc.boolean(),
+        (all, common, hasMetadata) => {
+          const { head, tail, ...scalars } = common;
+          const columns = {
+            messageIds: joined(all.map(({ id }) => id)),
+            sentAfterMs: Uint32Array.from(all, (each) => each.sentAfterMs),
+            firstReceivedAfterMs: Uint32Array.from(all, (each) => each.firstReceivedAfterMs),
+            receiveCounts: Uint32Array.from(all, (each) => each.receiveCount),
+          };
+          const parts = joined(all.map(({ part }) => part));
+          const lengths = Uint32Array.from(all, ({ body }) => body.length);
+          const bytes = joined(all.map(({ body }) => body));
+          const described = hasMetadata ? all : [];
+          const slices = described.map(({ item }) => item);
+          const metadata = {
+            bytes: joined(slices),
+            lengths: Uint32Array.from(slices, ({ length }) => length),
+          };
+          const senders = {
+            names: described.map(({ sender }) => sender),
+            indexes: Uint32Array.from(described.keys()).reverse(),
+          };
+          const hot: HotPackedMessages = {
+            ...scalars,
+            ...columns,
+            bodies: { bytes, lengths },
+            receipts: { head, parts, tail },
+            ...(slices.length > 0 && { bodies: { bytes, lengths, metadata }, senders }),
+          };
+          const expected = create(ReceiveResponseSchema, {
+            packed: {
+              bodies: bytes,
+              bodyLengths: [...lengths],
+              messageIds: columns.messageIds,
+              metadata: metadata.bytes,
+              metadataLengths: [...metadata.lengths],
+              senders: senders.names,
+              senderIndexes: [...senders.indexes],
+              receiptHead: head,
+              receiptParts: parts,
+              receiptTail: tail,
+              fencingToken: BigInt(scalars.fencingToken),
+              sender: scalars.sender,
+              sentAtMs: BigInt(scalars.sentAtMs),
+              sentAfterMs: [...columns.sentAfterMs],
+              firstReceivedAtMs: BigInt(scalars.firstReceivedAtMs),
+              firstReceivedAfterMs: [...columns.firstReceivedAfterMs],
+              receiveCounts: [...columns.receiveCounts],
+              leaseRemainingMs: scalars.leaseRemainingMs,
+            },
+          });
+          const made = written(() =>
+            encodePackedMessages(writer, 2, {
+              ...hot,
+              bodyLengths: lengths,
+              bodyBytes: bytes.length,
+              metadata: hasMetadata ? { slices, lengths: metadata.lengths } : undefined,
+              writeBodies: (into) => into.raw(bytes),
+            }),
+          );
+          expectSame(ReceiveResponseSchema, made, expected);
+          const back = decodeReceiveResponse(toBinary(ReceiveResponseSchema, expected));
+          expect(plain(back)).toEqual(plain({ messages: [], packed: hot }));
+          expect(plain(decodeReceiveResponse(made))).toEqual(plain({ messages: [], packed: hot }));
+        },
+      ),
     );
   });
 
   test.each([
     ["lengths that do not add up", { bodies: Uint8Array.of(1, 2), bodyLengths: [1] }],
+    ["metadata without bodies", { metadata: Uint8Array.of(0, 0), metadataLengths: [2] }],
+    ["metadata without lengths", { bodyLengths: [0], metadata: Uint8Array.of(0, 0) }],
+    [
+      "metadata for too many messages",
+      { bodyLengths: [...new Uint32Array(1_001)], metadataLengths: [...new Uint32Array(1_001)] },
+    ],
     ["lengths without bodies", { bodyLengths: [3] }],
     ["bodies without lengths", { bodies: Uint8Array.of(1) }],
     [

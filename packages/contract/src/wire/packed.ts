@@ -2,6 +2,7 @@
  * Hand-written codecs for packed bodies, deliveries and receipts. The packed form is columnar: each value is found by
  * offset, so neither side allocates an object for a message unless it is accessed.
  */
+import type { PackedColumn } from "./metadata.ts";
 import { malformed, type WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
@@ -14,10 +15,9 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 const NO_NUMBERS: Uint32Array = new Uint32Array(0);
 
 /** Concatenated message bodies. Decoded values share the frame's memory, so copy anything that outlives the frame. */
-export interface PackedBodies {
-  readonly bytes: Uint8Array;
-  /** The length of each body. They add up to `bytes.length`. */
-  readonly lengths: Uint32Array;
+export interface PackedBodies extends PackedColumn {
+  /** The trace headers and attributes, with one item per body. */
+  readonly metadata?: PackedColumn | undefined;
 }
 
 /**
@@ -39,6 +39,10 @@ export interface HotPackedMessages {
   /** The fencing token of the first message. Each following message has the next higher token. */
   readonly fencingToken: number;
   readonly sender: string;
+  /** Replaces `sender` if the senders differ: the principals, and each message's index into them. */
+  readonly senders?:
+    | { readonly names: readonly string[]; readonly indexes: Uint32Array }
+    | undefined;
   /** A base wall-clock time. `sentAfterMs` holds each message's offset from it. */
   readonly sentAtMs: number;
   readonly sentAfterMs: Uint32Array;
@@ -48,14 +52,20 @@ export interface HotPackedMessages {
   readonly leaseRemainingMs: number;
 }
 
-/** Throws MALFORMED_REQUEST unless the lengths add up. */
-export function checkPackedBodies(bodies: PackedBodies): PackedBodies {
+/** Combines the bodies with their metadata column, which may be empty. Throws MALFORMED_REQUEST if a length is wrong. */
+export function checkPackedBodies(bodies: PackedColumn, metadata: PackedColumn): PackedBodies {
+  checkLengths(bodies, "bodies", "body_lengths");
+  checkLengths(metadata, "metadata", "metadata_lengths");
+  if (metadata.lengths.length > 0 && metadata.lengths.length !== bodies.lengths.length)
+    throw malformed("metadata_lengths must have one element for each body");
+  return metadata.bytes.length === 0 ? bodies : { metadata, ...bodies };
+}
+
+function checkLengths({ bytes, lengths }: PackedColumn, name: string, lengthsName: string): void {
   let sum = 0;
-  for (const length of bodies.lengths) sum += length;
-  if (sum !== bodies.bytes.length) {
-    throw malformed(`body_lengths add up to ${sum} bytes, but bodies has ${bodies.bytes.length}`);
-  }
-  return bodies;
+  for (const length of lengths) sum += length;
+  if (sum === bytes.length) return;
+  throw malformed(`${lengthsName} add up to ${sum} bytes, but ${name} has ${bytes.length}`);
 }
 
 /** Writes `PackedMessages` as field `field`. `writeBodies` must append exactly `bodyBytes` bytes of bodies. */
@@ -65,10 +75,17 @@ export function encodePackedMessages(
   packed: Omit<HotPackedMessages, "bodies"> & {
     readonly bodyLengths: Uint32Array;
     readonly bodyBytes: number;
+    readonly metadata?:
+      | { readonly slices: readonly Uint8Array[]; readonly lengths: Uint32Array }
+      | undefined;
     writeBodies(writer: WireWriter): void;
   },
 ): void {
-  const mark = writer.begin(field, packed.bodyBytes + packed.bodyLengths.length * 48);
+  const { metadata, senders } = packed;
+  const metadataBytes = metadata?.slices.reduce((sum, { length }) => sum + length, 0) ?? 0;
+  const expectedBytes = packed.bodyBytes + metadataBytes + packed.bodyLengths.length * 32 + 64;
+  writer.reserve(expectedBytes);
+  const mark = writer.begin(field, expectedBytes);
   writer.lengthField(1, packed.bodyBytes);
   packed.writeBodies(writer);
   writer.uint32sField(2, packed.bodyLengths);
@@ -84,6 +101,15 @@ export function encodePackedMessages(
   writer.uint32sField(12, packed.firstReceivedAfterMs);
   writer.uint32sField(13, packed.receiveCounts);
   writer.uintFieldUnlessZero(14, packed.leaseRemainingMs);
+  if (metadata !== undefined) {
+    writer.lengthField(15, metadataBytes);
+    for (const slice of metadata.slices) writer.raw(slice);
+    writer.uint32sField(16, metadata.lengths);
+  }
+  if (senders !== undefined) {
+    for (const name of senders.names) writer.textField(17, name);
+    writer.uint32sField(18, senders.indexes);
+  }
   writer.end(mark);
 }
 
@@ -91,63 +117,93 @@ export function encodePackedMessages(
 export function decodePackedMessages(reader: WireReader): HotPackedMessages {
   const outer = reader.enter();
   const packed = newDraft();
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        packed.bytes = reader.data();
-        break;
-      case 2:
-        packed.lengths = reader.uint32s(packed.lengths);
-        break;
-      case 3:
-        packed.messageIds = reader.data();
-        break;
-      case 4:
-        packed.head = reader.data();
-        break;
-      case 5:
-        packed.parts = reader.data();
-        break;
-      case 6:
-        packed.tail = reader.data();
-        break;
-      case 7:
-        packed.fencingToken = reader.uint53();
-        break;
-      case 8:
-        packed.sender = reader.text();
-        break;
-      case 9:
-        packed.sentAtMs = reader.uint53();
-        break;
-      case 10:
-        packed.sentAfterMs = reader.uint32s(packed.sentAfterMs);
-        break;
-      case 11:
-        packed.firstReceivedAtMs = reader.uint53();
-        break;
-      case 12:
-        packed.firstReceivedAfterMs = reader.uint32s(packed.firstReceivedAfterMs);
-        break;
-      case 13:
-        packed.receiveCounts = reader.uint32s(packed.receiveCounts);
-        break;
-      case 14:
-        packed.leaseRemainingMs = reader.uint32();
-        break;
-      default:
-        reader.skip();
-    }
-  }
+  while (reader.next()) readField(reader, packed);
   reader.leave(outer);
-  const { bytes, lengths, head, parts, tail, ...columns } = packed;
   checkColumns(packed);
-  const bodies = checkPackedBodies({ bytes, lengths });
-  return { bodies, receipts: { head, parts, tail }, ...columns };
+  return {
+    bodies: checkPackedBodies({ bytes: packed.bytes, lengths: packed.lengths }, packed.metadata),
+    messageIds: packed.messageIds,
+    receipts: { head: packed.head, parts: packed.parts, tail: packed.tail },
+    fencingToken: packed.fencingToken,
+    sender: packed.sender,
+    senders: packed.senders.names.length === 0 ? undefined : packed.senders,
+    sentAtMs: packed.sentAtMs,
+    sentAfterMs: packed.sentAfterMs,
+    firstReceivedAtMs: packed.firstReceivedAtMs,
+    firstReceivedAfterMs: packed.firstReceivedAfterMs,
+    receiveCounts: packed.receiveCounts,
+    leaseRemainingMs: packed.leaseRemainingMs,
+  };
 }
 
+function readField(reader: WireReader, packed: Draft): void {
+  switch (reader.field) {
+    case 1:
+      packed.bytes = reader.data();
+      break;
+    case 2:
+      packed.lengths = reader.uint32s(packed.lengths);
+      break;
+    case 3:
+      packed.messageIds = reader.data();
+      break;
+    case 4:
+      packed.head = reader.data();
+      break;
+    case 5:
+      packed.parts = reader.data();
+      break;
+    case 6:
+      packed.tail = reader.data();
+      break;
+    case 7:
+      packed.fencingToken = reader.uint53();
+      break;
+    case 8:
+      packed.sender = reader.text();
+      break;
+    case 9:
+      packed.sentAtMs = reader.uint53();
+      break;
+    case 10:
+      packed.sentAfterMs = reader.uint32s(packed.sentAfterMs);
+      break;
+    case 11:
+      packed.firstReceivedAtMs = reader.uint53();
+      break;
+    case 12:
+      packed.firstReceivedAfterMs = reader.uint32s(packed.firstReceivedAfterMs);
+      break;
+    case 13:
+      packed.receiveCounts = reader.uint32s(packed.receiveCounts);
+      break;
+    case 14:
+      packed.leaseRemainingMs = reader.uint32();
+      break;
+    case 15:
+      packed.metadata.bytes = reader.data();
+      break;
+    case 16:
+      packed.metadata.lengths = reader.uint32s(packed.metadata.lengths);
+      break;
+    case 17:
+      packed.senders.names.push(reader.text());
+      break;
+    case 18:
+      packed.senders.indexes = reader.uint32s(packed.senders.indexes);
+      break;
+    default:
+      reader.skip();
+  }
+}
+
+type Draft = ReturnType<typeof newDraft>;
+
 function newDraft() {
+  const names: string[] = [];
   return {
+    metadata: { bytes: NO_BYTES, lengths: NO_NUMBERS },
+    senders: { names, indexes: NO_NUMBERS },
     bytes: NO_BYTES,
     lengths: NO_NUMBERS,
     messageIds: NO_BYTES,
@@ -165,9 +221,13 @@ function newDraft() {
   };
 }
 
-function checkColumns(packed: ReturnType<typeof newDraft>): void {
+function checkColumns(packed: Draft): void {
   const count = packed.lengths.length;
+  const { names, indexes } = packed.senders;
+  if (indexes.some((index) => index >= names.length))
+    throw malformed("a sender index is out of range");
   const equal =
+    indexes.length === (names.length === 0 ? 0 : count) &&
     packed.messageIds.length === count * MESSAGE_ID_BYTES &&
     packed.parts.length === count * RECEIPT_PART_BYTES &&
     packed.sentAfterMs.length === count &&

@@ -13,6 +13,8 @@ declare const TextDecoder: new (
 ) => { decode(bytes: Uint8Array): string };
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** Up to this length, a loop is faster than calling `TextDecoder`, and V8 keeps the concatenated string flat. */
+const ASCII_LOOP_MAX = 12;
 /** Groups (wire types 3 and 4) nest at most this deep in an unknown field. */
 const GROUP_DEPTH_MAX = 32;
 /**
@@ -134,13 +136,13 @@ export class WireReader {
     const length = this.#length();
     const from = this.#at;
     this.#at += length;
-    return length === 0 ? "" : decodeUtf8(this.#bytes.subarray(from, this.#at));
+    return decodeUtf8(this.#bytes, from, this.#at);
   }
 
   /** Returns the raw bytes of a string field, after validating that they are UTF-8. */
   textAsData(): Uint8Array {
     const bytes = this.data();
-    decodeUtf8(bytes);
+    decodeUtf8(bytes, 0, bytes.length);
     return bytes;
   }
 
@@ -291,9 +293,16 @@ export function requestTooComplex(limit: string): KQueueyError {
   );
 }
 
-function decodeUtf8(bytes: Uint8Array): string {
+/** Decodes a range of `bytes`. Throws MALFORMED_REQUEST unless it is UTF-8. */
+export function decodeUtf8(bytes: Uint8Array, start: number, end: number): string {
+  if (end - start <= ASCII_LOOP_MAX) {
+    let text = "";
+    let at = start;
+    for (; at < end && (bytes[at] ?? 0) < 0x80; at++) text += String.fromCharCode(bytes[at] ?? 0);
+    if (at === end) return text;
+  }
   try {
-    return decoder.decode(bytes);
+    return decoder.decode(bytes.subarray(start, end));
   } catch {
     throw malformed("a string is not UTF-8");
   }

@@ -23,6 +23,8 @@ export interface HotReceiveRequest {
   readonly bodiesAsData: boolean;
   /** Allows the server to respond in the packed form. */
   readonly packed: boolean;
+  /** Allows a packed response to have a metadata column and several senders. */
+  readonly packedMetadata?: boolean | undefined;
   /** FIFO queues only: identifies a receive across its retries. */
   readonly attemptId?: string | undefined;
   /** True if no earlier request had this request id. */
@@ -68,6 +70,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   writer.boolFieldUnlessFalse(7, request.packed);
   if (request.attemptId !== undefined) writer.textField(8, request.attemptId);
   writer.boolFieldUnlessFalse(9, request.firstAttempt === true);
+  writer.boolFieldUnlessFalse(10, request.packedMetadata === true);
   writer.textFieldUnlessEmpty(14, request.worker ?? "");
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
@@ -82,6 +85,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
   let maxBytes: number | undefined;
   let bodiesAsData = false;
   let packed = false;
+  let packedMetadata: true | undefined;
   let attemptId: string | undefined;
   let firstAttempt = false;
   let worker: string | undefined;
@@ -115,6 +119,9 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
       case 9:
         firstAttempt = reader.bool();
         break;
+      case 10:
+        packedMetadata = reader.bool() || undefined;
+        break;
       case 14:
         worker = reader.text() || undefined;
         break;
@@ -133,6 +140,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
     maxBytes,
     bodiesAsData,
     packed,
+    packedMetadata,
     firstAttempt,
     worker,
     requestId,

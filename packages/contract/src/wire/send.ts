@@ -2,7 +2,7 @@
 
 import { decodeErrorPayload, encodeErrorPayload } from "../error-detail.ts";
 import type { KQueueyError } from "../errors.ts";
-import { LONG_MS } from "../limits.ts";
+import { LONG_MS, RELAXED_LIMITS } from "../limits.ts";
 import {
   decodeAttribute,
   encodeAttribute,
@@ -10,8 +10,9 @@ import {
   NO_ATTRIBUTES,
 } from "./attributes.ts";
 import { decodeJobOptions, encodeJobOptions, type HotJobOptions } from "./job-options.ts";
+import { encodeMetadata, type MetadataInput, type PackedColumn } from "./metadata.ts";
 import { checkPackedBodies, MESSAGE_ID_BYTES, type PackedBodies, uuidText } from "./packed.ts";
-import { malformed, WireReader } from "./reader.ts";
+import { malformed, requestTooComplex, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
 /** A message to send. Decoded values share the frame's memory, so copy anything that outlives the frame. */
@@ -28,11 +29,9 @@ export interface HotNewMessage {
 }
 
 /** A message to encode: a text body is written as UTF-8. */
-export interface HotNewMessageInput {
+export interface HotNewMessageInput extends MetadataInput {
   readonly body: Uint8Array | string;
   readonly delayMs?: number | undefined;
-  readonly attributes?: readonly HotAttribute[] | undefined;
-  readonly traceHeader?: string | undefined;
   readonly groupId?: string | undefined;
   readonly deduplicationId?: string | undefined;
   readonly job?: HotJobOptions | undefined;
@@ -42,7 +41,7 @@ export interface HotNewMessageInput {
 export interface HotSendRequest {
   readonly queue: string;
   readonly messages: readonly HotNewMessage[];
-  /** Bodies without metadata. A request has either these or `messages`. */
+  /** The messages in columnar form. A request has either these or `messages`. */
   readonly packed: PackedBodies | undefined;
   readonly omitSuccesses: boolean;
   /** Empty if the request has no id. */
@@ -111,13 +110,15 @@ export function encodeSendRequest(
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
 
-/** Writes a SendRequest that has only bodies. `bodyBytes` holds the encoded length of each body. */
+/** Writes a SendRequest in columnar form. `bodyBytes` holds the encoded length of each body. */
 export function encodePackedSendRequest(
   writer: WireWriter,
   request: {
     readonly queue: string;
     readonly bodies: readonly (Uint8Array | string)[];
     readonly bodyBytes: Uint32Array;
+    /** One element per body. The node must support `METADATA_PROTOCOL_VERSION`. */
+    readonly metadata?: readonly MetadataInput[] | undefined;
     readonly omitSuccesses: boolean;
     readonly requestId: string;
   },
@@ -133,7 +134,20 @@ export function encodePackedSendRequest(
     else writer.raw(body);
   }
   writer.uint32sField(5, bodyBytes);
+  if (request.metadata !== undefined) encodeMetadataColumn(writer, request.metadata);
   writer.textFieldUnlessEmpty(15, request.requestId);
+}
+
+function encodeMetadataColumn(writer: WireWriter, messages: readonly MetadataInput[]): void {
+  const lengths = new Uint32Array(messages.length);
+  const mark = writer.begin(6, messages.length * 96);
+  messages.forEach((message, at) => {
+    const start = writer.length;
+    encodeMetadata(writer, message);
+    lengths[at] = writer.length - start;
+  });
+  writer.end(mark);
+  writer.uint32sField(7, lengths);
 }
 
 /** Reads a SendRequest from `start` on. Throws MALFORMED_REQUEST. */
@@ -143,8 +157,8 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
   let queue = "";
   let omitSuccesses = false;
   let requestId = "";
-  let bytesOfBodies: Uint8Array | undefined;
-  let lengths: Uint32Array = NO_LENGTHS;
+  const bodies = { bytes: EMPTY, lengths: NO_LENGTHS };
+  const metadata = { bytes: EMPTY, lengths: NO_LENGTHS };
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -157,10 +171,16 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
         omitSuccesses = reader.bool();
         break;
       case 4:
-        bytesOfBodies = reader.data();
+        bodies.bytes = reader.data();
         break;
       case 5:
-        lengths = reader.uint32s(lengths);
+        bodies.lengths = reader.uint32s(bodies.lengths);
+        break;
+      case 6:
+        metadata.bytes = reader.data();
+        break;
+      case 7:
+        metadata.lengths = reader.uint32s(metadata.lengths);
         break;
       case 15:
         requestId = reader.text();
@@ -169,7 +189,7 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
         reader.skip();
     }
   }
-  const packed = packedOf(bytesOfBodies, lengths);
+  const packed = packedOf(bodies, metadata);
   if (packed !== undefined && messages.length > 0) {
     throw malformed("a send request may have messages or bodies, but not both");
   }
@@ -177,12 +197,12 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
 }
 
 /** Returns the packed bodies, or undefined if there are none. Throws MALFORMED_REQUEST if the lengths do not add up. */
-export function packedOf(
-  bytes: Uint8Array | undefined,
-  lengths: Uint32Array,
-): PackedBodies | undefined {
-  if ((bytes === undefined || bytes.length === 0) && lengths.length === 0) return undefined;
-  return checkPackedBodies({ bytes: bytes ?? EMPTY, lengths });
+export function packedOf(bodies: PackedColumn, metadata: PackedColumn): PackedBodies | undefined {
+  const packed = checkPackedBodies(bodies, metadata);
+  // The limit on a request's fields does not count the attributes in the column, so this check bounds them.
+  const { max } = RELAXED_LIMITS.batchEntries;
+  if (metadata.lengths.length > max) throw requestTooComplex(`${max} messages`);
+  return packed.lengths.length === 0 ? undefined : packed;
 }
 
 /**

@@ -145,6 +145,21 @@ export class WireWriter {
     this.#at += bytes.length;
   }
 
+  /** Writes a length and then the bytes, or the text as UTF-8, without a tag. */
+  blob(value: Uint8Array | string): void {
+    if (typeof value !== "string") {
+      this.varint(value.length);
+      this.raw(value);
+      return;
+    }
+    this.u8(0);
+    const before = this.length;
+    this.#text(value);
+    const length = this.length - before;
+    if (length < 0x80) this.#bytes[this.#at - length - 1] = length;
+    else this.end(before * 8 + 1);
+  }
+
   /** Writes a packed repeated uint32 field, unless `values` is empty. */
   uint32sField(field: number, values: Uint32Array): void {
     if (values.length === 0) return;

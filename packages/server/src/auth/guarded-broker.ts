@@ -21,6 +21,7 @@ import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import {
   failureBytes,
   messageBytes,
+  packedBytes,
   progressBytes,
   publishedBytes,
   queueTextBytes,
@@ -76,7 +77,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     }),
     send: guarded("send", (...args) => broker.send(...args), { sizeOf: messageBytes }),
     sendPacked: guarded("sendPacked", (...args) => broker.sendPacked(...args), {
-      sizeOf: ({ bytes }) => bytes.length,
+      sizeOf: packedBytes,
     }),
     publish: guarded("publish", (...args) => broker.publish(...args), {
       sizeOf: (...[messages]) => publishedBytes(messages),

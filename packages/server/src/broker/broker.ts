@@ -9,8 +9,10 @@ import type {
   GroupSummary,
   JobFields,
   KQueueyError,
+  PackedBodies,
   ScalarValues,
 } from "@kqueuey/contract";
+import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
 import type { HistoryApi, InspectApi } from "./inspect-api.ts";
@@ -22,6 +24,7 @@ import type { PublishApi } from "./publish-api.ts";
 import type { LastBackup } from "./settings/last-backup.ts";
 import type { SubscribedTopics, TopicApi } from "./topic-api.ts";
 
+export type { PackedBodies } from "@kqueuey/contract";
 export type { CallContext } from "./call-context.ts";
 export type { MessageAttribute, NewMessage, SendResult } from "./new-message.ts";
 
@@ -134,18 +137,15 @@ export interface PartitionDescription {
 export const NO_DEDUPLICATION_ID: string =
   "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly";
 
-/** The concatenated bodies of messages that have no other fields. `lengths` add up to the length of `bytes`. */
-export interface PackedBodies {
-  readonly bytes: Uint8Array;
-  readonly lengths: Uint32Array;
-}
-
-/** Converts packed bodies to one object per message, for code outside the fast path. */
-export function unpackBodies({ bytes, lengths }: PackedBodies): NewMessage[] {
+/** Converts packed bodies to one object per message, for code outside the fast path. Throws MALFORMED_REQUEST. */
+export function unpackBodies({ bytes, lengths, metadata }: PackedBodies): NewMessage[] {
+  const reader = metadata && new MetadataReader(metadata.bytes);
   const messages: NewMessage[] = [];
   let from = 0;
   for (const length of lengths) {
-    messages.push({ body: bytes.subarray(from, from + length), attributes: [] });
+    const body = bytes.subarray(from, from + length);
+    const item = reader?.decodeItem(metadata?.lengths[messages.length] ?? 0);
+    messages.push(item === undefined ? { body, attributes: [] } : { body, ...item });
     from += length;
   }
   return messages;
@@ -178,6 +178,14 @@ export interface PackedMessages {
   /** The fencing token of the first message. Each following message has the next higher token. */
   readonly fencingToken: number;
   readonly sender: string;
+  /** Replaces `sender` if the senders differ: the principals, and each message's index into them. */
+  readonly senders?:
+    | { readonly names: readonly string[]; readonly indexes: Uint32Array }
+    | undefined;
+  /** The metadata column, as slices to concatenate, and the length of each message's item. */
+  readonly metadata?:
+    | { readonly slices: readonly Uint8Array[]; readonly lengths: Uint32Array }
+    | undefined;
   readonly sentAtMs: number;
   readonly sentAfterMs: Uint32Array;
   readonly firstReceivedAtMs: number;
@@ -273,9 +281,9 @@ export interface Delivery {
   readonly messages: readonly ReceivedMessage[];
   /**
    * Returns the messages in columnar form. Returns undefined for a retried receive, or if any message has more than a
-   * body.
+   * body. `withMetadata` allows attributes, trace headers and different senders.
    */
-  packed(): PackedMessages | undefined;
+  packed(withMetadata?: boolean): PackedMessages | undefined;
   /**
    * False once less than half of the lease is left. The API must then call `undelivered` and send an empty response.
    */

@@ -17,6 +17,7 @@ import { isCollision, METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "./broker.ts";
 import { digestOf } from "./digests.ts";
 import { hasJobOptions, storedOptionsOf } from "./jobs/job-options.ts";
+import { contentOfMetadata } from "./messages/metadata-content.ts";
 
 const ID_BYTES = 16;
 const POOL_BYTES = 4_096;
@@ -98,7 +99,7 @@ export function deduplicationRequestId(
   return { kind: "hash", hash: asKeyHash(hash) };
 }
 
-/** Returns the content checksum of a send. For messages with only a body, it equals `contentOfBodies`. */
+/** Returns the content checksum of a send. For messages that can be packed, it equals `contentOfBodies`. */
 export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): number {
   const lengths = new Uint32Array(messages.length);
   let content = 0;
@@ -118,9 +119,10 @@ export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): 
 }
 
 /** Returns the content checksum of a packed send. */
-export function contentOfBodies({ bytes, lengths }: PackedBodies, crc: Crc32): number {
+export function contentOfBodies({ bytes, lengths, metadata }: PackedBodies, crc: Crc32): number {
   const { buffer, byteOffset, byteLength } = lengths;
-  return crc(new Uint8Array(buffer, byteOffset, byteLength), crc(bytes));
+  const content = crc(new Uint8Array(buffer, byteOffset, byteLength), crc(bytes));
+  return metadata === undefined ? content : contentOfMetadata(metadata, crc, content);
 }
 
 /** Returns the content checksum of any JSON-serialisable value. */

@@ -50,6 +50,7 @@ import type {
 import { unpackBodies } from "../../broker/broker.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
 import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
+import { isValidMetadata } from "./metadata-validation.ts";
 import { checkTags } from "./tag-validation.ts";
 
 /** The caller of one call. The transport creates one per call. */
@@ -202,8 +203,8 @@ function storeValidMessages(
 }
 
 /**
- * Sends a packed batch: messages without attributes, whose bodies share one buffer. If a body is empty or the batch is
- * too large, it falls back to `send`, which reports the error.
+ * Sends a packed batch, whose bodies share one buffer. If a message is invalid or the batch may be too large, it falls
+ * back to `send`, which reports the error.
  */
 export async function sendPacked(
   broker: Broker,
@@ -211,9 +212,12 @@ export async function sendPacked(
   request: { readonly queue: string; readonly packed: PackedBodies; readonly requestId: string },
 ): Promise<PackedSent | readonly SendResult[]> {
   const { queue, packed, requestId } = request;
-  let empty = false;
-  for (const length of packed.lengths) if (length === 0) empty = true;
-  if (empty || packed.bytes.length > LIMITS.batchBytes.max) {
+  const { bytes, lengths, metadata } = packed;
+  if (
+    lengths.includes(0) ||
+    bytes.length + (metadata?.bytes.length ?? 0) > LIMITS.batchBytes.max ||
+    (metadata !== undefined && !isValidMetadata(metadata, LIMITS))
+  ) {
     return send(broker, caller, { queue, messages: unpackBodies(packed), requestId });
   }
   const context = contextFor(caller, queue, requestId);

@@ -4,11 +4,14 @@ import type { Limits } from "@kqueuey/contract";
 import { describeOutOfRange, isTextId, KQueueyError, TEXT_ID_FORM } from "@kqueuey/contract";
 import type { MessageAttribute, NewMessage } from "../../broker/broker.ts";
 
-const ATTRIBUTE_NAME = /^[A-Za-z0-9_.-]{1,256}$/;
+/** Matches a valid attribute name. */
+export const ATTRIBUTE_NAME: RegExp = /^[A-Za-z0-9_.-]{1,256}$/;
 const ATTRIBUTE_TYPE = /^(String|Number|Binary)(\.[^\0]{1,256})?$/;
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?$/;
-const NUMBER_BYTES_MAX = 64;
-const TRACE_HEADER_LENGTH_MAX = 1_024;
+/** The maximum length of a value of the type Number. */
+export const NUMBER_BYTES_MAX = 64;
+/** The maximum number of characters in a trace header. */
+export const TRACE_HEADER_LENGTH_MAX = 1_024;
 
 /** Returns the error for an invalid message, or undefined if the message is valid. */
 export function validateMessage(message: NewMessage, limits: Limits): KQueueyError | undefined {

@@ -59,7 +59,10 @@ const UINT32_MAX = 4_294_967_295;
 /** Converts a SendRequest to the plain type. Throws MALFORMED_REQUEST. */
 export function fromSendRequest(request: Omit<SendRequest, "$typeName">): HotSendRequest {
   const { queue, omitSuccesses, requestId } = request;
-  const packed = packedOf(request.bodies, Uint32Array.from(request.bodyLengths));
+  const packed = packedOf(
+    { bytes: request.bodies, lengths: Uint32Array.from(request.bodyLengths) },
+    { bytes: request.metadata, lengths: Uint32Array.from(request.metadataLengths) },
+  );
   if (packed !== undefined && request.messages.length > 0) {
     throw new KQueueyError(
       "MALFORMED_REQUEST",

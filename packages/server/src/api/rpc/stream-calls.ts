@@ -84,7 +84,7 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       const request = decodeReceiveRequest(frame.bytes, frame.payloadStart);
       const { queue, requestId: key } = request;
       const delivery = await receive(broker, caller, request);
-      const packed = request.packed ? delivery.packed() : undefined;
+      const packed = request.packed ? delivery.packed(request.packedMetadata === true) : undefined;
       const messages = packed === undefined ? delivery.messages : undefined;
       const encode = (writer: WireWriter): void => {
         if (packed !== undefined) encodePacked(writer, packed);

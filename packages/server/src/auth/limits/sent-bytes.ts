@@ -3,6 +3,7 @@
  * the cluster stores. Otherwise a key could avoid the limit by putting its payload into attributes.
  */
 
+import { MetadataReader, type PackedBodies } from "@kqueuey/contract";
 import type { Broker, LeaseExtension, LeaseRelease, NewMessage } from "../../broker/broker.ts";
 import type { Completion } from "../../broker/job-api.ts";
 import type { PublishedMessage } from "../../broker/publish-api.ts";
@@ -16,6 +17,23 @@ export function messageBytes(messages: readonly NewMessage[]): number {
     if (job !== undefined) bytes += textBytes(job.slot);
     for (const { name, type, value } of attributes) {
       bytes += textBytes(name) + textBytes(type) + value.length;
+    }
+  }
+  return bytes;
+}
+
+/** The same count as `messageBytes`, for packed messages. */
+export function packedBytes({ bytes: bodies, metadata }: PackedBodies): number {
+  let bytes = bodies.length;
+  if (metadata === undefined) return bytes;
+  const reader = new MetadataReader(metadata.bytes);
+  for (const length of metadata.lengths) {
+    reader.nextItem(length);
+    bytes += reader.traceEnd - reader.traceStart;
+    while (reader.nextAttribute()) {
+      bytes += reader.nameEnd - reader.nameStart;
+      bytes += reader.typeEnd - reader.typeStart;
+      bytes += reader.valueEnd - reader.valueStart;
     }
   }
   return bytes;

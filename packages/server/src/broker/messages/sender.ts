@@ -119,7 +119,11 @@ export class Sender {
       const sent = { context, queue, location, requestId };
       const { lengths } = bodies;
       const attributes = this.#calls.directory.localAttributes(location);
-      if (attributes === undefined || !isPlain(lengths, attributes)) {
+      if (
+        attributes === undefined ||
+        bodies.metadata !== undefined ||
+        !isPlain(lengths, attributes)
+      ) {
         return this.#send(sent, unpackBodies(bodies));
       }
       const command = {
