@@ -1,6 +1,7 @@
 /** Basic building blocks for every layer: assertions, binary encoding, branded ids and collections. No dependencies. */
 export { AssertionError, assert, must, unreachable } from "./assert.ts";
 export type { Brand } from "./brand.ts";
+export { BufferPool } from "./buffer-pool.ts";
 export { ByteReader, ByteWriter, equalBytes, toHex } from "./bytes.ts";
 export type { Codec, FieldCodecs } from "./codec.ts";
 export {

@@ -30,6 +30,30 @@ test("frames are reassembled correctly however the stream is split", () => {
   );
 });
 
+test("frames are reassembled correctly however direct reads split the stream", () => {
+  const sizes = fc.array(
+    fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 70_000 })),
+    { minLength: 1 },
+  );
+  fc.assert(
+    fc.property(sizes, sizes, (lengths, cuts) => {
+      const stream = Buffer.concat(
+        lengths.map((length, i) => withLength(Buffer.alloc(length, `frame ${i}`))),
+      );
+      const reader = new FrameReader(70_000);
+      const seen: Uint8Array[] = [];
+      for (let at = 0, i = 0; at < stream.length; i++) {
+        const count = stream
+          .subarray(at, at + (cuts[i] ?? stream.length))
+          .copy(reader.nextBuffer());
+        expect(reader.advance(count, (frame) => seen.push(frame))).toBe(true);
+        at += count;
+      }
+      expect(Buffer.concat(seen.map(withLength)).equals(stream)).toBe(true);
+    }),
+  );
+});
+
 test("an empty or oversized frame is rejected before a buffer is allocated", () => {
   const seen: Uint8Array[] = [];
   expect(new FrameReader(10).push(new Uint8Array([0, 0, 0, 0]), (f) => seen.push(f))).toBe(false);

@@ -17,7 +17,7 @@
  */
 import { lookup } from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
-import type { NodeId } from "@kqueuey/base";
+import type { BufferPool, NodeId } from "@kqueuey/base";
 import type { Channel, Urgency } from "@kqueuey/replica";
 import { writeFrame } from "./frame-writer.ts";
 import type { Hello, HelloReply } from "./handshake.ts";
@@ -50,6 +50,7 @@ export interface PeerLinkOptions {
   readonly host: string;
   readonly port: number;
   readonly sockets: PeerSockets;
+  readonly buffers?: BufferPool | undefined;
   /** The limit on bytes buffered in the socket. An urgent frame beyond it closes the link. */
   readonly promptBytesMax: number;
   /** The limit on queued deferrable frames. Beyond it, `send` rejects them. */
@@ -122,6 +123,7 @@ export class PeerLink {
       return true;
     }
     if (this.#deferrableBytes + length > this.#options.deferrableBytesMax) return false;
+    for (const chunk of chunks) this.#options.buffers?.pin(chunk);
     this.#deferrable.push({ chunks, length });
     this.#deferrableBytes += length;
     return true;
@@ -167,7 +169,7 @@ export class PeerLink {
         socket.uncork();
       });
     }
-    writeFrame(socket, chunks, length);
+    writeFrame(socket, chunks, length, this.#options.buffers);
   }
 
   #sendDeferrable(socket: Socket): void {

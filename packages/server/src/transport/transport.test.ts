@@ -3,7 +3,7 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
-import { incarnation, type NodeId, nodeId } from "@kqueuey/base";
+import { BufferPool, incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import { afterEach, expect, test } from "vitest";
 import { until } from "../../test/until.ts";
 import { type PeerSockets, plainSockets } from "./peer-sockets.ts";
@@ -232,4 +232,25 @@ test("nodes connect to a peer that is too busy to complete a TLS handshake in th
     true,
     true,
   ]);
+});
+
+test("a pooled chunk is not reused until the socket has written it", async () => {
+  let freed = 0;
+  const buffers = new BufferPool({
+    slabBytesMin: 0,
+    freeBytesMax: 16 * MIB,
+    create: (length) => new Uint8Array(length),
+    onFree: (slab) => {
+      slab.fill(0);
+      freed += 1;
+    },
+  });
+  const [a, b] = await startPair({ buffers, silentAfterMs: 60_000 });
+  for (let value = 1; value <= 8; value++) {
+    const chunk = buffers.allocate(MIB).fill(value);
+    a.transport.send(two, "main", [chunk]);
+    buffers.release(chunk);
+  }
+  await expect.poll(() => [b.frames.length, freed], { timeout: 20_000 }).toEqual([8, 8]);
+  expect(b.frames.every((frame, at) => Buffer.alloc(MIB, at + 1).equals(frame))).toBe(true);
 });

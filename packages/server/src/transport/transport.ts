@@ -4,10 +4,11 @@
  * accepting side, which verifies the handshake and then reads frames. `PeerLink` is the dialling side.
  */
 import type { Server, Socket } from "node:net";
-import type { Incarnation, NodeId } from "@kqueuey/base";
+import type { BufferPool, Incarnation, NodeId } from "@kqueuey/base";
 import { equalBytes } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Channel, Net, Urgency } from "@kqueuey/replica";
+import { readDirectly } from "./direct-reads.ts";
 import { FrameReader } from "./frame-reader.ts";
 import type { Hello, Verdict } from "./handshake.ts";
 import { decodeHello, encodeHelloReply, HELLO_BYTES, PEER_PROTOCOL_VERSION } from "./handshake.ts";
@@ -41,6 +42,8 @@ export interface TransportOptions {
   readonly peers: readonly PeerAddress[];
   /** Defaults to plaintext. */
   readonly sockets?: PeerSockets;
+  /** The engine's pool, which holds the frames that are read from the main channel and may hold those that are sent. */
+  readonly buffers?: BufferPool | undefined;
   readonly frameBytesMax: number;
   /** The per-connection buffer limits for urgent and deferrable frames. */
   readonly promptBytesMax: number;
@@ -223,6 +226,7 @@ export class Transport implements Net {
       host: peer.host,
       port: peer.port,
       sockets: this.#sockets,
+      buffers: this.#options.buffers,
       promptBytesMax,
       deferrableBytesMax,
       hello: () => ({
@@ -339,14 +343,15 @@ export class Transport implements Net {
       before.socket.destroy();
       this.#events.onPeerDown(hello.from, hello.channel);
     }
-    const reader = new FrameReader(this.#options.frameBytesMax);
-    const feed = (chunk: Uint8Array): void => {
+    const { frameBytesMax, buffers } = this.#options;
+    const reader = new FrameReader(frameBytesMax, hello.channel === "main" ? buffers : undefined);
+    const onFrame = (frame: Uint8Array): void =>
+      this.#events.onFrame(hello.from, hello.channel, frame);
+    const afterRead = (isValid: boolean): void => {
       incoming.lastHeardMs = performance.now();
-      const isValid = reader.push(chunk, (frame) =>
-        this.#events.onFrame(hello.from, hello.channel, frame),
-      );
       if (!isValid) socket.destroy();
     };
+    const feed = (chunk: Uint8Array): void => afterRead(reader.push(chunk, onFrame));
     socket.on("data", feed);
     socket.on("close", () => {
       if (this.#incoming.get(at) !== incoming) return;
@@ -354,6 +359,10 @@ export class Transport implements Net {
       if (!this.#closed) this.#events.onPeerDown(hello.from, hello.channel);
     });
     if (rest.length > 0) feed(rest);
+    readDirectly(socket, {
+      nextBuffer: () => reader.nextBuffer(),
+      onRead: (count) => afterRead(reader.advance(count, onFrame)),
+    });
   }
 }
 

@@ -33,9 +33,9 @@ import { watchResults } from "./watch.ts";
  */
 export type DeliveryTracker = (delivery: Delivery) => void;
 
-/** Context key for the call's `DeliveryTracker`. By default a delivery counts as written. */
+/** Context key for the call's `DeliveryTracker`. The default reports nothing, so the bodies stay valid. */
 export const DELIVERY_TRACKER: ContextKey<DeliveryTracker> = createContextKey<DeliveryTracker>(
-  (delivery) => delivery.written(),
+  () => undefined,
 );
 
 /** Context key for the authenticated caller. The default is the anonymous caller. */
