@@ -3,6 +3,7 @@
  * callback, which is called exactly once. Indexes are Raft log indexes; lengths and positions are in bytes.
  */
 import {
+  type BufferPool,
   type Crc32,
   describeNewer,
   type GroupId,
@@ -26,6 +27,8 @@ export interface StoragePorts {
   readonly digest: Digest;
   /** Used to advance the boot counter and to salt WAL segments. */
   readonly random: Random;
+  /** The pool that holds the data of log entries. If it is absent, their memory is never reused. */
+  readonly buffers?: BufferPool | undefined;
 }
 
 /**

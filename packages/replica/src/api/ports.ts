@@ -22,7 +22,7 @@ export interface Net {
   /**
    * Queues one frame, given as consecutive chunks without a length prefix. The caller must not modify the bytes
    * afterwards. Returns false, and queues nothing, if there is no connection or no buffer space for a `deferrable`
-   * frame.
+   * frame. A host that supplies `buffers` must retain every chunk that it still reads after this call.
    */
   send(to: NodeId, channel: Channel, frame: readonly Uint8Array[], urgency?: Urgency): boolean;
 }

@@ -2,7 +2,15 @@
  * The limits of a replica (one node's copy of a Raft group), and the callbacks through which it sends messages, reads
  * bodies and notifies the node engine.
  */
-import type { ClusterTimeMs, Crc32, GroupId, LogIndex, NewerFormat, NodeId } from "@kqueuey/base";
+import type {
+  BufferPool,
+  ClusterTimeMs,
+  Crc32,
+  GroupId,
+  LogIndex,
+  NewerFormat,
+  NodeId,
+} from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
@@ -67,6 +75,7 @@ export interface ReplicaDeps extends DedupSyncDeps {
   readonly filterMessage?: MessageFilter | undefined;
   readonly runInSlices?: SliceRunner | undefined;
   readonly crc32: Crc32;
+  readonly buffers?: BufferPool | undefined;
   /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
   saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

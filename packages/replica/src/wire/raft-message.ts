@@ -94,7 +94,7 @@ function writeHead(writer: ByteWriter, message: RaftMessage): void {
 
 /**
  * Decodes a message, or returns undefined if the bytes are malformed. The entries share memory with `bytes`, so that
- * buffer must not be reused and should be no larger than the frame.
+ * buffer must not be reused while they are needed.
  */
 export function decodeRaftMessage(bytes: Uint8Array): RaftMessage | undefined {
   const reader = new ByteReader(bytes);

@@ -133,7 +133,8 @@ export class BodyReader {
 
   #fromEntry(ref: BodyRef): Uint8Array | undefined {
     const { framing, cache, crc32 } = this.#deps;
-    const entry = cache.get(ref.entry);
+    // The store has retained the cached entries of this read.
+    const entry = cache.peek(ref.entry);
     if (entry === undefined) return undefined;
     const batch = framing.batchOffset(entry.data, ref.offset);
     if (batch === undefined) return this.#cachedRecord(entry, ref.offset);

@@ -1,8 +1,11 @@
 /**
  * An in-memory cache of the most recent entries of a Raft log, contiguous up to the last entry. The entries share their
  * data with Raft and the WAL writer, so nothing is copied. Only durable entries are evicted.
+ *
+ * The cache holds a reference to each pooled entry, which also protects the entry while the WAL writes it. Only eviction
+ * releases that reference, because a write of a truncated entry may still be in flight.
  */
-import { assert, type Term } from "@kqueuey/base";
+import { assert, type BufferPool, type Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 
 /** Estimated memory overhead of an entry: the entry object and its typed array. */
@@ -15,6 +18,7 @@ export class EntryCache {
    * from other leaders may hold corrupt bodies.
    */
   ownTerm: Term | undefined;
+  readonly #buffers: BufferPool | undefined;
   #bytesMax: number;
   #entries: (Entry | undefined)[] = [];
   /** Position in `#entries` of the oldest entry still held. */
@@ -24,7 +28,8 @@ export class EntryCache {
   /**
    * The cache uses about `bytesMax` bytes of memory. It exceeds the limit only for entries that are not durable yet.
    */
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, buffers?: BufferPool) {
+    this.#buffers = buffers;
     this.#bytesMax = bytesMax;
   }
 
@@ -42,7 +47,28 @@ export class EntryCache {
     return this.#entries[this.#head]?.index;
   }
 
+  /** Returns an entry that the caller may keep. Its memory is never reused. */
   get(index: number): Entry | undefined {
+    const entry = this.peek(index);
+    if (entry !== undefined) this.#buffers?.pin(entry.data);
+    return entry;
+  }
+
+  /** Adds references to the cached, pooled entries that contain these bodies, and returns the data to release. */
+  retain(bodies: readonly { readonly entry: number }[]): readonly Uint8Array[] {
+    const retained: Uint8Array[] = [];
+    let previous: number | undefined;
+    for (const { entry } of bodies) {
+      if (entry === previous) continue;
+      previous = entry;
+      const data = this.peek(entry)?.data;
+      if (data !== undefined && this.#buffers?.retain(data) === true) retained.push(data);
+    }
+    return retained;
+  }
+
+  /** Returns an entry whose data is valid only until its eviction, unless the caller has retained it. */
+  peek(index: number): Entry | undefined {
     // Evicted slots hold undefined, so an older index needs no range check.
     const first = this.firstIndex;
     return first === undefined ? undefined : this.#entries[this.#head + index - first];
@@ -54,6 +80,7 @@ export class EntryCache {
     const follows = this.#head === this.#entries.length || last?.index === entry.index - 1;
     assert(follows, "cached entries have no gaps");
     this.#entries.push(entry);
+    this.#buffers?.retain(entry.data);
     this.#bytes += weightOf(entry);
   }
 
@@ -73,6 +100,7 @@ export class EntryCache {
       const oldest = this.#entries[this.#head];
       if (oldest === undefined || oldest.index > durable) break;
       this.#bytes -= weightOf(oldest);
+      this.#buffers?.release(oldest.data);
       this.#entries[this.#head] = undefined;
       this.#head += 1;
     }

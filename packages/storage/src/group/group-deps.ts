@@ -2,7 +2,7 @@
  * The dependencies and configurable limits of the store that holds one Raft group's log, message bodies and
  * checkpoints.
  */
-import type { Crc32, GroupId } from "@kqueuey/base";
+import type { BufferPool, Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";
 import type { SpaceReserve } from "../io/files.ts";
 import type { RepairPeers } from "../repair/repair-peers.ts";
@@ -56,6 +56,7 @@ export interface GroupDeps {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly digest: Digest;
+  readonly buffers?: BufferPool | undefined;
   readonly wal: Wal;
   readonly group: GroupId;
   readonly framing: BodyFraming;

@@ -95,7 +95,7 @@ export class GroupEngine implements GroupStore {
   constructor(deps: GroupDeps, opened: OpenedGroup) {
     this.#deps = deps;
     this.recovered = opened.recovered;
-    this.#cache = new EntryCache(followerCacheBytes(deps.limits.cacheBytesMax));
+    this.#cache = new EntryCache(followerCacheBytes(deps.limits.cacheBytesMax), deps.buffers);
     this.#sparseLog = new SparseLogDetector(deps.wal, deps.group);
     this.#components = this.#build(opened);
     this.#snapshotProvider = new SnapshotProvider(deps, (failure) => this.#fail(failure));
@@ -135,7 +135,12 @@ export class GroupEngine implements GroupStore {
 
   readBodies(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
     const components = this.#components;
-    components.reader.read(refs, (result) => done(this.#checkRead(components, result)));
+    // The records stay valid until their consumer ends the loan, or indefinitely if it does not.
+    const retained = this.#cache.retain(refs);
+    components.reader.read(refs, (result) => {
+      if (result.ok) this.#deps.buffers?.lend(result.value, retained);
+      done(this.#checkRead(components, result));
+    });
   }
 
   setLeading(isLeading: boolean, term?: Term): void {

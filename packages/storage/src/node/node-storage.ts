@@ -295,7 +295,7 @@ function hardStatesOf(
 function openGroups(opening: Opening, log: OpenedLog): void {
   const { config, ports, limits, reserve } = opening;
   const pacer = new Pacer(limits.backgroundBytesPerSecond);
-  const { disk, crc32, digest } = ports;
+  const { disk, crc32, digest, buffers } = ports;
   const { framing, repairPeers } = config;
   const lifecycle: Lifecycle = { isClosed: false };
   const failed = (failure: StoreFailure): void => {
@@ -303,7 +303,7 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   };
   const ids = idsOf(opening, log.groups);
   const shared = { disk, crc32, digest, framing, limits, reserve, pacer, repairPeers, failed };
-  const stores = new GroupStores({ wal: log.wal, ...shared }, opening.folders.dropped);
+  const stores = new GroupStores({ wal: log.wal, buffers, ...shared }, opening.folders.dropped);
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
