@@ -105,6 +105,12 @@ export class Raft {
     extendTimeoutsAfterStall(this.#core, nowMs - stallMs);
   }
 
+  /** The earliest time at which `tick` sends a heartbeat or starts an election. */
+  get timerDueMs(): number {
+    const { role, electionDueMs } = this.#core;
+    return role.kind === "leader" ? role.lead.heartbeatDueMs : electionDueMs;
+  }
+
   /**
    * The latest time for the next `tick`. A heartbeat may be up to one interval late, if five still fit into the election
    * timeout. An idle node then sends it when another group's heartbeat wakes the node anyway.

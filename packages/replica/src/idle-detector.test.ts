@@ -10,13 +10,15 @@ import {
   runningCluster,
   sendOf,
 } from "../test/engine-cluster.ts";
-import { IDLE_AFTER_MS, IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
+import { HEAD_START_MS, IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
 import { encoded } from "./testing/manual-log.ts";
 
 function idleCluster(): ReturnType<typeof runningCluster> {
   const running = runningCluster();
   running.cluster.letsNodesSleep = true;
-  running.cluster.pass(4 * IDLE_AFTER_MS);
+  const { nodes } = running.cluster;
+  const isQuiescent = (): boolean => nodes.every(({ engine }) => engine.isQuiescent);
+  expect(running.cluster.pass(20_000, isQuiescent)).toBe(true);
   return running;
 }
 
@@ -45,7 +47,8 @@ test.each([
     cluster.pass(5_000);
     const sleeps = vi.spyOn(must(cluster.leader, "a leader").engine, "sleepMs");
     cluster.pass(2_000);
-    expect(Math.max(...sleeps.mock.results.map(({ value }) => Number(value)))).toBe(intervalMs);
+    const longestMs = Math.max(...sleeps.mock.results.map(({ value }) => Number(value)));
+    expect(longestMs).toBe(Math.max(40, intervalMs - HEAD_START_MS));
   },
 );
 
@@ -55,15 +58,26 @@ test("a send makes every node tick again", () => {
   expect(cluster.nodes.map(({ engine }) => engine.sleepMs())).toEqual([10, 10, 10]);
 });
 
-test.each([2_030, 2_070])("an idle leader redelivers a lease of %i ms on time", (leaseMs) => {
+test.each([2_030, 4_070, 4_330])(
+  "an idle leader redelivers a lease of %i ms on time",
+  (leaseMs) => {
+    const { cluster, leader } = idleCluster();
+    cluster.call(leader, sendOf(QUEUE));
+    const receive = { requestId: NO_REQUEST_ID, queueId: QUEUE, limit: 1, maxBytes: 1_000 };
+    const command = encoded(encodeReceive, { visibilityTimeoutMs: leaseMs, ...receive });
+    cluster.call(leader, { kind: "receive", command, waitMs: 0 });
+    const leasedMs = cluster.now;
+    expect(cluster.call(leader, receiveOf(QUEUE, 5_000))).toMatchObject({ grant: { count: 1 } });
+    expect(cluster.now - leasedMs - leaseMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+  },
+);
+
+test.each([3_050, 3_300])("a quiescent leader ends a long poll of %i ms on time", (waitMs) => {
   const { cluster, leader } = idleCluster();
-  cluster.call(leader, sendOf(QUEUE));
-  const receive = { requestId: NO_REQUEST_ID, queueId: QUEUE, limit: 1, maxBytes: 1_000 };
-  const command = encoded(encodeReceive, { visibilityTimeoutMs: leaseMs, ...receive });
-  cluster.call(leader, { kind: "receive", command, waitMs: 0 });
-  const leasedMs = cluster.now;
-  expect(cluster.call(leader, receiveOf(QUEUE, 5_000))).toMatchObject({ grant: { count: 1 } });
-  expect(cluster.now - leasedMs - leaseMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+  const untilMs = cluster.now + waitMs;
+  expect(cluster.call(leader, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
+  expect(leader.engine.isQuiescent).toBe(true);
+  expect(cluster.now - untilMs).toBeLessThanOrEqual(120);
 });
 
 test("idle followers replace a leader that has stalled", () => {
@@ -79,6 +93,7 @@ test("background writes and waiting calls keep a node ticking", () => {
   const detector = new IdleDetector({
     diskChanges: () => node.diskChanges,
     isWaiting: () => node.isWaiting,
+    staysHealthyFor: () => false,
     replicas: () => [],
   });
   expect([detector.sleepMs(0), detector.sleepMs(1_000)]).toEqual([TICK_EVERY_MS, SLEEP_MS_MAX]);

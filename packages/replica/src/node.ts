@@ -23,14 +23,14 @@ import { BackupCoordinator } from "./backup/backup-coordinator.ts";
 import { FatalErrors } from "./fatal-errors.ts";
 import { ClusterHealth } from "./health/cluster-health.ts";
 import { NodeReadiness } from "./health/node-readiness.ts";
-import { type NodeReport, PeerStatusTracker, STATUS_EVERY_MS } from "./health/peer-status.ts";
-import { ReadinessLog } from "./health/readiness.ts";
+import { type NodeReport, PeerStatusTracker } from "./health/peer-status.ts";
 import { StatusReporter } from "./health/status-reporter.ts";
 import { hasIntactHistory } from "./health/voter-readiness.ts";
-import { IdleDetector, TICK_EVERY_MS } from "./idle-detector.ts";
+import { IdleDetector } from "./idle-detector.ts";
 import type { AddressBook } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import { createAddressBook } from "./membership/node-address-book.ts";
+import { NodeTimers } from "./node-timers.ts";
 import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
 import type { Layout } from "./placement/layout.ts";
 import { METADATA_GROUP } from "./placement/layout.ts";
@@ -73,7 +73,7 @@ export class NodeEngine {
   readonly #responseBudget = new ResponseBudget();
   readonly #peers = new PeerStatusTracker();
   readonly #readiness: NodeReadiness;
-  readonly #readinessLog = new ReadinessLog();
+  readonly #timers: NodeTimers;
   readonly #features: PeerFeatures;
   readonly #lineage: LineageFilter;
   readonly #repair: PeerRepair;
@@ -87,6 +87,7 @@ export class NodeEngine {
   readonly #idle = new IdleDetector({
     diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
     isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
+    staysHealthyFor: (ms) => !this.isStorageFull && this.health.staysHealthyFor(ms),
     replicas: () => this.replicas(),
   });
   readonly #firstElection = new FirstElection({
@@ -97,8 +98,6 @@ export class NodeEngine {
   #inbox: (() => void)[] = [];
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
-  #nextTickMs = 0;
-  #nextStatusMs = 0;
 
   constructor(config: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
     this.#config = config;
@@ -120,6 +119,7 @@ export class NodeEngine {
       net: ports.net,
       others: () => this.#addressBook.others,
       understands: (peer, feature) => this.understands(peer, feature),
+      linksChanged: () => this.#idle.endQuiescence(),
     });
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
@@ -166,6 +166,7 @@ export class NodeEngine {
     this.#startup = this.#createStartup();
     this.#placement = new PlacementController(config, this, events);
     this.#readiness = this.#createReadiness();
+    this.#timers = this.#createTimers();
   }
 
   // --- inputs -----------------------------------------------------------------------------------
@@ -209,6 +210,7 @@ export class NodeEngine {
       this.#peers.onDown(peer);
       this.groups.forget(peer);
       this.health.forget(peer);
+      this.#replicas.heartbeats.forget(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
       this.backups.peerDown(peer);
@@ -241,6 +243,7 @@ export class NodeEngine {
   cancel(handle: RequestHandle): void {
     if (handle < 0) this.partitions.cancel(handle);
     else this.#router.cancel(handle);
+    this.#idle.endQuiescence();
     this.#ports.wake();
   }
 
@@ -292,19 +295,21 @@ export class NodeEngine {
     this.#replicas.setTime(nowMs, wallMs);
     const stallMs = this.health.stalls.recordRun(nowMs);
     if (stallMs > 0) for (const { raft } of this.replicas()) raft.stalled(nowMs, stallMs);
+    if (stallMs > 0) this.#idle.endQuiescence();
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
     this.#replicas.followEras(this.#startup.storage?.boot);
-    if (nowMs >= this.#nextTickMs) this.#tick();
+    this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
     this.partitions.run(nowMs);
     this.#router.run(nowMs);
-    const more = this.#replicas.run(nowMs, wallMs);
+    const more = this.#replicas.run(nowMs, wallMs, this.#idle.isQuiescent);
+    if (more) this.#idle.endQuiescence();
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
   }
 
-  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 100 ms if idle. */
+  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 120 ms if idle. */
   sleepMs(): number {
     return this.#idle.sleepMs(this.#nowMs);
   }
@@ -349,6 +354,11 @@ export class NodeEngine {
   /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
   get isMetadataCurrent(): boolean {
     return this.#groupReporter.isCurrent;
+  }
+
+  /** True while the node only exchanges heartbeats and statuses. See idle-detector.ts. */
+  get isQuiescent(): boolean {
+    return this.#idle.isQuiescent;
   }
 
   /** This node's incarnation, or 0 before it is admitted. */
@@ -421,39 +431,6 @@ export class NodeEngine {
 
   // --- internals --------------------------------------------------------------------------------
 
-  #tick(): void {
-    this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
-    this.#lineage.refresh();
-    this.#repair.tick(this.#nowMs);
-    this.backups.tick(this.#nowMs);
-    this.#addressBook.addLogMembers();
-    const { storage } = this.#startup;
-    storage?.requireFormat(this.#replicas.get(METADATA_GROUP)?.machine.level ?? 1);
-    storage?.tick(this.#nowMs);
-    this.#startup.followLayout(this.layout);
-    this.#replicas.tick(this.#nowMs, this.#wallMs);
-    if (this.#config.electsEarly === true) this.#firstElection.tick();
-    this.health.tick();
-    this.#placement.tick(this.#nowMs);
-    this.#groupReporter.tick();
-    if (this.#nowMs < this.#nextStatusMs && !this.#statusReporter.hasUrgentChange) return;
-    this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
-    this.#statusReporter.sendTo(this.#addressBook.others);
-    this.health.sendTo(this.#addressBook.others);
-    this.#reportReadiness();
-    this.#startup.repeatGreeting();
-  }
-
-  #reportReadiness(): void {
-    const { storage } = this.#startup;
-    if (storage !== undefined && this.#readiness.whyNotMember() === undefined) {
-      storage.confirmMembers();
-      const isCommitted = this.#replicas.get(METADATA_GROUP)?.raft.status().membershipCommitted;
-      if (isCommitted === true) this.#addressBook.pruneRemoved();
-    }
-    this.#readinessLog.report(this.unreadyReason(), this.#nowMs, this.#events);
-  }
-
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
   #peerSupports(peer: NodeId, feature: string): boolean | undefined {
     if (this.#features.understands(peer, feature)) return true;
@@ -515,6 +492,25 @@ export class NodeEngine {
         reject: (rejection) => this.#errors.rejectDirectory(rejection),
       },
     );
+  }
+
+  #createTimers(): NodeTimers {
+    return new NodeTimers({
+      addressBook: this.#addressBook,
+      backups: this.backups,
+      events: this.#events,
+      firstElection: this.#config.electsEarly === true ? this.#firstElection : undefined,
+      groupReporter: this.#groupReporter,
+      health: this.health,
+      idle: this.#idle,
+      lineage: this.#lineage,
+      placement: this.#placement,
+      readiness: this.#readiness,
+      repair: this.#repair,
+      replicas: this.#replicas,
+      startup: this.#startup,
+      statusReporter: this.#statusReporter,
+    });
   }
 
   #createReadiness(): NodeReadiness {

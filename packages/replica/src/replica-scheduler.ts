@@ -34,8 +34,17 @@ export class ReplicaScheduler {
     }
   }
 
+  /** Fires the timers that a quiescent node needs between its ticks: those of Raft, and the ends of long polls. */
+  tickRaft(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    for (const replica of this.#replicas.values()) {
+      if (replica.waitingPolls > 0) replica.tick(nowMs, wallMs);
+      else replica.raft.tick(nowMs);
+    }
+  }
+
   /** Processes the replicas' pending work. Returns true if more work remains. */
-  run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
+    if (isQuiescent && !this.#hasTicked) return this.#runQuiescent(nowMs, wallMs);
     let more = false;
     for (const replica of this.#replicas.values()) {
       // The node's timers call Raft directly, for example to transfer leadership.
@@ -46,6 +55,17 @@ export class ReplicaScheduler {
       more = true;
     }
     this.#hasTicked = false;
+    return more;
+  }
+
+  /** Sends heartbeats and their responses. Returns true if a replica has become busy and needs a full run. */
+  #runQuiescent(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
+    let more = false;
+    for (const replica of this.#replicas.values()) {
+      if (replica.waitingPolls === 0) replica.handleReady();
+      else if (replica.hasInput && replica.run(nowMs, wallMs)) more = true;
+      more ||= isBusy(replica, nowMs);
+    }
     return more;
   }
 

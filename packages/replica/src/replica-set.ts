@@ -3,7 +3,7 @@
  * callbacks (`ReplicaDeps`) that connect it to the rest of the engine, and drives all of them.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId, type WallTimeMs } from "@kqueuey/base";
-import type { SoftState } from "@kqueuey/raft";
+import { raftConfig, type SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 import type { EnginePorts, Net } from "./api/ports.ts";
@@ -29,6 +29,7 @@ import { Replica } from "./replica.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { createGroupSenders } from "./routing/group-senders.ts";
 import type { GroupTable } from "./routing/group-table.ts";
+import { HeartbeatCoalescer } from "./routing/heartbeat-coalescer.ts";
 import { filePortsOf, loadMachine, type RecoveredReplica } from "./startup/open-replica.ts";
 import { LEVEL_6 } from "./wire/features.ts";
 import { controlFrame } from "./wire/frame.ts";
@@ -64,6 +65,7 @@ export interface ReplicaSetDeps {
 export class ReplicaSet {
   readonly budgets: SharedBudgets = new SharedBudgets();
   readonly jobMemory: JobMemoryMonitor;
+  readonly heartbeats: HeartbeatCoalescer;
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
   readonly #replicas = new Map<GroupId, Replica>();
@@ -88,6 +90,10 @@ export class ReplicaSet {
     this.#config = config;
     this.#deps = deps;
     const { ports, events } = deps;
+    this.heartbeats = new HeartbeatCoalescer(raftConfig(config.id, config.raft).heartbeatMs, {
+      net: ports.net,
+      heartbeatSent: (to) => deps.peers.onHeartbeatSent(to, deps.nowMs()),
+    });
     this.jobMemory = new JobMemoryMonitor(config.limits.jobBytesMax, {
       measure: () => {
         const replicas = [...this.values(), ...this.superseded()];
@@ -242,14 +248,21 @@ export class ReplicaSet {
 
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
-    this.jobMemory.tick(nowMs);
     this.#scheduler.tick(nowMs, wallMs);
   }
 
+  /** Fires the timers that a quiescent node needs between its ticks. */
+  tickRaft(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#scheduler.tickRaft(nowMs, wallMs);
+  }
+
   /** Processes the replicas' pending work. Returns true if more work remains. */
-  run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
     this.#ticks.beginRun();
-    return this.#scheduler.run(nowMs, wallMs);
+    this.heartbeats.begin(nowMs, isQuiescent);
+    const more = this.#scheduler.run(nowMs, wallMs, isQuiescent);
+    this.heartbeats.flush();
+    return more;
   }
 
   #find(group: GroupId): Replica | undefined {
@@ -305,6 +318,7 @@ export class ReplicaSet {
       ...createGroupSenders(group, net, {
         others: () => this.otherMembers(group),
         heartbeatSent: (to) => peers.onHeartbeatSent(to, node.nowMs()),
+        coalesce: (message, packet) => isOpen() && this.heartbeats.add(message, packet),
       }),
       understands: (peer, feature) => node.understands(peer, feature),
       later: (task) => {

@@ -465,8 +465,7 @@ export class Replica {
     this.#applier.beginRun(nowMs, upTo);
     for (let round = 0; round < ROUNDS_MAX && this.#applier.canContinue; round++) {
       this.#leadership?.run();
-      const had = this.#raft.hasReady();
-      if (had) this.#handle(this.#raft.ready());
+      const had = this.handleReady();
       this.#fullDisks.entriesSubmitted();
       const applied = this.#applySome();
       if (!had && !applied) {
@@ -483,13 +482,18 @@ export class Replica {
     this.#store.pump(bytesMax);
   }
 
-  #handle(ready: Ready): void {
+  /** Processes Raft's `Ready`, and returns false if there is none. Committed entries are left for `run` to apply. */
+  handleReady(): boolean {
+    if (!this.#raft.hasReady()) return false;
+    const ready = this.#raft.ready();
+    if (ready.committed !== undefined) this.#activeAtMs = this.#nowMs;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
     for (const message of ready.messages) {
       // Read the time before the frame is queued, so that a follower's estimate is never ahead of the leader.
       if (this.isLeader) this.#deps.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
-      else this.#deps.sendRaft(message, undefined, this.#estimateFor(message));
+      else if (message.to !== this.#role.leader) this.#deps.sendRaft(message, undefined, undefined);
+      else this.#deps.sendRaft(message, undefined, this.#clock.catchUpEstimate(this.#nowMs));
     }
     if (ready.committed !== undefined) this.#applier.add(ready.committed);
     const reads = this.#leadership?.reads;
@@ -508,10 +512,7 @@ export class Replica {
       if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
       else this.#snapshotSender.start(to, this.#role.term, this.#nowMs);
     }
-  }
-
-  #estimateFor(message: RaftMessage): ClusterTimeMs | undefined {
-    return message.to === this.#role.leader ? this.#clock.catchUpEstimate(this.#nowMs) : undefined;
+    return true;
   }
 
   #write(ready: Ready, writeId: number): void {

@@ -171,7 +171,7 @@ export class EngineCluster {
         if (!node.isUp || !node.isWoken || node.isPaused) continue;
         node.isWoken = false;
         node.engine.run(this.now, this.wall);
-        node.dueMs = this.#nowMs + node.engine.sleepMs();
+        if (this.letsNodesSleep) node.dueMs = this.#nowMs + node.engine.sleepMs();
         if (!node.isDiskStuck) node.disk.run();
         busy = true;
       }

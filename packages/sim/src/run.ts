@@ -115,6 +115,8 @@ class Run {
       ...plan.sizes,
       drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
+      // Servers sleep and in-process test clusters do not, so each kind of host gets half of the seeds.
+      sleeps: plan.seed % 2 === 0,
       observers: this.#audits.observersOf(GROUP),
       ...(groups !== undefined && {
         groups: {

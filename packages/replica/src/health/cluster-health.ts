@@ -24,6 +24,8 @@ export interface ClusterHealthDeps extends Pick<IsolationDeps, "members"> {
   readonly net: Net;
   others(): readonly NodeId[];
   understands(peer: NodeId, feature: string): boolean;
+  /** Called when a peer reports that it has started or stopped hearing a node. */
+  linksChanged(): void;
 }
 
 /** One node's view of the connectivity and the load of all nodes. */
@@ -64,6 +66,7 @@ export class ClusterHealth {
 
   /** Records a peer's report. */
   onReport(from: NodeId, report: HealthReport): void {
+    if (report.hears.join() !== this.#reports.get(from)?.hears.join()) this.#deps.linksChanged();
     this.#reports.set(from, report);
   }
 
@@ -102,6 +105,15 @@ export class ClusterHealth {
   /** Returns true if frames pass in both directions between this node and `peer`, as far as this node knows. */
   reaches(peer: NodeId): boolean {
     return this.#areLinked(this.#id, peer);
+  }
+
+  /** Returns true if this node is not stalling and reaches every peer, and no peer can count as silent within `ms`. */
+  staysHealthyFor(ms: number): boolean {
+    if (this.stalls.isStalling) return false;
+    const sinceMs = this.stalls.runningMs + ms - this.#silenceMs;
+    return this.#deps
+      .others()
+      .every((peer) => this.reaches(peer) && (this.#heardAtMs.get(peer) ?? 0) > sinceMs);
   }
 
   /** Returns the load that a peer reports, or undefined if it is silent or of an earlier version. */

@@ -41,16 +41,22 @@ export class StatusReporter {
 
   /** Returns this node's current status. */
   build(): NodeReport {
-    const status = this.#deps.status();
     return {
       id: this.#config.id,
+      healthy: !this.#deps.isDead(),
+      conditions: this.#conditions(),
+      nodeInfo: this.#config.nodeInfo?.() ?? "",
+      ...this.#status(),
+    };
+  }
+
+  #status(): Pick<NodeReport, "role" | "term" | "applied" | "clientUrl"> {
+    const status = this.#deps.status();
+    return {
       role: status === undefined ? "unknown" : roleOf(status),
       term: status?.term ?? term(0),
       applied: status?.applied ?? logIndex(0),
       clientUrl: this.#config.clientUrl(),
-      healthy: !this.#deps.isDead(),
-      conditions: this.#conditions(),
-      nodeInfo: this.#config.nodeInfo?.() ?? "",
     };
   }
 
@@ -68,6 +74,13 @@ export class StatusReporter {
     if (this.#reportedFull === undefined) return names;
     const others = names?.filter((name) => name !== DISK_FULL) ?? [];
     return this.#reportedFull ? [DISK_FULL, ...others] : others;
+  }
+
+  /** Sends only the status, by which the peers judge that this node is healthy. */
+  sendStatusTo(peers: readonly NodeId[]): void {
+    const frame = controlFrame({ kind: "status", ...this.#status() });
+    for (const peer of peers) this.#deps.net.send(peer, "main", frame);
+    this.#deps.sent?.(peers);
   }
 
   /** Sends the features and the status to `peers`, and the conditions to those that support them. */

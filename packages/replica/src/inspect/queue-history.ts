@@ -64,6 +64,11 @@ export class QueueHistory {
     this.#deps = deps;
   }
 
+  /** True while a sample needs further ticks. */
+  get isSampling(): boolean {
+    return this.#current !== undefined;
+  }
+
   /** Starts or continues a sample if one is due. */
   tick(nowMs: MonotonicMs): void {
     if (this.#current === undefined) {

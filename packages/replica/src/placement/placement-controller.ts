@@ -25,6 +25,8 @@ const HAND_OVER_AFTER_MS = 30_000;
 /** A cluster that gives up on a node quickly also trusts a returning one quickly. */
 const HAND_OVER_FRACTION_MAX = 0.25;
 const RUN_EVERY_MS = 200;
+/** In a stable cluster, a quiescent node waits longer between its runs, by this fraction of the time to a handover. */
+const QUIESCENT_DELAY_FRACTION = 1 / 15;
 /** The number of steps in one version of the layout. It is enough to found a group on every node. */
 const STEPS_MAX = 64;
 
@@ -49,6 +51,7 @@ export class PlacementController {
   readonly #duties = new WeakMap<Replica, { term: Term; duties: GroupLeaderDuties }>();
   #view: ClusterView | undefined;
   #nextRunMs = 0;
+  #isStable = false;
 
   constructor(
     config: Pick<NodeConfig, "placement">,
@@ -67,11 +70,13 @@ export class PlacementController {
   }
 
   /** Does the work that is due. Call it on every tick of the engine. */
-  tick(nowMs: MonotonicMs): void {
+  tick(nowMs: MonotonicMs, isQuiescent = false): void {
     this.settings.tick(nowMs);
     this.recovery.tick(nowMs);
     this.#healthPolicy.tick(nowMs);
-    if (nowMs < this.#nextRunMs) return;
+    const delayMs =
+      isQuiescent && this.#isStable ? this.#handOverAfterMs * QUIESCENT_DELAY_FRACTION : 0;
+    if (nowMs < this.#nextRunMs + delayMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
     if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;
     const layout = this.#deps.layout ?? initialLayout(metadata);
@@ -81,6 +86,7 @@ export class PlacementController {
     this.#nextRunMs = isStarting ? nowMs : nowMs + RUN_EVERY_MS;
     const view = this.#observer.observe(metadata, layout, nowMs);
     this.#view = view;
+    this.#isStable = !isStarting && isStable(layout, view);
     const { secret, level } = metadata.machine;
     for (const placement of layout.groups) {
       const replica = this.#deps.replica(placement.id);
@@ -137,6 +143,12 @@ export class PlacementController {
     const fields = { step: step.kind, group: METADATA_GROUP, target: step.node };
     this.#events.log("info", "placement.changed", fields);
   }
+}
+
+/** Returns true if every node is up, every group has a leader, and no replica is leaving its group. */
+function isStable(layout: Layout, view: ClusterView): boolean {
+  for (const { boot } of view.nodes.values()) if (boot === undefined) return false;
+  return layout.groups.every(({ id, leaving }) => leaving.length === 0 && view.groups.has(id));
 }
 
 /** A restart makes a node forget that its cluster is new, so a cluster without queues counts as new too. */

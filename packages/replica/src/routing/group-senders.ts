@@ -11,6 +11,7 @@ import { controlFrame, raftFrame } from "../wire/frame.ts";
 import { encodeRaftMessage } from "../wire/raft-message.ts";
 import { encodeRepairMessage } from "../wire/repair-message.ts";
 import { encodeSnapshotMessage } from "../wire/snapshot-message.ts";
+import type { HeartbeatCoalescer } from "./heartbeat-coalescer.ts";
 
 type Net = EnginePorts["net"];
 
@@ -21,15 +22,18 @@ export function createGroupSenders(
   {
     others,
     heartbeatSent,
+    coalesce,
   }: {
     readonly others: () => readonly NodeId[];
     readonly heartbeatSent: (to: NodeId) => void;
+    readonly coalesce?: HeartbeatCoalescer["add"];
   },
 ): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendDedup"> {
   return {
     others,
     sendRaft: (message, clusterTime, estimatedTime) => {
       const packet = { group, clusterTime, estimatedTime, message: encodeRaftMessage(message) };
+      if (coalesce?.(message, packet) === true) return;
       const isSent = net.send(message.to, "main", raftFrame([packet]));
       // Responses are matched to heartbeats by count, so counting an unsent heartbeat would skew all later round-trip
       // times. For the same reason only group 0 is timed: it is the only group that every peer is sure to have.

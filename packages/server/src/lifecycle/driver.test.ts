@@ -39,6 +39,16 @@ test("a run that asks for a shorter sleep moves the timer forward", () => {
   expect(engine.runs).toBe(3);
 });
 
+test("a run shortly before the end of a long sleep postpones the timer", () => {
+  const { driver, engine } = start(100);
+  vi.advanceTimersByTime(95);
+  driver.wake();
+  vi.advanceTimersByTime(95);
+  expect(engine.runs).toBe(2);
+  vi.advanceTimersByTime(15);
+  expect(engine.runs).toBe(3);
+});
+
 test("a stall counts as delay, but a sleep does not", () => {
   const { driver, engine } = start(100);
   vi.advanceTimersByTime(350);

@@ -11,6 +11,10 @@ import { threadTime } from "../host/thread-time.ts";
  * add about 8 % to idle CPU use.
  */
 const CPU_SAMPLE_INTERVAL_MS = 50;
+/** The minimum number of runs between two samples. The runs of an idle node add little to the baseline's error. */
+const CPU_SAMPLE_RUNS = 16;
+/** The timer is postponed by at least this much or not at all. A busy node would otherwise move it in every run. */
+const POSTPONEMENT_MS_MIN = 50;
 /** Node's timers can fire this much too early, when the engine would find nothing due. */
 const TIMER_PRECISION_MS = 1;
 /** Iterations shorter than this are not recorded. */
@@ -53,6 +57,7 @@ export class Driver {
   readonly #threadTime: () => number = threadTime();
   #threadMsBefore = 0;
   #nextCpuSampleMs = 0;
+  #runsUntilCpuSample = 0;
 
   /** `onCrash` is called if the engine throws. That means a failed assertion, so the engine is never run again. */
   constructor(clock: Clock, onCrash: (error: unknown) => void) {
@@ -87,7 +92,9 @@ export class Driver {
   /** Makes sure that the timer fires when `sleepMs` have passed since the run that began at `beganMs`. */
   #setTimer(beganMs: number, sleepMs: number): void {
     const dueMs = beganMs + sleepMs;
-    if (this.#stopped || dueMs > this.#dueMs - TIMER_PRECISION_MS) return;
+    const isEarlier = dueMs <= this.#dueMs - TIMER_PRECISION_MS;
+    const isPostponed = dueMs >= this.#dueMs + POSTPONEMENT_MS_MIN;
+    if (this.#stopped || !(isEarlier || isPostponed)) return;
     clearTimeout(this.#timer);
     this.#dueMs = dueMs;
     const leftMs = Math.max(0, dueMs - this.#clock.monotonicMs());
@@ -104,7 +111,12 @@ export class Driver {
   #onTick(nowMs: number): void {
     this.#longestDelayMs = Math.max(this.#longestDelayMs, nowMs - this.#dueMs);
     this.#dueMs = Number.POSITIVE_INFINITY;
-    if (nowMs < this.#nextCpuSampleMs) return;
+  }
+
+  #sampleCpuTime(nowMs: number): void {
+    this.#runsUntilCpuSample -= 1;
+    if (this.#runsUntilCpuSample > 0 || nowMs < this.#nextCpuSampleMs) return;
+    this.#runsUntilCpuSample = CPU_SAMPLE_RUNS;
     this.#threadMsBefore = this.#threadTime();
     this.#nextCpuSampleMs = nowMs + CPU_SAMPLE_INTERVAL_MS;
   }
@@ -122,6 +134,7 @@ export class Driver {
     if (this.#stopped || this.#driven === undefined) return;
     const beganMs = this.#clock.monotonicMs();
     if (beganMs >= this.#dueMs) this.#onTick(beganMs);
+    this.#sampleCpuTime(beganMs);
     try {
       this.#driven.run(beganMs, this.#clock.nowMs());
       this.#measure(beganMs);

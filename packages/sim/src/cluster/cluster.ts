@@ -38,6 +38,8 @@ export interface ClusterOptions {
   readonly bootstrap?: boolean;
   /** Whether data directories record the cluster's members, as they do when nodes have addresses. */
   readonly namesMembers?: boolean;
+  /** Whether idle nodes sleep and become quiescent, as servers do. Otherwise every node runs every 10 ms. */
+  readonly sleeps?: boolean;
   /** One per node. The default is `TRUE_CLOCK`. */
   readonly clocks?: readonly ClockPlan[];
   /** The checkers that are notified of the events of group 0. */
@@ -190,6 +192,7 @@ export class SimCluster {
       random: this.random.fork(),
       config: this.#configOf(id),
       events: this.#eventsOf(node),
+      sleeps: this.#options.sleeps === true,
       stepped: () => this.#notifyStepped(node),
       reachedCrashPoint: (kind) => {
         if (node.process === process) this.crash(id, kind);

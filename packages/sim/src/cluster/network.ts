@@ -10,7 +10,7 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "../random-streams.ts";
 import type { World } from "../world.ts";
-import { callerOfFrame, groupOfFrame } from "./frame-group.ts";
+import { callerOfFrame, withoutGroups } from "./frame-group.ts";
 
 /** The delay and error rates of all links. */
 export interface NetworkFaults {
@@ -202,11 +202,12 @@ export class SimNetwork {
       this.#drop(link, frame[0]);
       return true;
     }
-    const packet = { channel, bytes: joined(frame), target, epoch: connection.epoch };
-    if (link.cutGroups.some((group) => group === groupOfFrame(packet.bytes))) {
-      this.#drop(link, packet.bytes);
+    const kept = link.cutGroups.length === 0 ? frame : withoutGroups(joined(frame), link.cutGroups);
+    if (kept.length === 0) {
+      this.#drop(link, frame[0]);
       return true;
     }
+    const packet = { channel, bytes: joined(kept), target, epoch: connection.epoch };
     this.#deliver(link, connection, packet);
     if (duplicatePer10k > 0 && link.random.chance(duplicatePer10k, 10_000)) {
       this.#deliver(link, connection, packet);

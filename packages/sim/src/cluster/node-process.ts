@@ -22,7 +22,7 @@ import type { NodeClocks } from "./clocks.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
 import { TOPIC_PORTS } from "./topic-ports.ts";
 
-/** The interval at which an idle engine is run with the current time, in ms. */
+/** The interval at which an engine that does not sleep is run with the current time, in ms. */
 const TICK_MS = 10;
 
 /** The environment of a process. */
@@ -34,6 +34,8 @@ export interface ProcessHost {
   readonly random: Prng;
   readonly config: NodeConfig;
   readonly events: NodeEvents;
+  /** If true, the engine runs only when it is woken or has slept for as long as it asked, as in a server. */
+  readonly sleeps: boolean;
   /** Called after each step of the engine. */
   stepped(): void;
   /** Called when the process reaches its scheduled crash point. The host must then crash it immediately. */
@@ -78,6 +80,8 @@ export class NodeProcess {
   readonly #host: ProcessHost;
   #state: State = { kind: "running" };
   #scheduled = false;
+  /** The true time at which a sleeping engine runs next. */
+  #dueMs = 0;
   /** Whether a run was requested during a pause. */
   #woken = false;
   /** The inputs and outputs held back during a pause, in order. */
@@ -124,7 +128,8 @@ export class NodeProcess {
   open(): void {
     const now = this.#read();
     this.engine.open(now.ms, now.wallMs);
-    this.#tick();
+    if (this.#host.sleeps) this.#wake();
+    else this.#tick();
   }
 
   /** Ends the process and drops all held events. */
@@ -298,7 +303,20 @@ export class NodeProcess {
 
   #run(now: Readings): void {
     this.#runGuarded(() => this.engine.run(now.ms, now.wallMs));
-    if (this.#state.kind !== "ended") this.#host.stepped();
+    if (this.#state.kind === "ended") return;
+    if (this.#host.sleeps) this.#setTimer(Math.ceil(this.engine.sleepMs()));
+    this.#host.stepped();
+  }
+
+  /** Like the server, it keeps the pending timer of a busy engine, and adds 1 ms in case the node's clock is slow. */
+  #setTimer(sleepMs: number): void {
+    const { world } = this.#host;
+    const dueMs = world.nowMs + sleepMs + 1;
+    if (this.#dueMs > world.nowMs && this.#dueMs <= dueMs && sleepMs <= TICK_MS) return;
+    this.#dueMs = dueMs;
+    world.schedule(sleepMs + 1, () => {
+      if (this.#dueMs === dueMs) this.#wake();
+    });
   }
 
   #read(): Readings {

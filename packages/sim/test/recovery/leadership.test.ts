@@ -18,7 +18,7 @@ describe.each([3, 5])("leadership on %i nodes", (nodes) => {
   ])("%s", (_, scenario) => {
     const placement = { handOverAfterMs: HAND_OVER_AFTER_MS };
     const groups = { configOf: () => ({ placement }), observersOf: () => [] };
-    const cluster = new SimCluster({ seed: 1, nodes, groups });
+    const cluster = new SimCluster({ seed: 1, nodes, groups, sleeps: true });
     cluster.startAll();
     expect(cluster.world.runUntil(() => cluster.activeGroups.length > nodes, 30_000)).toBe(true);
     expect(scenario(cluster)).toEqual([]);
