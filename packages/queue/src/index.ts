@@ -220,6 +220,7 @@ export {
 } from "./commands/stored-batch.ts";
 export { REDRIVEN_SUBSCRIPTIONS_MAX } from "./commands/subscribed-queues.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
+export { encodePackedTombstoneRanges, encodeTombstoneRanges } from "./commands/tombstone-ranges.ts";
 export type { DeliveredMessage } from "./commands/transfer-commands.ts";
 export {
   DELIVERY,

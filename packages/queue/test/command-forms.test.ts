@@ -36,6 +36,7 @@ receive, session                38     45517f48  1              3           []  
 receive, in-flight limit        26     3652e448  2              3           []            3
 receive, attempt id             38     656fdd0c  2              3           []            3
 tombstone                       38     effb7e17  1              2           []            3
+tombstoneRanges                 42     ae3d1cd0  7              3           []            3
 extend                          46     553e6497  1              2           []            3
 extend, reviving                62     65a975a1  2              2           []            3
 release                         46     2af7ff04  1              2           []            3
@@ -143,6 +144,7 @@ command           recorded kind  outcome of a retry  archived
 send              1              sent                yes
 sendBatch         1              sent                yes
 tombstone         3              settled             no
+tombstoneRanges   3              settled             no
 extend            4              settled             no
 release           5              settled             no
 undelivered       6              settled             no

@@ -78,6 +78,12 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "receive, in-flight limit": command({ op: "receive", queue, limit: 3, inFlightMax: 5 }),
   "receive, attempt id": command({ op: "receive", queue, limit: 3, attempt: "a" }),
   tombstone: command({ op: "tombstone", queue, leases }),
+  tombstoneRanges: command({
+    op: "tombstone",
+    queue,
+    leases: [...leases, [5, 8]],
+    usesRanges: true,
+  }),
   extend: command({ op: "extend", queue, leases }),
   "extend, reviving": command({ op: "extend", queue, leases, revives: true, id: "a" }),
   release: command({ op: "release", queue, leases }),

@@ -25,6 +25,7 @@ import {
   encodeSetQueue,
   encodeStartMove,
   encodeTombstone,
+  encodeTombstoneRanges,
   encodeUndelivered,
   fencingToken,
   NO_REQUEST_ID,
@@ -82,6 +83,8 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly queue: number;
       readonly leases: readonly TestLease[];
       readonly revives?: boolean | undefined;
+      /** Encodes a `tombstone` as `tombstoneRanges`. */
+      readonly usesRanges?: boolean | undefined;
       /** The reason for `fail`. By default it is derived from each token by `failureOf`. */
       readonly failure?: string | undefined;
     }
@@ -276,7 +279,9 @@ function encodeLeases(
   }
   const { revives } = command;
   const whole = { requestId, queueId: queueId(command.queue), leases, revives };
-  if (command.op === "tombstone") encodeTombstone(writer, whole);
+  if (command.op === "tombstone" && command.usesRanges === true)
+    encodeTombstoneRanges(writer, whole);
+  else if (command.op === "tombstone") encodeTombstone(writer, whole);
   else if (command.op === "undelivered") encodeUndelivered(writer, whole);
   else if (command.op === "extend") encodeExtend(writer, whole);
   else encodeRelease(writer, whole);

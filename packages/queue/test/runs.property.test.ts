@@ -13,13 +13,18 @@ import { histories, runs, Scenario } from "./scenario.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Applies each entry with and without runs, and requires the same result. */
+/** Applies each entry with and without runs and ranges, and requires the same result. */
 class Pair {
   readonly #separate = new Driver(groupId(0), { usesRuns: false });
   readonly withRuns = new Driver();
 
   run(...entry: Parameters<Driver["run"]>): ReturnType<Driver["run"]> {
-    const outcomes = this.#separate.run(...entry);
+    const [commands, ...times] = entry;
+    // Ranges change the length of a command, and thus the offsets of any bodies after it.
+    const plain = commands.map((each, at) =>
+      at === commands.length - 1 && each.op === "tombstone" ? { ...each, usesRanges: false } : each,
+    );
+    const outcomes = this.#separate.run(plain, ...times);
     const actual = observableState(this.withRuns, this.withRuns.run(...entry));
     expect(actual).toEqual(observableState(this.#separate, outcomes));
     return outcomes;
@@ -129,5 +134,10 @@ function drawCommand(random: Prng, grants: readonly TestLease[][]): TestCommand 
       ],
     );
   const other = random.pick(["extend", "release", "undelivered", "fail"] as const);
-  return { op: kind === 2 ? "tombstone" : other, queue: 1, leases };
+  return {
+    op: kind === 2 ? "tombstone" : other,
+    queue: 1,
+    leases,
+    usesRanges: random.chance(1, 2),
+  };
 }

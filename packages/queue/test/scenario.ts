@@ -416,6 +416,6 @@ export class Scenario {
       .filter(({ queue }) => queue === first.queue)
       .slice(-1 - (b % 6))
       .map(({ lease }, i): TestLease => [lease[0], lease[1], times[(a + i) % times.length] ?? 0]);
-    return { op, queue: first.queue, leases };
+    return { op, queue: first.queue, leases, usesRanges: a % 2 === 0 };
   }
 }

@@ -46,7 +46,7 @@ import {
 } from "./command.ts";
 import { durationWord } from "./duration.ts";
 import { writeKey } from "./message-options.ts";
-import { RECEIPT_PART_BYTES } from "./receipt.ts";
+import { RECEIPT_PART_BYTES, sequenceOfPart, tokenOffsetOfPart } from "./receipt.ts";
 import { writeSubscribedQueues } from "./subscribed-queues.ts";
 
 /** Appends the start of a command, and returns its offset for `end`. */
@@ -158,13 +158,12 @@ export function encodePackedTombstone(
   const start = begin(writer, COMMAND.tombstone, command.requestId, command.queueId);
   let bytes = 0;
   for (const { parts } of command.runs) bytes += parts.length;
+  writer.reserve(2 * bytes);
   writer.u16(bytes / RECEIPT_PART_BYTES);
   for (const { grantFirst, parts } of command.runs) {
     for (let at = 0; at < parts.length; at += RECEIPT_PART_BYTES) {
-      let number = 0;
-      for (let i = 5; i >= 0; i--) number = number * 0x100 + (parts[at + i] ?? 0);
-      writer.u48(number);
-      writer.u48(grantFirst + (parts[at + 6] ?? 0) + (parts[at + 7] ?? 0) * 0x100);
+      writer.u48(sequenceOfPart(parts, at));
+      writer.u48(grantFirst + tokenOffsetOfPart(parts, at));
     }
   }
   end(writer, start);

@@ -96,6 +96,7 @@ import {
 } from "./schedule-commands.ts";
 import { walkSendBatch } from "./stored-batch.ts";
 import { decodeSyncQueue } from "./sync-commands.ts";
+import { walkTombstoneRanges } from "./tombstone-ranges.ts";
 import {
   countShipped,
   readRecall,
@@ -174,6 +175,15 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: "none",
     replay: "settled",
     isSafeToRepeat: true,
+  },
+  tombstoneRanges: {
+    version: 7,
+    target: "queue",
+    walk: walkTombstoneRanges,
+    bodies: "none",
+    replay: "settled",
+    recordedAs: "tombstone",
+    admittedEarly: [{ version: 7, fromLevel: GROUPS_LEVEL, groups: "data" }],
   },
   extend: {
     version: extendVersion,

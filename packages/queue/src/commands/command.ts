@@ -81,6 +81,7 @@ export const COMMAND = {
   publish: 110,
   publishFifo: 111,
   discardCopies: 112,
+  tombstoneRanges: 120,
   sendBatch: 121,
 } as const;
 

@@ -79,14 +79,8 @@ export function encodeGrantReceipts(
   const base64 = tools.base64 ?? BASE64_URL;
   const handles: string[] = [];
   for (let i = 0; i < messages.count; i++) {
-    let sequenceNumber = messages.sequences[i] ?? 0;
-    for (let at = GRANT_BYTES; at < GRANT_BYTES + 6; at++) {
-      scratch[at] = sequenceNumber & 0xff;
-      sequenceNumber = Math.floor(sequenceNumber / 0x100);
-    }
     const offset = (messages.tokens[i] ?? 0) - grant.grantFirst;
-    scratch[GRANT_BYTES + 6] = offset & 0xff;
-    scratch[GRANT_BYTES + 7] = offset >>> 8;
+    writePart(scratch, GRANT_BYTES, messages.sequences[i] ?? 0, offset);
     handles.push(base64.encode(scratch));
   }
   return handles;
@@ -94,6 +88,17 @@ export function encodeGrantReceipts(
 
 /** The size of one message's part of packed receipts: its sequence number (6) and its token offset in the grant (2). */
 export const RECEIPT_PART_BYTES = 8;
+
+/** Returns the sequence number in the part that starts at offset `at`. */
+export function sequenceOfPart(parts: Uint8Array, at: number): number {
+  const low = (readU16(parts, at) | (readU16(parts, at + 2) << 16)) >>> 0;
+  return low + readU16(parts, at + 4) * 0x1_0000_0000;
+}
+
+/** Returns the token offset in the part that starts at offset `at`. */
+export function tokenOffsetOfPart(parts: Uint8Array, at: number): number {
+  return readU16(parts, at + 6);
+}
 
 /**
  * Encodes the receipts of a grant in packed form. The handle of one message is the base64url encoding of `head`, the
@@ -110,16 +115,9 @@ export function packReceipts(
   const head = new Uint8Array(GRANT_BYTES);
   writeGrant(head, grant);
   const parts = new Uint8Array(messages.count * RECEIPT_PART_BYTES);
-  let at = 0;
   for (let i = 0; i < messages.count; i++) {
-    let number = messages.sequences[i] ?? 0;
-    for (let byte = 0; byte < 6; byte++) {
-      parts[at++] = number & 0xff;
-      number = Math.floor(number / 0x100);
-    }
     const offset = (messages.tokens[i] ?? 0) - grant.grantFirst;
-    parts[at++] = offset & 0xff;
-    parts[at++] = offset >>> 8;
+    writePart(parts, i * RECEIPT_PART_BYTES, messages.sequences[i] ?? 0, offset);
   }
   return { head, parts };
 }
@@ -140,8 +138,8 @@ export function decodeReceiptRun(
   const grant = readGrant(head, tail, mac);
   if (grant === undefined) return INVALID;
   for (let at = 0; at < parts.length; at += RECEIPT_PART_BYTES) {
-    if (readNumber(parts, at, 6) === 0) return INVALID;
-    if (readNumber(parts, at + 6, 2) >= grant.grantCount) return INVALID;
+    if (sequenceOfPart(parts, at) === 0) return INVALID;
+    if (tokenOffsetOfPart(parts, at) >= grant.grantCount) return INVALID;
   }
   return { ok: true, grant };
 }
@@ -174,8 +172,8 @@ export function decodeReceipt(
   if (bytes === undefined || bytes.length !== RECEIPT_BYTES) return INVALID;
   const tail = bytes.subarray(GRANT_BYTES + 8);
   const grant = readGrant(bytes.subarray(0, GRANT_BYTES), tail, mac);
-  const sequenceNumber = readNumber(bytes, GRANT_BYTES, 6);
-  const offset = readNumber(bytes, GRANT_BYTES + 6, 2);
+  const sequenceNumber = sequenceOfPart(bytes, GRANT_BYTES);
+  const offset = tokenOffsetOfPart(bytes, GRANT_BYTES);
   if (grant === undefined || sequenceNumber === 0 || offset >= grant.grantCount) return INVALID;
   return {
     ok: true,
@@ -195,6 +193,23 @@ function writeGrant(bytes: Uint8Array, grant: Grant): void {
   writeNumber(bytes, 3, { value: grant.queueId, bytes: 6 });
   writeNumber(bytes, 9, { value: grant.grantFirst, bytes: 6 });
   writeNumber(bytes, 15, { value: grant.grantCount, bytes: 2 });
+}
+
+function writePart(bytes: Uint8Array, at: number, sequenceNumber: number, offset: number): void {
+  writeU16(bytes, at, sequenceNumber);
+  writeU16(bytes, at + 2, sequenceNumber >>> 16);
+  writeU16(bytes, at + 4, sequenceNumber / 0x1_0000_0000);
+  writeU16(bytes, at + 6, offset);
+}
+
+/** Writes the low 16 bits of the integer part of `value`. */
+function writeU16(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value & 0xff;
+  bytes[at + 1] = value >>> 8;
+}
+
+function readU16(bytes: Uint8Array, at: number): number {
+  return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
 }
 
 /** Writes a little-endian integer. It avoids allocating a `DataView` because it is on the receive hot path. */

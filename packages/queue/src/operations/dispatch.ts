@@ -50,6 +50,7 @@ import { applySend } from "./send.ts";
 import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
 import { applySyncQueue } from "./sync-queue.ts";
+import { applyTombstone } from "./tombstone.ts";
 
 type Apply = (core: Core, call: Call) => void;
 
@@ -59,7 +60,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   sendGrouped: applySend,
   sendFifo: applySendFifo,
   receive: applyReceive,
-  tombstone: (core, call) => applySettle(core, call, "tombstone"),
+  tombstone: applyTombstone,
+  tombstoneRanges: applyTombstone,
   extend: (core, call) => applySettle(core, call, "extend"),
   release: (core, call) => applySettle(core, call, "release"),
   undelivered: (core, call) => applySettle(core, call, "undelivered"),

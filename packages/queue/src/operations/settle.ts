@@ -1,6 +1,7 @@
 /**
  * Applies the commands that act on existing leases: `tombstone` (acknowledge), `extend`, `release`, `undelivered` (undo
- * a receive whose response was not delivered) and `fail` (release with a failure reason).
+ * a receive whose response was not delivered) and `fail` (release with a failure reason). tombstone.ts reads the
+ * receipts of acknowledgements.
  */
 
 import { assert } from "@kqueuey/base";
@@ -17,7 +18,6 @@ import { storeFailure } from "../jobs/memory-cap.ts";
 import { policyDelayMs } from "../jobs/retry.ts";
 import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../limits.ts";
 import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
-import { deleteRun } from "../pages/runs.ts";
 import { deleteMessage, detach, putDelayed, putLeased } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
@@ -35,7 +35,7 @@ import { hasToken } from "./granting.ts";
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
 /** Applies a settle command to each of its receipts, with a separate result for each. */
-export function applySettle(core: Core, call: Call, kind: SettleKind): void {
+export function applySettle(core: Core, call: Call, kind: Exclude<SettleKind, "tombstone">): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   core.touch(queue);
@@ -49,16 +49,10 @@ export function applySettle(core: Core, call: Call, kind: SettleKind): void {
     const token = call.u48();
     const ms = timed ? call.u32() : 0;
     const failure = kind === "fail" ? call.text() : "";
-    const max = kind === "tombstone" ? count - i - 1 : 0;
-    const run = max > 0 ? deleteRun(core, call, queue, { sequence, token, max }) : 0;
     const result = settle(core, queue, { kind, sequence, token, ms, failure });
     call.results[i] = result;
     if (result !== SETTLED.ok) allOk = false;
     core.chain.mix(sequence * 8 + result);
-    if (run === 0) continue;
-    call.results.fill(SETTLED.ok, i + 1, i + 1 + run);
-    core.chain.mixSeries((sequence + 1) * 8 + SETTLED.ok, 8, run);
-    i += run;
   }
   completeSettle(call, queue, count, allOk);
 }

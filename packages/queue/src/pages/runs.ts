@@ -25,8 +25,6 @@ const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
 /** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
 const VISIBLE_AT_HIGH = 0xff_0000;
 const DELAY_BYTES = 4;
-/** The size of a sequence number and a fencing token in a `tombstone` command. */
-const RECEIPT_BYTES = 12;
 
 /** Advances the call past a body record, or past a row of a stored batch, and returns the message's size class. */
 export function passMessage(call: Call, isBatch: boolean): number {
@@ -131,13 +129,11 @@ export function leaseRun(
 }
 
 /**
- * Deletes the messages of up to `max` further receipts of a `tombstone` command while they continue the run that
- * `receipt` starts. Returns their number. The caller must then acknowledge `receipt` itself, which frees the page if
- * that leaves it empty.
+ * Deletes up to `max` messages after that of `receipt`, while their fencing tokens also follow its token. Returns their
+ * number. The caller must then acknowledge `receipt` itself, which frees the page if that leaves it empty.
  */
 export function deleteRun(
   core: Core,
-  call: Call,
   queue: QueueState,
   receipt: { readonly sequence: number; readonly token: number; readonly max: number },
 ): number {
@@ -147,7 +143,7 @@ export function deleteRun(
   const first = receipt.sequence - firstSequence;
   if (!startsRun(core, page, first) || page.token(first) !== receipt.token) return 0;
   core.touch(page);
-  const start = call.at;
+  const firstToken = receipt.token - tokenBase;
   const pageReference = referenceTo(page, 0);
   const end = Math.min(page.used, first + 1 + receipt.max);
   let slot = first + 1;
@@ -155,13 +151,10 @@ export function deleteRun(
     const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
     if ((offsetAndFlags & RUN_FLAGS) !== PLAIN_LEASE) break;
     if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
-    if (call.u48() !== firstSequence + slot) break;
-    const token = lease[slot * LEASE_WORDS + TOKEN_WORD] ?? 0;
-    if (token === 0 || call.u48() !== tokenBase + token) break;
+    if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
     base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
   }
   const count = slot - first - 1;
-  call.at = start + count * RECEIPT_BYTES;
   if (count === 0) return 0;
   releaseBodies(core, page, first + 1, slot);
   core.wheel.removeRun(page, first, count);

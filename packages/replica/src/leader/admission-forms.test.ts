@@ -23,6 +23,7 @@ receive, session                1        1           admitted         direct
 receive, in-flight limit        1        1           admitted         direct
 receive, attempt id             1        1           admitted         direct
 tombstone                       1        1           admitted         direct
+tombstoneRanges                 6        3           admitted         direct
 extend                          1        1           admitted         direct
 extend, reviving                1        1           admitted         direct
 release                         1        1           admitted         direct

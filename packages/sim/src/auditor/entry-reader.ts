@@ -288,6 +288,7 @@ function readOther(
   data: Uint8Array,
   reader: ByteReader,
 ): AuditedCommand | string {
+  if (kind === 120) return { kind: "tombstone", leases: readLeaseRanges(reader), ...common };
   const readBody = (): LocatedBody => readRecord(data, reader);
   const ofJobs = readJobCommand(kind, reader, readBody);
   if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };
@@ -449,6 +450,18 @@ function readFailures(reader: ByteReader): AuditedLease[] {
     const isDeadLetter = ms === DEAD_LETTER_DELAY;
     const lease = { sequence, token, ms: isDeadLetter ? 0 : ms, revives: false, isDeadLetter };
     leases.push({ failure: reader.text(), ...lease });
+  }
+  return leases;
+}
+
+/** Expands the ranges of a tombstone, so that the rules judge each receipt separately. */
+function readLeaseRanges(reader: ByteReader): AuditedLease[] {
+  const count = reader.u16();
+  const leases: AuditedLease[] = [];
+  while (leases.length < count && reader.ok) {
+    const [sequence, token, length] = [reader.u48(), reader.u48(), reader.u16()];
+    for (let i = 0; i < length; i++)
+      leases.push({ sequence: sequence + i, token: token + i, ms: 0, revives: false });
   }
   return leases;
 }

@@ -29,6 +29,7 @@ import {
   encodeSetQueue,
   encodeStartMove,
   encodeTombstone,
+  encodeTombstoneRanges,
   encodeUndelivered,
   fencingToken,
   requestIdAtPartition,
@@ -242,7 +243,7 @@ export function receiveRequest(
  * dead-letters the message.
  */
 export function settleRequest(
-  action: SettleAction,
+  kind: SettleAction | "tombstoneRanges",
   queue: KnownQueue,
   leases: readonly PresentedLease[],
   id: NamedRequestId,
@@ -254,7 +255,10 @@ export function settleRequest(
   }));
   const command = { requestId: requestIdAt(queue, id), queueId: queue.id, leases: references };
   const request = commandOf((writer) => {
-    switch (action) {
+    switch (kind) {
+      case "tombstoneRanges":
+        encodeTombstoneRanges(writer, command);
+        return;
       case "tombstone":
         encodeTombstone(writer, command);
         return;
@@ -286,6 +290,7 @@ export function settleRequest(
   const receipts = leases.map(({ body, token, ms }) =>
     ms === undefined ? { body, token } : { body, token, ms },
   );
+  const action = kind === "tombstoneRanges" ? "tombstone" : kind;
   const operation: Operation = { kind: "settle", action, queue: queue.name, receipts };
   return { operation, request, group: queue.group, requestKey: id.key };
 }

@@ -9,8 +9,10 @@ import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
   encodeExtend,
   encodePackedTombstone,
+  encodePackedTombstoneRanges,
   encodeRelease,
   encodeTombstone,
+  encodeTombstoneRanges,
   encodeUndelivered,
   NO_REQUEST_ID,
   RECEIPT_PART_BYTES,
@@ -75,11 +77,17 @@ export class ReceiptActions {
     queue: string,
     handles: readonly string[],
   ): Promise<readonly ReceiptResult[]> {
-    return this.#settle(context, queue, {
-      action: "tombstone",
-      handles,
-      encode: (writer, command) => encodeTombstone(writer, command),
-    });
+    const action = "tombstone";
+    const batch =
+      handles.length > 1 && this.#supportsRanges()
+        ? { action, handles, encode: encodeTombstoneRanges, fallback: encodeTombstone }
+        : { action, handles, encode: encodeTombstone };
+    return this.#settle(context, queue, batch);
+  }
+
+  /** This node can apply a new feature level before the leader does, so a command with ranges still needs a fallback. */
+  #supportsRanges(): boolean {
+    return featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
   }
 
   extend(
@@ -246,13 +254,17 @@ export class ReceiptActions {
     const id = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
       valid.reduce((checksum, { parts }) => crc(parts, checksum), 0),
     );
-    let bytes = 64;
-    for (const { parts } of valid) bytes += parts.length * 2;
-    const writer = new ByteWriter(bytes);
     const { queueId } = holder;
     const requestId = requestIdAtPartition(id, location.queueId, queueId);
-    encodePackedTombstone(writer, { requestId, queueId, runs: valid });
-    return this.#propose(call, holder, writer.view());
+    const commandOf = (encode: typeof encodePackedTombstone): Uint8Array => {
+      const writer = new ByteWriter();
+      encode(writer, { requestId, queueId, runs: valid });
+      return writer.view();
+    };
+    const plain = (): Uint8Array => commandOf(encodePackedTombstone);
+    return this.#supportsRanges()
+      ? this.#propose(call, holder, commandOf(encodePackedTombstoneRanges), plain)
+      : this.#propose(call, holder, plain());
   }
 
   async #settle(
