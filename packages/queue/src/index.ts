@@ -43,9 +43,9 @@ export {
   BatchRecord,
   batchRowCount,
   expandRecords,
-  isBatchRecord,
+  messagesInRecord,
 } from "./commands/batch-record.ts";
-export type { BodyAttribute, BodyRecord, PlainRecord } from "./commands/body-record.ts";
+export type { BodyAttribute, BodyRecord, PackableRecord } from "./commands/body-record.ts";
 export {
   BODY_RECORD_PREFIX_BYTES,
   bodyRecordLength,
@@ -54,7 +54,7 @@ export {
   isIntactBodyRecord,
   PLAIN_SENDER_START,
   readBodyRecord,
-  readPlainRecord,
+  readPackableRecord,
   storedEnvelopeBytes,
   withCopyOptions,
 } from "./commands/body-record.ts";

@@ -135,13 +135,13 @@ export class Replica {
     this.#clock.raiseFloor(recovered.machine.now);
     if (recovered.anchor !== undefined) this.#clock.restoreAnchor(recovered.anchor, now);
     this.#lost = new LostBodies({
+      crc32: deps.crc32,
       store: recovered.store,
       discarded: recovered.discarded,
       machine: () => this.machine,
       leaderSince: () => this.#clock.leaderSince,
       heldLeases: () => this.#leadership?.heldLeases,
-      propose: (command, operations, pending) =>
-        this.#leadership?.propose(command, operations, pending),
+      propose: (...proposal) => this.#leadership?.propose(...proposal),
     });
     this.#dedupWindow = new DedupWindow({
       members: () => recovered.raft.status().membership.members,

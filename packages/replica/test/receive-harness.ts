@@ -75,6 +75,7 @@ export class ReceiveHarness {
       registry: this.#registry,
       paused: this.paused,
       lost: new LostBodies({
+        crc32: () => 0,
         store: { lostBodies: () => [] },
         discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.machine,

@@ -20,6 +20,7 @@ import {
   BODY_RECORD_PREFIX_BYTES,
   type BodyRecord,
   FLAGS_OFFSET,
+  hasBodyDigest,
   NO_MD5,
   readAttributes,
   TRACE,
@@ -63,17 +64,17 @@ export function encodeBatchRecord(
   endRecord(writer, start, crc32);
 }
 
-/** Whether the record at `at` is a batch record. */
-export function isBatchRecord(bytes: Uint8Array, at = 0): boolean {
-  return ((bytes[at + FLAGS_OFFSET] ?? 0) & BATCH) !== 0;
-}
-
 /** Returns the number of messages in the batch record at `at`, or 0 if the record is an ordinary one. */
 export function batchRowCount(bytes: Uint8Array, at: number): number {
-  if (!isBatchRecord(bytes, at)) return 0;
+  if (((bytes[at + FLAGS_OFFSET] ?? 0) & BATCH) === 0) return 0;
   const reader = new ByteReader(bytes, at + FLAGS_OFFSET + 1);
   reader.skip(reader.varint());
   return reader.u8();
+}
+
+/** Returns the number of messages in a record of either kind. */
+export function messagesInRecord(record: Uint8Array): number {
+  return Math.max(1, batchRowCount(record, 0));
 }
 
 /** Returns the size of the ordinary record of a message. An empty metadata item becomes an attribute count of 0. */
@@ -200,6 +201,7 @@ export class BatchRecord {
   #isWellFormed(): boolean {
     return (
       this.count > 0 &&
+      !hasBodyDigest(this.#bytes) &&
       this.#bodyStart(this.count) === this.#bytes.length &&
       this.#ascends(this.#bodyEnds) &&
       (!this.hasMetadata || this.#ascends(this.#itemEnds))

@@ -168,22 +168,55 @@ export const PLAIN_SENDER_START: number = BODY_RECORD_PREFIX_BYTES + 6 + 16 + 1 
  * but that of a topic, attributes, or a sender of 128 bytes or more. The caller must verify the record's integrity.
  */
 export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
-  let at = BODY_RECORD_PREFIX_BYTES;
-  let sentAt = 0;
-  for (let i = 5; i >= 0; i--) sentAt = sentAt * 0x100 + (bytes[at + i] ?? 0);
-  at += 6;
-  for (const end = at + 16; at < end; at++) if (bytes[at] !== 0) return false;
-  const flags = bytes[at++];
-  if (flags !== 0 && flags !== TOPIC) return false;
-  const senderLength = bytes[at++] ?? 0x80;
-  if (senderLength >= 0x80) return false;
-  at += senderLength;
-  into.senderEnd = at;
-  if (flags === TOPIC) at += 2 + (bytes[at] ?? 0) + (bytes[at + 1] ?? 0) * 0x100;
-  if (bytes[at] !== 0) return false;
-  into.sentAtMs = sentAt;
+  const at = readHead(bytes, into, TOPIC);
+  if (at === undefined || bytes[at] !== 0) return false;
   into.bodyStart = at + 1;
-  return at + 1 <= bytes.length;
+  return true;
+}
+
+/** The field offsets of a record that is plain except for its trace header and its attributes. */
+export interface PackableRecord extends PlainRecord {
+  /** The offset of the trace header, or else of the attribute count. */
+  metadataStart: number;
+  isTraced: boolean;
+}
+
+/** Like `readPlainRecord`, but also accepts a trace header and attributes. */
+export function readPackableRecord(bytes: Uint8Array, into: PackableRecord): boolean {
+  const at = readHead(bytes, into, TOPIC | TRACE);
+  if (at === undefined) return false;
+  into.metadataStart = at;
+  into.isTraced = ((bytes[FLAGS_OFFSET] ?? 0) & TRACE) !== 0;
+  into.bodyStart = at + 1;
+  if (!into.isTraced && bytes[at] === 0) return true;
+  const reader = new ByteReader(bytes, at);
+  if (into.isTraced) reader.skip(reader.varint());
+  // The name, the type and the value of an attribute each start with their length.
+  for (let left = 3 * reader.varint(); left > 0 && reader.ok; left--) reader.skip(reader.varint());
+  into.bodyStart = reader.position;
+  return reader.ok;
+}
+
+/** Whether the record has the digest of its body. */
+export function hasBodyDigest(bytes: Uint8Array): boolean {
+  for (let at = FLAGS_OFFSET - NO_MD5.length; at < FLAGS_OFFSET; at++)
+    if (bytes[at] !== 0) return true;
+  return false;
+}
+
+/** Reads the send time and locates the sender. Returns the offset that follows the sender and any topic fields. */
+function readHead(bytes: Uint8Array, into: PlainRecord, allowedFlags: number): number | undefined {
+  const flags = bytes[FLAGS_OFFSET] ?? 0;
+  const senderLength = bytes[FLAGS_OFFSET + 1] ?? 0x80;
+  if ((flags & ~allowedFlags) !== 0 || senderLength >= 0x80 || hasBodyDigest(bytes))
+    return undefined;
+  let sentAt = 0;
+  for (let i = 5; i >= 0; i--) sentAt = sentAt * 0x100 + (bytes[BODY_RECORD_PREFIX_BYTES + i] ?? 0);
+  into.sentAtMs = sentAt;
+  let at = PLAIN_SENDER_START + senderLength;
+  into.senderEnd = at;
+  if ((flags & TOPIC) !== 0) at += 2 + (bytes[at] ?? 0) + (bytes[at + 1] ?? 0) * 0x100;
+  return at < bytes.length ? at : undefined;
 }
 
 /** Advances the reader past a record without verifying its CRC. An invalid length fails the reader. */

@@ -167,7 +167,10 @@ export interface Granted {
   readonly kind: "granted";
   /** `entries` and `offsets` are empty if the grant came from another node. */
   readonly grant: GrantedOutcome;
-  /** Complete body records. They share memory, so the caller must read or copy them rather than retain them. */
+  /**
+   * Complete body records, of which a batch record holds several messages. They share memory, so the caller must read
+   * or copy them rather than retain them.
+   */
   readonly records: readonly Uint8Array[];
   /**
    * True if the records are known to be intact, because they come from this node's memory or were verified when read.

@@ -54,6 +54,7 @@ class Counted {
       released: () => undefined,
       leaderSince: () => 0,
       lost: new LostBodies({
+        crc32: () => 0,
         store: { lostBodies: () => [] },
         discarded: new DiscardedMessages([], () => undefined),
         machine: () => this.#machine,

@@ -3,8 +3,8 @@
  * then proposed to the Raft log. Applying it creates a grant: the leases on the messages that it gets. The handler
  * reads the message bodies and replies. If the caller has disconnected by then, the grant is undone.
  */
-import type { LogIndex, MonotonicMs, NodeId } from "@kqueuey/base";
-import { logIndex, monotonic, TransientMap } from "@kqueuey/base";
+import type { MonotonicMs, NodeId } from "@kqueuey/base";
+import { monotonic, TransientMap } from "@kqueuey/base";
 import type { GrantedOutcome, Outcome, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   attemptKeyBytes,
@@ -24,6 +24,7 @@ import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
 import { type WorkerCounts, WorkerEstimates } from "../inspect/worker-estimates.ts";
 import type { PendingCommand } from "../leader/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
+import { bodyRunsOf } from "./body-runs.ts";
 import { emptyGrant } from "./empty-grant.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
 import type { PausedQueues } from "./paused-queues.ts";
@@ -474,11 +475,6 @@ export class ReceiveHandler {
       this.undo(grant);
       return;
     }
-    const refs: BodyRef[] = [];
-    for (let i = 0; i < grant.count; i++) {
-      const entry: LogIndex = logIndex(grant.entries[i] ?? 0);
-      refs.push({ entry, offset: grant.offsets[i] ?? 0 });
-    }
     const grantedMs = this.#nowMs;
     let returned = false;
     const read = (result: Parameters<Parameters<BudgetedRead>[1]>[0]): void => {
@@ -501,7 +497,7 @@ export class ReceiveHandler {
       if (returned) this.#deps.later(respond);
       else respond();
     };
-    this.#deps.readResponseBodies(refs, read, {
+    this.#deps.readResponseBodies(bodyRunsOf(grant), read, {
       isObsolete: () => receive.ticket.cancelled || !this.#isHeld(grant),
       dropped: () => {
         this.#unregister(receive);

@@ -1,14 +1,17 @@
 /** Tests how the leader withholds, undoes and discards the leases of messages whose bodies are lost. */
-import { clusterTime, duration, groupId, logIndex, monotonic } from "@kqueuey/base";
+import { clusterTime, duration, groupId, logIndex, monotonic, must, wallTime } from "@kqueuey/base";
 import {
   encodeDeliver,
   encodeInitCluster,
+  encodeSendBatch,
   encodeTombstone,
+  extractMessages,
   fencingToken,
   type GrantedOutcome,
   messageId,
   NO_REQUEST_ID,
   queueId,
+  readBodyRecord,
   sequence,
   validateCommand,
 } from "@kqueuey/queue";
@@ -54,6 +57,7 @@ class Leader {
   heldLeases: HeldLeases | undefined = new Map();
   readonly discarded = new DiscardedMessages([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
+    crc32: () => 0,
     store: {
       lostBodies: () => {
         this.polls += 1;
@@ -225,6 +229,27 @@ describe("LostBodies", () => {
     expect(leader.ended).toEqual(["undelivered"]);
   });
 
+  test("a lost body after a batch record is withheld at its own position", () => {
+    const send = { requestId: NO_REQUEST_ID, queueId: QUEUE, sentAtMs: wallTime(1), sender: "" };
+    const bodies = { bodies: Uint8Array.of(7, 8), lengths: Uint32Array.of(1, 1) };
+    const command = encoded((writer, batch) => encodeSendBatch(writer, batch, () => 0), {
+      ...send,
+      ...bodies,
+    });
+    const firstRow = 14;
+    const run = must(
+      extractMessages(command, firstRow, 2, () => 0),
+      "a batch record",
+    );
+    const { grant, records } = leader.bodies.withholdLost(leader.log.receive(QUEUE, 4), [
+      run,
+      LOST_BODY,
+      RECORD,
+    ]);
+    expect([...grant.sequences]).toEqual([1, 2, 4]);
+    expect(records.map((record) => readBodyRecord(record)?.body.join())).toEqual(["7", "8", ""]);
+  });
+
   test("a retried receive that can read the body takes over the held lease", () => {
     const grant = leader.log.receive(QUEUE, 2);
     leader.bodies.withholdLost(grant, [BODY, LOST_BODY]);
@@ -316,6 +341,7 @@ describe("LostBodies", () => {
     log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a"]));
     const grant = log.receive(QUEUE, 1);
     const bodies = new LostBodies({
+      crc32: () => 0,
       store: { lostBodies: () => [refOf(grant, 0)] },
       discarded: leader.discarded,
       machine: () => log.machine,

@@ -8,15 +8,17 @@
  *
  * The copies of a published message share a body. Each has its own lease, and a discard applies to all of them.
  */
-import type { MonotonicMs } from "@kqueuey/base";
+import type { Crc32, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter, logIndex, must } from "@kqueuey/base";
 import type { FencingToken, GrantedOutcome, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 import {
   displayName,
   encodeTombstone,
   encodeUndelivered,
+  expandRecords,
   fencingToken,
   messageId,
+  messagesInRecord,
   NO_REQUEST_ID,
   sequence,
 } from "@kqueuey/queue";
@@ -33,6 +35,7 @@ const HOLD_FRACTION = 0.8;
 /** The collaborators of {@link LostBodies}. */
 export interface LostBodiesDeps {
   readonly store: Pick<GroupStore, "lostBodies">;
+  readonly crc32: Crc32;
   /**
    * The messages that an operator has discarded. If a receive leases one of them while its body is lost, the leader
    * deletes it.
@@ -115,19 +118,22 @@ export class LostBodies {
   withholdLost(grant: GrantedOutcome, records: readonly Uint8Array[], passedMs = 0): Granted {
     const leases = this.#deps.heldLeases();
     const withheld = new Set<number>();
-    for (let at = 0; at < records.length; at++) {
-      if (records[at] === LOST_BODY) {
-        this.#hold(grant, at, passedMs);
-        withheld.add(at);
-      } else if (leases !== undefined && leases.size > 0 && !releaseToClient(leases, grant, at)) {
-        withheld.add(at);
+    let at = 0;
+    for (const record of records) {
+      for (const end = at + messagesInRecord(record); at < end; at++) {
+        if (record === LOST_BODY) {
+          this.#hold(grant, at, passedMs);
+          withheld.add(at);
+        } else if (leases !== undefined && leases.size > 0 && !releaseToClient(leases, grant, at)) {
+          withheld.add(at);
+        }
       }
     }
     if (withheld.size === 0) return { kind: "granted", grant, records, checked: true };
     return {
       kind: "granted",
-      grant: without(grant, (at) => withheld.has(at)),
-      records: records.filter((_, at) => !withheld.has(at)),
+      grant: without(grant, (i) => withheld.has(i)),
+      records: expandRecords(records, this.#deps.crc32).filter((_, i) => !withheld.has(i)),
       checked: true,
     };
   }

@@ -8,12 +8,12 @@
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
  *                  [u8 keeps its result] · [u8 has its last attempt]
  *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
- *     then the body records in order, each starting with its length
+ *     then the body records in order, each starting with its length; from feature level 6, some may be batch records
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime, duration } from "@kqueuey/base";
 import type { EnvelopeOrigin, GrantedOutcome } from "@kqueuey/queue";
-import { bodyRecordLength, queueId } from "@kqueuey/queue";
+import { bodyRecordLength, messagesInRecord, queueId } from "@kqueuey/queue";
 import type { Granted } from "../api/engine-request.ts";
 
 const REPLAYED = 1;
@@ -155,10 +155,13 @@ function readEnvelope(reader: ByteReader, topic: number): EnvelopeOrigin | undef
 
 function readRecords(reader: ByteReader, count: number): Uint8Array[] | undefined {
   const records: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) {
+  let left = count;
+  while (left > 0) {
     const length = bodyRecordLength(reader.bytes, reader.position);
     if (length === undefined) return undefined;
-    records.push(reader.raw(length));
+    const record = reader.raw(length);
+    records.push(record);
+    left -= messagesInRecord(record);
   }
-  return reader.ok && reader.remaining === 0 ? records : undefined;
+  return left === 0 && reader.ok && reader.remaining === 0 ? records : undefined;
 }

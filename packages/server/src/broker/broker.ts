@@ -170,9 +170,8 @@ export interface ReceiptRun {
 export interface PackedMessages {
   readonly bodyLengths: Uint32Array;
   readonly bodyBytes: number;
-  /** The stored record of each message. `bodyStarts` gives the offset of the body within it. */
-  readonly records: readonly Uint8Array[];
-  readonly bodyStarts: Uint32Array;
+  /** The bodies, as slices to concatenate. They share the memory of the stored records. */
+  readonly bodySlices: readonly Uint8Array[];
   readonly messageIds: Uint8Array;
   readonly receipts: ReceiptRun;
   /** The fencing token of the first message. Each following message has the next higher token. */

@@ -134,17 +134,13 @@ function publishCall(broker: Broker): StreamCall {
 function encodeEmpty(): void {}
 
 function encodePacked(writer: WireWriter, packed: PackedMessages): void {
-  const { records, bodyStarts } = packed;
   encodePackedMessages(writer, 2, {
     writeBodies: (into) => {
-      for (let i = 0; i < records.length; i++)
-        into.raw(records[i]?.subarray(bodyStarts[i]) ?? NONE);
+      for (const slice of packed.bodySlices) into.raw(slice);
     },
     ...packed,
   });
 }
-
-const NONE: Uint8Array = new Uint8Array(0);
 
 function schemaCall(
   broker: Broker,

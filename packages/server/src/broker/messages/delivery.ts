@@ -3,19 +3,17 @@
  * undo the leases if the response never reaches the client.
  */
 import type { ClusterTimeMs, Crc32, GroupId } from "@kqueuey/base";
-import { decodeUtf8 } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { BodyRecord, GrantedOutcome, PlainRecord, QueueId, Sequence } from "@kqueuey/queue";
+import type { BodyRecord, GrantedOutcome, QueueId, Sequence } from "@kqueuey/queue";
 import {
-  decodeBodyRecord,
+  BatchRecord,
   isFifoTopic,
   isIntactBodyRecord,
   MESSAGE_ID_BYTES,
   messageId,
-  PLAIN_SENDER_START,
   queueId,
   readBodyRecord,
-  readPlainRecord,
   sequence,
   sequenceNumberOf,
   withEnvelope,
@@ -24,6 +22,7 @@ import {
 import { type Granted, isFreshGrant } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../receipts.ts";
+import { RecordColumns } from "./record-columns.ts";
 
 /** What a delivery needs from the broker. */
 export interface DeliveryContext {
@@ -80,8 +79,8 @@ class GrantDelivery implements Delivery {
     return this.#messages;
   }
 
-  packed(): PackedMessages | undefined {
-    return this.#read(packMessages);
+  packed(withMetadata = false): PackedMessages | undefined {
+    return this.#read((granted, context) => packMessages(granted, context, withMetadata));
   }
 
   #read<T>(read: (granted: Granted, context: DeliveryContext) => T): T {
@@ -115,11 +114,13 @@ class GrantDelivery implements Delivery {
 
 /**
  * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing, is a dead letter
- * or has an envelope, if a record has more than a body, if a sender wants a result, or if the senders differ.
+ * or has an envelope, if a sender wants a result, or if a record has a field that the form lacks. Attributes, trace
+ * headers and different senders need `withMetadata`.
  */
 function packMessages(
   { grant, records, checked }: Granted,
   context: DeliveryContext,
+  withMetadata: boolean,
 ): PackedMessages | undefined {
   const { count } = grant;
   if (count === 0 || grant.replayed || grant.envelopes !== undefined) return undefined;
@@ -127,45 +128,26 @@ function packMessages(
   if (grant.keepsResult !== undefined) return undefined;
   // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
-  const columns = {
-    bodyLengths: new Uint32Array(count),
-    bodyStarts: new Uint32Array(count),
-    sentAt: new Float64Array(count),
-  };
-  let senderEnd = 0;
-  let bodyBytes = 0;
-  const first = records[0];
-  for (let i = 0; i < count; i++) {
-    const bytes = records[i];
-    if (bytes === undefined || !(checked || isIntactBodyRecord(bytes, context.crc32))) {
-      throw new KQueueyError(
-        "INTERNAL",
-        "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
-      );
-    }
-    if (!readPlainRecord(bytes, plain)) return undefined;
-    if (i === 0) senderEnd = plain.senderEnd;
-    else if (plain.senderEnd !== senderEnd || !sameSender(bytes, first, senderEnd))
-      return undefined;
-    columns.bodyStarts[i] = plain.bodyStart;
-    columns.bodyLengths[i] = bytes.length - plain.bodyStart;
-    columns.sentAt[i] = plain.sentAtMs;
-    bodyBytes += bytes.length - plain.bodyStart;
+  const columns = new RecordColumns(count);
+  for (const record of records) {
+    if (!checked && !isIntactBodyRecord(record, context.crc32)) throw corruptBodyError();
+    if (!columns.add(record) || (columns.needsMetadata && !withMetadata)) return undefined;
   }
+  if (columns.count !== count) throw corruptBodyError();
   const sent = relativeTo(columns.sentAt, count);
   const received = relativeTo(grant.firstReceived, count);
-  const sender = decodeUtf8(first?.subarray(PLAIN_SENDER_START, senderEnd) ?? NO_BYTES);
-  if (sent === undefined || received === undefined || sender === undefined) return undefined;
+  if (sent === undefined || received === undefined) return undefined;
   const now = context.clusterNow() ?? grant.nowMs;
   return {
     bodyLengths: columns.bodyLengths,
-    bodyBytes,
-    records,
-    bodyStarts: columns.bodyStarts,
+    bodyBytes: columns.bodyBytes,
+    bodySlices: columns.bodySlices,
+    metadata: columns.metadata,
     messageIds: messageIds(grant, context.secret),
     receipts: context.receipts.pack(context.group, grant),
     fencingToken: valueAt(grant.tokens, 0),
-    sender,
+    sender: columns.sender,
+    senders: columns.senders,
     sentAtMs: sent.base,
     sentAfterMs: sent.after,
     firstReceivedAtMs: received.base,
@@ -175,13 +157,11 @@ function packMessages(
   };
 }
 
-const NO_BYTES: Uint8Array = new Uint8Array(0);
-/** A scratch object that is reused for every record and never retained. */
-const plain: PlainRecord = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
-
-function sameSender(bytes: Uint8Array, first: Uint8Array | undefined, end: number): boolean {
-  for (let at = PLAIN_SENDER_START; at < end; at++) if (bytes[at] !== first?.[at]) return false;
-  return true;
+function corruptBodyError(): KQueueyError {
+  return new KQueueyError(
+    "INTERNAL",
+    "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
+  );
 }
 
 /** Returns 0 if the grant has no such column. */
@@ -219,22 +199,14 @@ function relativeTo(
 }
 
 function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessage[] {
-  const { grant, records, checked } = granted;
+  const { grant } = granted;
   if (grant.count === 0) return [];
-  const read = checked
-    ? readBodyRecord
-    : (bytes: Uint8Array): BodyRecord | undefined => decodeBodyRecord(bytes, context.crc32);
+  const records = decodeRecords(granted, context.crc32);
   const handles = context.receipts.make(context.group, grant);
   const now = context.clusterNow() ?? grant.nowMs;
   const messages: ReceivedMessage[] = [];
   for (let i = 0; i < grant.count; i++) {
-    const bytes = records[i];
-    const stored = bytes === undefined ? undefined : read(bytes);
-    if (stored === undefined)
-      throw new KQueueyError(
-        "INTERNAL",
-        "a message body is corrupt (checksum mismatch), so no messages were delivered: try again",
-      );
+    const stored = must(records[i], "a record for each message");
     const envelope = grant.envelopes?.[i];
     const record = envelope === undefined ? stored : withEnvelope(stored, envelope, context.secret);
     const source = valueAt(grant.sourceQueues, i);
@@ -265,6 +237,20 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
     });
   }
   return messages;
+}
+
+/** Returns one decoded record for each message of the grant. */
+function decodeRecords({ grant, records, checked }: Granted, crc32: Crc32): BodyRecord[] {
+  const decoded: BodyRecord[] = [];
+  for (const bytes of records) {
+    if (!checked && !isIntactBodyRecord(bytes, crc32)) throw corruptBodyError();
+    const read = BatchRecord.read(bytes)?.decode() ?? readBodyRecord(bytes);
+    if (read === undefined) throw corruptBodyError();
+    if (Array.isArray(read)) decoded.push(...read);
+    else decoded.push(read);
+  }
+  if (decoded.length !== grant.count) throw corruptBodyError();
+  return decoded;
 }
 
 /** Returns the queue and sequence from which the message id is derived. A moved message keeps its original id. */

@@ -8,14 +8,7 @@ import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { failWholeBatch, isBatchKey, KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
-import {
-  encodePackedSend,
-  isReplacement,
-  messageId,
-  messageIdRun,
-  sequence,
-  sequenceNumberOf,
-} from "@kqueuey/queue";
+import { isReplacement, messageId, messageIdRun, sequence, sequenceNumberOf } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
@@ -43,6 +36,7 @@ import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
 import { withUniqueKeys } from "./fifo-messages.ts";
 import { delayWarning, hasLongDelay } from "./message-limits.ts";
 import { sendCommandOf } from "./message-records.ts";
+import { packedBytes, packedEncoderFor } from "./packed-send.ts";
 
 /** The checksum and clock that `Sender` uses. */
 export interface SenderDeps {
@@ -117,25 +111,23 @@ export class Sender {
         batchIdOf(context, location) ??
         this.#calls.ids.make(context, "send", queue, (crc) => contentOfBodies(bodies, crc));
       const sent = { context, queue, location, requestId };
-      const { lengths } = bodies;
+      const { lengths, metadata } = bodies;
       const attributes = this.#calls.directory.localAttributes(location);
-      if (
-        attributes === undefined ||
-        bodies.metadata !== undefined ||
-        !isPlain(lengths, attributes)
-      ) {
+      const encode =
+        attributes && packedEncoderFor(bodies, attributes, featureLevelOf(this.#calls.engine));
+      if (attributes === undefined || encode === undefined)
         return this.#send(sent, unpackBodies(bodies));
-      }
       const command = {
         requestId,
         queueId: location.queueId,
         bodies: bodies.bytes,
         lengths,
+        metadata,
         sentAtMs: this.#deps.wallMs(),
         sender: context.principal,
       };
-      const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
-      encodePackedSend(writer, command, this.#deps.crc32);
+      const writer = this.#writers.take(64 + packedBytes(bodies) + lengths.length * 64);
+      encode(writer, command, this.#deps.crc32);
       const conditional = { command: writer.view(), precondition: sendPrecondition(attributes) };
       const outcome = await this.#calls
         .conditionalCommand(context, { group: location.group, queue }, conditional)
@@ -462,9 +454,4 @@ function partiallyStoredError(queue: string): KQueueyError {
     "OUTCOME_UNKNOWN",
     `an earlier attempt stored only some of the messages, and queue ${queue} has changed since: send them in a new call`,
   );
-}
-
-/** Returns whether the bodies can be stored as they are: the queue is not FIFO and no body is too large. */
-function isPlain(lengths: Uint32Array, { fifo, maximumMessageBytes }: QueueAttributes): boolean {
-  return fifo === undefined && lengths.every((length) => length <= maximumMessageBytes);
 }

@@ -81,10 +81,8 @@ test("raw copies are packed with their own ids, even if they share a record with
     bench.run((broker) => broker.receive(context(), queue, { maxMessages: 10, waitMs: 0 }));
   expect((await receive("q")).packed()).toBeUndefined();
   const delivery = await receive("raw");
-  const { records, bodyStarts, messageIds } = must(delivery.packed(), "a packed delivery");
-  expect(
-    bodiesOf(records.map((record, at) => ({ body: record.subarray(bodyStarts[at]) }))),
-  ).toEqual(["sent", A, B]);
+  const { bodySlices, messageIds } = must(delivery.packed(), "a packed delivery");
+  expect(bodiesOf(bodySlices.map((body) => ({ body })))).toEqual(["sent", A, B]);
   expect(toHex(messageIds)).toBe(
     delivery.messages.map(({ messageId }) => messageId.replaceAll("-", "")).join(""),
   );
