@@ -1,6 +1,7 @@
 /** Tests the offline verification of a stopped node's data directory. */
 import { crc32 } from "node:zlib";
 import {
+  ByteWriter,
   groupId,
   incarnation,
   logIndex,
@@ -10,10 +11,12 @@ import {
   nodeId,
   Prng,
   term,
+  wallTime,
 } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
   encodeReceive,
+  encodeSendBatch,
   NO_REQUEST_ID,
   QueueMachine,
   queueId,
@@ -167,6 +170,21 @@ class StoppedNode {
 
 const send = (...texts: readonly string[]): Uint8Array => sendOf(ORDERS, texts, { crc32 });
 
+/** Returns the contents of the snapshot that is salvaged from a verified directory. */
+function salvagedText(node: StoppedNode, found: VerifyResult): string {
+  if (found.kind !== "read") throw new Error("expected a readable directory");
+  const { salvage } = found;
+  const chunks: Uint8Array[] = [];
+  salvage.createSnapshot((copied) => {
+    if (!copied.ok) return;
+    const { value } = copied;
+    for (let chunk = 0; chunk < value.chunkCount; chunk++)
+      value.readChunk(chunk, (read) => read.ok && chunks.push(read.value));
+  });
+  node.pass((nowMs) => salvage.tick(nowMs));
+  return Buffer.concat(chunks).toString("latin1");
+}
+
 describe("DirectoryVerifier", () => {
   let node = new StoppedNode();
   beforeEach(() => {
@@ -207,17 +225,7 @@ describe("DirectoryVerifier", () => {
     node.run([creationOf(ORDERS, "orders"), send("old body")], true);
     node.run([send("new body")]);
     const { found } = node.verify();
-    if (found.kind !== "read") throw new Error("expected a readable directory");
-    const { salvage } = found;
-    const chunks: Uint8Array[] = [];
-    salvage.createSnapshot((copied) => {
-      if (!copied.ok) return;
-      const { value } = copied;
-      for (let chunk = 0; chunk < value.chunkCount; chunk++)
-        value.readChunk(chunk, (read) => read.ok && chunks.push(read.value));
-    });
-    node.pass((nowMs) => salvage.tick(nowMs));
-    const text = Buffer.concat(chunks).toString("latin1");
+    const text = salvagedText(node, found);
     expect(text).toContain("old body");
     expect(text).toContain("new body");
   });
@@ -236,6 +244,29 @@ describe("DirectoryVerifier", () => {
       ],
     });
   });
+
+  test.each([false, true])(
+    "a corrupt batch record counts all of its messages and does not prevent a salvage (checkpoint: %s)",
+    (hasCheckpoint) => {
+      const texts = Array.from({ length: 600 }, (_, at) => `message ${at}.`);
+      const writer = new ByteWriter();
+      const bodies = Buffer.from(texts.join(""));
+      const lengths = Uint32Array.from(texts, ({ length }) => length);
+      const about = {
+        requestId: NO_REQUEST_ID,
+        queueId: ORDERS,
+        sentAtMs: wallTime(1),
+        sender: "",
+      };
+      encodeSendBatch(writer, { bodies, lengths, ...about }, crc32);
+      node.run([creationOf(ORDERS, "orders"), writer.take()], hasCheckpoint);
+      node.run(["noop"]);
+      node.corrupt("message 300.");
+      const { found } = node.verify();
+      expect(found).toMatchObject({ queues: [{ messages: 600, damaged: 255 }] });
+      expect(salvagedText(node, found)).toContain("message 599.");
+    },
+  );
 
   test("a directory with a missing, corrupt or newer node.meta is rejected", () => {
     const unnamed = { kind: "refused", rejection: { kind: "damaged-identity" } };

@@ -45,7 +45,7 @@ export function takeBackup(context: NemesisContext, fault: Backup): boolean {
 }
 
 /** Reads one chunk at a time, as a client does. `done` is called within an engine run, with undefined on a failure. */
-function readSnapshots(
+export function readSnapshots(
   engine: NodeEngine,
   { snapshots }: Instant,
   isAbandoned: () => boolean,

@@ -1,8 +1,8 @@
 /** Converts the engine's replies into the responses that the client history records. */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { GrantedOutcome, Outcome, QueueView } from "@kqueuey/queue";
-import { decodeBodyRecord } from "@kqueuey/queue";
-import type { EngineReply } from "@kqueuey/replica";
+import { decodeBodyRecord, expandRecords, isIntactBodyRecord } from "@kqueuey/queue";
+import type { EngineReply, Granted } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
 import type {
   AttributeValues,
@@ -37,7 +37,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
     case "outcome":
       return responseOfOutcome(reply.outcome);
     case "granted":
-      return { kind: "granted", messages: messagesOf(reply.grant, reply.records) };
+      return { kind: "granted", messages: messagesOf(reply.grant, recordsOf(reply)) };
     case "described":
       return reply.view === undefined
         ? { kind: "rejected", reason: "queue-not-found" }
@@ -106,6 +106,13 @@ function settledName(result: number): Settled {
   return SETTLED_NAMES[result] ?? "gone";
 }
 
+/** Returns one record for each message. A corrupt batch record is not expanded, which would give it new checksums. */
+export function recordsOf({ records }: Granted): Uint8Array[] {
+  return records.flatMap((record) =>
+    isIntactBodyRecord(record, crc32) ? expandRecords([record], crc32) : [record],
+  );
+}
+
 function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): GrantedMessage[] {
   return Array.from({ length: grant.count }, (_, i) => {
     const originQueue = grant.originQueues?.[i] ?? 0;
@@ -126,13 +133,14 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
   });
 }
 
-/** Returns the text of an intact body record, without its padding. */
+/** Returns the text of an intact body record, without its padding. A trace header must repeat that text. */
 export function bodyOf(bytes: Uint8Array | undefined): string {
   const record = bytes === undefined ? undefined : decodeBodyRecord(bytes, crc32);
   const text = record === undefined ? undefined : decodeUtf8(record.body);
   if (text === undefined) return CORRUPT_BODY;
   const end = text.indexOf(PADDING);
-  return end < 0 ? text : text.slice(0, end);
+  const body = end < 0 ? text : text.slice(0, end);
+  return (record?.traceHeader ?? body) === body ? body : CORRUPT_BODY;
 }
 
 function describedResponse(view: QueueView): ClientResponse {

@@ -2,8 +2,9 @@
 import { assert, must, type NodeId } from "@kqueuey/base";
 import type { SnapshotSender, StoreResult } from "@kqueuey/storage";
 import type { Backup } from "../../src/cluster/backup.ts";
-import { SimCluster } from "../../src/cluster/cluster.ts";
+import { GROUP, SimCluster } from "../../src/cluster/cluster.ts";
 import { restore } from "../../src/cluster/restore-node.ts";
+import { readSnapshots } from "../../src/nemesis/backups.ts";
 import { ScriptedCluster } from "./scripted-cluster.ts";
 
 const TIMEOUT_MS = 60_000;
@@ -43,6 +44,29 @@ export function backupOf(cluster: SimCluster, node: NodeId): Backup {
     return read.value.slice();
   });
   return { manifest: manifest.slice(), chunks, madeAtMs: cluster.world.nowMs };
+}
+
+/** Takes a backup of a cluster that has data groups. */
+export function backupOfAllGroups(cluster: SimCluster, node: NodeId): Backup {
+  const { engine } = must(cluster.process(node), "a running node");
+  return runInEngine<Backup>(cluster, node, (done) => {
+    const end = engine.backups.take((taken) => {
+      assert(taken.kind === "taken", "taking the backup must succeed");
+      readSnapshots(
+        engine,
+        taken,
+        () => false,
+        (read) => {
+          end();
+          const snapshots = must(read, "readable snapshots");
+          const metadata = must(snapshots.get(GROUP), "the snapshot of group 0");
+          snapshots.delete(GROUP);
+          const dataGroups = { snapshots, replicas: taken.replicas };
+          done({ madeAtMs: cluster.world.nowMs, dataGroups, ...metadata });
+        },
+      );
+    });
+  });
 }
 
 /** Replaces the data of a node with a backup, and starts the node again. */

@@ -18,6 +18,8 @@ import {
 import type { EngineReply, EngineRequest, Granted } from "@kqueuey/replica";
 import { type ClusterOptions, GROUP, SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32 } from "../../src/digests.ts";
+import { recordsOf } from "../../src/workload/response.ts";
+import { encodeAsBatch } from "../../src/workload/stored-batch.ts";
 
 const QUEUE = queueId(5);
 /** A second queue, whose traffic only serves to grow the log. */
@@ -25,6 +27,11 @@ const FILLER_QUEUE = queueId(6);
 const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
 const TIMEOUT_MS = 60_000;
+
+/** Gives a cluster the newest feature level, which stored batches need. Its two queues stay in group 0. */
+export const WITH_BATCHES: Partial<ClusterOptions> = {
+  groups: { configOf: () => ({}), observersOf: () => [] },
+};
 
 /** Starts a cluster with two queues and provides synchronous calls and targeted corruption. */
 export class CorruptibleCluster {
@@ -57,6 +64,11 @@ export class CorruptibleCluster {
     this.#call({ kind: "command", command: sendOf(names, QUEUE) });
   }
 
+  /** Sends all names as one stored batch. */
+  sendBatch(names: readonly string[]): void {
+    this.#call({ kind: "command", command: sendOf(names, QUEUE, encodeAsBatch) });
+  }
+
   /** Sends messages until one is rejected with STORAGE_FULL. Returns how many were accepted. */
   sendUntilFull(): number {
     for (let accepted = 0; ; accepted++) {
@@ -72,18 +84,18 @@ export class CorruptibleCluster {
   }
 
   /** Receives and tombstones until the queue is empty. Returns the names in delivery order. */
-  drain(): string[] {
+  drain(limit?: number): string[] {
     const names: string[] = [];
     for (;;) {
-      const granted = this.receive();
+      const granted = this.receive(QUEUE, limit);
       if (granted.records.length === 0) return names;
-      for (const record of granted.records) names.push(nameIn(record));
+      for (const record of recordsOf(granted)) names.push(nameIn(record));
       this.tombstone(granted);
     }
   }
 
-  receive(queue = QUEUE): Granted {
-    const reply = this.#call(receiveOf(queue));
+  receive(queue = QUEUE, limit?: number): Granted {
+    const reply = this.#call(receiveOf(queue, undefined, limit));
     if (reply.kind !== "granted") throw new Error(`expected a grant, got ${JSON.stringify(reply)}`);
     return reply;
   }
@@ -120,19 +132,33 @@ export class CorruptibleCluster {
     this.#flipBit(id, { name, kind, at: -60 });
   }
 
+  /** Flips a bit in the rows of the full batch record that starts with this message. */
+  corruptRows(id: NodeId, name: string): void {
+    this.#flipBit(id, { name, kind: /./, at: -BODY_BYTES });
+  }
+
+  /** Generates traffic until the message has been compacted out of the WAL on the given nodes. */
+  compact(name: string, ids = this.cluster.ids): void {
+    this.#compact([name], [], ids);
+  }
+
   /**
    * Generates traffic until `count` long-lived messages have been compacted out of the WAL on every node. Returns their
    * names.
    */
   compactOutOfWal(count: number): string[] {
     const kept = Array.from({ length: count }, (_, i) => `kept-${i}`);
+    this.#compact(kept, kept, this.cluster.ids);
+    return kept;
+  }
+
+  /** Sends one of `unsent` in each round of traffic. */
+  #compact(kept: readonly string[], unsent: readonly string[], ids: readonly NodeId[]): void {
     const isMoved = (): boolean =>
-      this.cluster.ids.every((id) =>
-        kept.every((name) => this.#filesHolding(id, name, /bodies-/) > 0),
-      );
+      ids.every((id) => kept.every((name) => this.#filesHolding(id, name, /bodies-/) > 0));
     for (let round = 0; round < 400; round++) {
-      if (isMoved()) return kept;
-      this.send(kept.slice(round, round + 1));
+      if (isMoved()) return;
+      this.send(unsent.slice(round, round + 1));
       const filler = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
       this.send(filler, FILLER_QUEUE);
       this.tombstone(this.receive(FILLER_QUEUE));
@@ -201,7 +227,7 @@ export class CorruptibleCluster {
   }
 }
 
-function sendOf(names: readonly string[], queue: typeof QUEUE): Uint8Array {
+function sendOf(names: readonly string[], queue: typeof QUEUE, encode = encodeSend): Uint8Array {
   const messages = names.map((name) => ({
     sentAtMs: wallTime(1),
     bodyMd5: new Uint8Array(16),
@@ -212,13 +238,13 @@ function sendOf(names: readonly string[], queue: typeof QUEUE): Uint8Array {
   }));
   const writer = new ByteWriter();
   const requestId = NO_REQUEST_ID;
-  encodeSend(writer, { requestId, queueId: queue, messages }, crc32);
+  encode(writer, { requestId, queueId: queue, messages }, crc32);
   return writer.take();
 }
 
-function receiveOf(queue: typeof QUEUE, visibilityTimeoutMs?: number): EngineRequest {
+function receiveOf(queue: typeof QUEUE, visibilityTimeoutMs?: number, limit = 10): EngineRequest {
   const writer = new ByteWriter();
-  const fields = { requestId: NO_REQUEST_ID, queueId: queue, limit: 10, maxBytes: 1_000_000 };
+  const fields = { requestId: NO_REQUEST_ID, queueId: queue, limit, maxBytes: 1_000_000 };
   encodeReceive(writer, { ...fields, visibilityTimeoutMs });
   return { kind: "receive", command: writer.take(), waitMs: 0 };
 }
