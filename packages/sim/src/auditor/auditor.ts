@@ -257,6 +257,7 @@ export class Auditor {
   }
 
   #dispatch(command: AuditedCommand, at: Moment): AuditedOutcome {
+    if (command.kind === "send" && command.isBatch === true) this.#raiseLevel(UNIFORM_LEVEL);
     const ofRemote = this.#remote.execute(command, at);
     if (ofRemote !== undefined) return ofRemote;
     switch (command.kind) {

@@ -16,6 +16,7 @@ import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import type { LocatedBody } from "./located-body.ts";
+import { readStoredBatch } from "./stored-batch.ts";
 import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
 
 /** A message sent to a standard queue. */
@@ -117,6 +118,8 @@ export type AuditedCommand =
         | {
             readonly kind: "send" | "sendGrouped";
             readonly messages: readonly AuditedSend[];
+            /** Set for a stored batch, which also raises the group to feature level 6. */
+            readonly isBatch?: true;
           }
         | { readonly kind: "sendFifo"; readonly messages: readonly AuditedFifoSend[] }
         | AuditedReceive
@@ -289,6 +292,14 @@ function readOther(
   reader: ByteReader,
 ): AuditedCommand | string {
   if (kind === 120) return { kind: "tombstone", leases: readLeaseRanges(reader), ...common };
+  if (kind === 121) {
+    const messages = readStoredBatch(data, reader).map((each) => ({
+      delayMs: undefined,
+      group: "",
+      ...each,
+    }));
+    return { kind: "send", isBatch: true, messages, ...common };
+  }
   const readBody = (): LocatedBody => readRecord(data, reader);
   const ofJobs = readJobCommand(kind, reader, readBody);
   if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };

@@ -1,16 +1,11 @@
 /** A simulated client that sends batches of messages, each with a unique body. */
 import type { NewMessage } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
-import {
-  type GroupedMessage,
-  type KnownQueue,
-  type Request,
-  sendFifoRequest,
-  sendRequest,
-} from "./commands.ts";
+import { type GroupedMessage, type KnownQueue, type Request, sendFifoRequest } from "./commands.ts";
 import type { Client, Repetition, WorkloadContext } from "./context.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import { asKeyId } from "./request-ids.ts";
+import { standardSendRequest } from "./stored-batch.ts";
 
 const SMALLEST_BODY_BYTES = 16;
 /** The number of deduplication ids per queue that are kept for reuse. */
@@ -74,7 +69,10 @@ export class Sender {
         Math.floor(0.95 * (Number.isFinite(keyMs) ? keyMs : LONG_WINDOW_MS)),
       );
       const repetition = { afterMs, untilMs: nowMs + keyMs - WINDOW_MARGIN_MS };
-      return { request: sendRequest(queue, messages, asKeyId(ids.next())), repetition };
+      return {
+        request: standardSendRequest(this.#context.cluster, queue, messages, asKeyId(ids.next())),
+        repetition,
+      };
     }
     this.#firstUseMs = nowMs;
     const request = this.#requestFor(queue, count);
@@ -95,11 +93,11 @@ export class Sender {
     if (fair !== undefined) {
       const isLoud = this.#isLoud(fair);
       const messages = Array.from(length, () => this.#makeForTenant(fair, isLoud));
-      return sendRequest(queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context.cluster, queue, messages, this.#client.ids.next());
     }
     if (fifo === undefined) {
       const messages = Array.from(length, () => this.#makeMessage());
-      return sendRequest(queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context.cluster, queue, messages, this.#client.ids.next());
     }
     const messages = Array.from(length, () => this.#makeGrouped(queue, fifo));
     return sendFifoRequest(queue, messages, this.#client.ids.next());

@@ -12,6 +12,7 @@ import { PLAIN_JOB } from "../../auditor/jobs/job-model.ts";
 import { isSuccessor } from "../../auditor/jobs/job-rules.ts";
 import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
 import type { Attributes, Message } from "../../auditor/model.ts";
+import { isRow, messageOfRow } from "../../auditor/stored-batch.ts";
 import { JOB_QUEUE_PREFIX } from "../../workload/jobs/job-plan.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import type { Checker, Violation } from "../checker.ts";
@@ -81,6 +82,7 @@ export function bodyIn(
   { entry, offset }: Pick<MessageView, "entry" | "offset">,
 ): string {
   const data = auditor.at(entry)?.entry.data ?? new Uint8Array(0);
+  if (isRow(data, offset)) return messageOfRow(data, offset).body;
   const length = 8 + new DataView(data.buffer, data.byteOffset).getUint32(offset, true);
   return textOfRecord(data.subarray(offset, offset + length));
 }

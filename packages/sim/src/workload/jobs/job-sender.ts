@@ -1,10 +1,11 @@
 /** A simulated client that sends messages with job options, and waits for the results of those that keep one. */
 import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
-import { type KnownQueue, type Request, sendFifoRequest, sendRequest } from "../commands.ts";
+import { type KnownQueue, type Request, sendFifoRequest } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { asKeyId } from "../request-ids.ts";
 import { WINDOW_MARGIN_MS } from "../sender.ts";
+import { standardSendRequest } from "../stored-batch.ts";
 import type { JobMaker } from "./job-maker.ts";
 import { type NewJob, sendJobsRequest } from "./job-requests.ts";
 
@@ -91,7 +92,7 @@ export class JobSender {
       ...(group !== undefined && { group }),
       ...(delayMs !== undefined && { delayMs }),
     }));
-    return sendRequest(queue, messages, id);
+    return standardSendRequest(this.#context.cluster, queue, messages, id);
   }
 
   #awaitResult(queue: KnownQueue, messageId: MessageId, pausesMs: readonly number[]): void {
