@@ -21,6 +21,7 @@ import { snapshots } from "./targets/snapshots.ts";
 import { snsBodies } from "./targets/sns-bodies.ts";
 import { sqsBodies } from "./targets/sqs-bodies.ts";
 import { store } from "./targets/store.ts";
+import { storedBatches } from "./targets/stored-batches.ts";
 import { streamFrames } from "./targets/stream-frames.ts";
 import { wal } from "./targets/wal.ts";
 
@@ -35,6 +36,7 @@ export const TARGETS: readonly Target[] = [
   logEntries,
   commands,
   bodyRecords,
+  storedBatches,
   receipts,
   checkpointUnits,
   wal,

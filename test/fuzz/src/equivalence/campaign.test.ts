@@ -1,5 +1,6 @@
 /** Runs the equivalence test on fixed seeds until every operation has had an effect. */
-import { expect, test } from "vitest";
+import { BatchRecord } from "@kqueuey/queue";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { PARTITIONED } from "./deployment.ts";
 import { checkOnClusters, checkProgram, generateProgram, PROGRAM_KINDS } from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
@@ -25,3 +26,16 @@ test.each(PROGRAM_KINDS)(
     expect(missing).toEqual([]);
   },
 );
+
+test("programs reach stored batches with metadata, and read them as runs and as single records", async () => {
+  const program = await generateProgram(1, { focus: ["sendPacked"] });
+  const readers = (["copyMetadataLengths", "expand"] as const).map((name) =>
+    vi.spyOn(BatchRecord.prototype, name),
+  );
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+  });
+  const finding = await checkProgram(program, PARTITIONED);
+  if (finding !== undefined) expect.fail(formatFinding(await shrink(finding)));
+  for (const reader of readers) expect(reader).toHaveBeenCalled();
+});

@@ -14,6 +14,9 @@ import { anyMessage, type LabelledMessage, plainMessage, simplerMessages } from 
 import type { Generator } from "./choices.ts";
 import { JOBS } from "./queue-roles.ts";
 
+/** The metadata of a packed send's messages by position, so that short batches have none. */
+const PACKED_METADATA = [{}, {}, { attributes: { colour: "red" } }, { traceHeader: "Root=1" }];
+
 /** The generators of the operations on the hot path. */
 export const MESSAGE_GENERATORS = {
   send: {
@@ -33,7 +36,9 @@ export const MESSAGE_GENERATORS = {
     generate: (choices) => [
       send(
         JOBS.name,
-        choices.several(4, () => plainMessage(choices, JOBS)),
+        choices
+          .several(4, () => plainMessage(choices, JOBS))
+          .map((message, at) => ({ ...message, ...PACKED_METADATA[at] })),
       ),
     ],
   },
