@@ -36,6 +36,7 @@ import type { FailureReasons } from "../jobs/failure-reasons.ts";
 import { encodeOptionalJob, type Job } from "../jobs/job.ts";
 import { PageJobs } from "../jobs/page-jobs.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
+import { writeBaseRows } from "./base-rows.ts";
 import {
   baseFor,
   COUNT_IN_TABLE,
@@ -88,7 +89,6 @@ export const PAGE_SLOTS_MIN = 16;
 export const PAGE_SLOTS_MAX = 512;
 /** The number of words per row of the tree plane. */
 export const TREE_WORDS = 3;
-const LINK_WORD = 4;
 const HIGH = 0x1_0000_0000;
 const SECOND_BIAS = 0x100_0000_0000;
 /** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
@@ -592,19 +592,20 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     writer.u16(this.live);
     for (let slot = 0; slot < this.used; slot++) {
       if (this.state(slot) === STATE.dead) continue;
-      this.#encodeSlot(writer, slot);
+      const first = slot;
+      // Messages that have only been sent consist of their base rows, so they are written together.
+      const last = version < JOB_PAGE_UNIT_VERSION ? this.used - 1 : slot;
+      while (slot < last && this.flags(slot) === STATE.fresh && isReady(this.state(slot + 1)))
+        slot++;
+      writeBaseRows(writer, this, first, slot);
+      this.#encodeDetails(writer, slot);
       if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
       if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(this, slot));
     }
     encodeReceivers(writer, this);
   }
 
-  #encodeSlot(writer: ByteWriter, slot: number): void {
-    const at = this.row(slot) * BASE_WORDS;
-    writer.u16(slot);
-    for (let word = 0; word < BASE_WORDS; word++) {
-      writer.u32(word === LINK_WORD ? 0 : (this.base[at + word] ?? 0));
-    }
+  #encodeDetails(writer: ByteWriter, slot: number): void {
     const flags = this.flags(slot);
     if ((flags & FLAG_LEASE) !== 0) {
       // Write absolute values instead of offsets, so that equal states produce equal bytes.
