@@ -143,8 +143,7 @@ function replayReceive(core: Core, call: Call, reader: ByteReader): void {
       if (page === undefined) continue;
       const slot = sequence - page.firstSequence;
       if (page.state(slot) !== STATE.leased || !hasToken(page, slot, token)) continue;
-      call.pages.push(page);
-      call.slots.push(slot);
+      call.leased.add(page, slot);
     }
   }
   const grant = { grantFirst, grantCount, leaseMs, replayed: true };

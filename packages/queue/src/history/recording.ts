@@ -38,14 +38,14 @@ export function configureHistory(core: Core, queue: QueueState): void {
 /** Remembers the worker of the messages that the current receive has leased, if the queue keeps history. */
 export function recordReceiver(
   core: Core,
-  { pages, slots }: Call,
+  { leased }: Call,
   queue: QueueState,
   worker: string,
 ): void {
   if (queue.history === undefined) return;
   const receiver = { worker, wallMs: core.wall };
-  pages.forEach((page, at) => {
-    receiversOf(page)[slots[at] ?? 0] = receiver;
+  leased.forEachMessage((page, slot) => {
+    receiversOf(page)[slot] = receiver;
   });
 }
 

@@ -23,7 +23,8 @@ import { KEY_BYTES, type Key, readKey } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import { countEvent } from "../jobs/job-events.ts";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
-import type { QueuePage, QueueState } from "../queue.ts";
+import type { QueueState } from "../queue.ts";
+import { LeasedMessages } from "./leased-messages.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -53,9 +54,8 @@ export class Call {
   outcome: Outcome | undefined = undefined;
   /** The encoded outcome that is stored for retries. It stays empty if nothing is to be stored, as for rejections. */
   readonly record: ByteWriter = new ByteWriter(256);
-  /** With `slots`, the messages that the current receive has leased, in order. */
-  readonly pages: QueuePage[] = [];
-  readonly slots: number[] = [];
+  /** The messages that the current receive has leased. */
+  readonly leased: LeasedMessages = new LeasedMessages();
   /** The `SETTLED` result for each receipt of the current command. */
   readonly results: Uint8Array = new Uint8Array(COMMAND_OPERATIONS_MAX);
 
@@ -77,8 +77,7 @@ export class Call {
     this.spec = commandSpec(this.data, start);
     this.outcome = undefined;
     this.record.truncate(0);
-    this.pages.length = 0;
-    this.slots.length = 0;
+    this.leased.clear();
     const tagAt = start + COMMAND_HEADER_BYTES;
     const tag = this.data[tagAt];
     let length = 1;

@@ -35,8 +35,7 @@ test("a FIFO queue keeps only the newest 16 MiB of receive attempt records", () 
   const keyOf = (n: number): Key => new Uint32Array([n, 0, 0, 1]);
   for (let n = 1; n <= 300; n++) fifo.attempts.record(keyOf(n), 0, new Uint8Array(61_000));
   const call = new Call();
-  call.pages.push(page);
-  call.slots.push(0);
+  call.leased.add(page, 0);
   recordAttempt(core, call, { fifo, key: keyOf(999), grant: { grantFirst: 1, leaseMs: 5 } });
   expect(fifo.attempts.bytes).toBeLessThanOrEqual(16 * MIB);
   expect(fifo.attempts.bytes).toBeGreaterThan(16 * MIB - 62_000);

@@ -1,6 +1,6 @@
 /** Grants leases on individual messages. Receives from all types of queue share this code. */
 
-import { assert, type ByteWriter } from "@kqueuey/base";
+import { assert } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import { chargeGroup } from "../jobs/delivery-limits.ts";
@@ -103,12 +103,11 @@ export function takeReady(
     return removeExpired(core, page, slot, allowance);
   const bytes = sizeOfClass(page.sizeClass(slot));
   if (allowance.messages === 0) return false;
-  if (bytes > allowance.bytes && call.pages.length > 0) return false;
+  if (bytes > allowance.bytes && call.leased.count > 0) return false;
   allowance.messages -= 1;
   allowance.bytes -= bytes;
   grant(core, page, slot, allowance.leaseMs);
-  call.pages.push(page);
-  call.slots.push(slot);
+  call.leased.add(page, slot);
   return true;
 }
 
@@ -128,27 +127,6 @@ export function removeExpired(
   detach(core, page, slot);
   expireMessage(core, page, slot);
   return true;
-}
-
-/** Writes the sequence numbers of the call's messages as runs of (first, length). */
-export function writeRuns(record: ByteWriter, call: Call): void {
-  let runFirst = -1;
-  let runLength = 0;
-  for (let i = 0; i < call.pages.length; i++) {
-    const sequence = (call.pages[i]?.firstSequence ?? 0) + (call.slots[i] ?? 0);
-    if (sequence === runFirst + runLength) {
-      runLength += 1;
-      continue;
-    }
-    if (runLength > 0) {
-      record.u48(runFirst);
-      record.u16(runLength);
-    }
-    runFirst = sequence;
-    runLength = 1;
-  }
-  record.u48(runFirst);
-  record.u16(runLength);
 }
 
 /** Whether `token` is the message's current fencing token, even if the lease has expired. */

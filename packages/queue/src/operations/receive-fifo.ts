@@ -19,14 +19,7 @@ import { detach, putLeased } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
-import {
-  type Allowance,
-  type Grant,
-  grant,
-  hasToken,
-  removeExpired,
-  writeRuns,
-} from "./granting.ts";
+import { type Allowance, type Grant, grant, hasToken, removeExpired } from "./granting.ts";
 
 /** Leases messages to the call, taking the message groups in round-robin order. */
 export function chooseFromGroups(
@@ -59,9 +52,9 @@ function chooseFrom(
   const isLimited = limitsGroups(queue);
   // Only the front of a group is ever leased, so capping each receive caps the group's in-flight messages.
   const most = isLimited ? (limitOfGroup(queue, group)?.inFlight ?? 0) : 0;
-  const end = most === 0 ? Number.POSITIVE_INFINITY : call.pages.length + most;
+  const end = most === 0 ? Number.POSITIVE_INFINITY : call.leased.count + most;
   let reference = fifo.groups.first(group);
-  while (reference !== NO_REFERENCE && call.pages.length < end) {
+  while (reference !== NO_REFERENCE && call.leased.count < end) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
     const state = page.state(slot);
@@ -82,13 +75,12 @@ function chooseFrom(
     if (isLimited && skipIfLimited(core, queue, group, allowance)) return !allowance.isInterrupted;
     const bytes = sizeOfClass(page.sizeClass(slot));
     if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;
-    if (bytes > allowance.bytes && call.pages.length > 0) return false;
+    if (bytes > allowance.bytes && call.leased.count > 0) return false;
     allowance.messages -= 1;
     allowance.bytes -= bytes;
     grant(core, page, slot, allowance.leaseMs);
     page.clearFlag(slot, FLAG_REISSUED);
-    call.pages.push(page);
-    call.slots.push(slot);
+    call.leased.add(page, slot);
   }
   return true;
 }
@@ -104,9 +96,9 @@ export function recordAttempt(
   scratch.truncate(0);
   scratch.u48(core.now + attempt.grant.leaseMs);
   scratch.u48(attempt.grant.grantFirst);
-  scratch.u16(call.pages.length);
+  scratch.u16(call.leased.count);
   scratch.u32(attempt.grant.leaseMs);
-  writeRuns(scratch, call);
+  call.leased.writeSequences(scratch);
   attempt.fifo.attempts.record(attempt.key, core.now, scratch.view());
   attempt.fifo.attempts.expire(core.now, ATTEMPT_BYTES_MAX);
 }
@@ -125,24 +117,21 @@ export function repeatAttempt(
   if (reader === undefined) return undefined;
   const deadline = reader.u48();
   const grantFirst = reader.u48();
-  const count = reader.u16();
+  // The ranges of sequence numbers imply the message count.
+  reader.skip(2);
   const leaseMs = reader.u32();
   if (deadline <= core.now) return undefined;
   if (!findUntouched(call, { queue, reader, grantFirst, deadline })) {
-    call.pages.length = 0;
-    call.slots.length = 0;
+    call.leased.clear();
     return undefined;
   }
-  for (let i = 0; i < count; i++) {
-    const page = call.pages[i];
-    if (page === undefined) continue;
-    const slot = call.slots[i] ?? 0;
+  call.leased.forEachMessage((page, slot) => {
     core.touch(page);
     detach(core, page, slot);
     page.setFlag(slot, FLAG_REISSUED);
     page.setLeaseMs(slot, leaseMs);
     putLeased(core, page, slot, core.now + leaseMs);
-  }
+  });
   const repeated = { grantFirst, leaseMs };
   recordAttempt(core, call, { fifo, key, grant: repeated });
   return repeated;
@@ -168,8 +157,7 @@ function findUntouched(
       const slot = sequence - page.firstSequence;
       if (page.state(slot) !== STATE.leased || page.visibleAt(slot) !== deadline) return false;
       if (!hasToken(page, slot, token)) return false;
-      call.pages.push(page);
-      call.slots.push(slot);
+      call.leased.add(page, slot);
     }
   }
   return true;

@@ -16,7 +16,7 @@ import { chargeQueue, isNearLimit, queueAllowance } from "../jobs/delivery-limit
 import { UNIFORM_LEVEL } from "../limits.ts";
 import { envelopeOriginOf } from "../pages/notifications.ts";
 import { leaseRun } from "../pages/runs.ts";
-import type { QueuePage, QueueState } from "../queue.ts";
+import type { QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf, reject } from "./call.ts";
 import { isExhausted, requeue } from "./dead-letter.ts";
@@ -26,7 +26,6 @@ import {
   type Grant,
   openAllowance,
   takeReady,
-  writeRuns,
 } from "./granting.ts";
 import { chooseFairly } from "./receive-fair.ts";
 import { chooseFromGroups, recordAttempt, repeatAttempt } from "./receive-fifo.ts";
@@ -74,13 +73,13 @@ export function applyReceive(core: Core, call: Call): void {
     else if (choose(core, call, queue, { allowance, redelivered: true })) {
       choose(core, call, queue, { allowance, redelivered: false });
     }
-    isInterrupted = closeAllowance(core, allowance) && call.pages.length === 0;
-    if (queue.jobs !== undefined && call.pages.length > 0)
-      chargeQueue(core, queue, call.pages.length);
+    isInterrupted = closeAllowance(core, allowance) && call.leased.count === 0;
+    if (queue.jobs !== undefined && call.leased.count > 0)
+      chargeQueue(core, queue, call.leased.count);
   }
   recordReceiver(core, call, queue, worker);
   const grant = { grantFirst, leaseMs };
-  if (hasAttempt && leaseMs > 0 && call.pages.length > 0) {
+  if (hasAttempt && leaseMs > 0 && call.leased.count > 0) {
     recordAttempt(core, call, { fifo, key: attemptKey, grant });
   }
   endReceive(core, call, queue, { repeated: false, grantFirst, leaseMs });
@@ -95,7 +94,7 @@ function endReceive(
   end: Grant & { readonly repeated: boolean },
 ): void {
   const { grantFirst, leaseMs } = end;
-  const count = call.pages.length;
+  const count = call.leased.count;
   core.chain.mix(STEP.grant);
   core.chain.number(queue.id);
   core.chain.number(grantFirst);
@@ -110,12 +109,7 @@ function endReceive(
     });
   }
   // A lease of 0 ms leaves the messages visible. Requeue them only now, so that this receive cannot choose them twice.
-  if (leaseMs === 0) {
-    for (let i = 0; i < count; i++) {
-      const page = call.pages[i];
-      if (page !== undefined) requeue(core, page, call.slots[i] ?? 0);
-    }
-  }
+  if (leaseMs === 0) call.leased.forEachMessage((page, slot) => requeue(core, page, slot));
 }
 
 /** Grants either redelivered or fresh messages. Returns false if the allowance is used up. */
@@ -143,11 +137,11 @@ function choose(
 function recordGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
   const record = call.beginRecord();
   if (record === undefined) return;
-  const count = call.pages.length;
+  const count = call.leased.count;
   record.u48(grant.grantFirst);
   record.u16(count);
   record.u32(grant.leaseMs);
-  writeRuns(record, call);
+  call.leased.writeSequences(record);
 }
 
 /** Builds the outcome for the call's messages, which must already be leased. */
@@ -157,7 +151,7 @@ export function grantedOutcome(
   queue: QueueState,
   grant: { grantFirst: number; grantCount: number; leaseMs: number; replayed: boolean },
 ): GrantedOutcome {
-  const count = call.pages.length;
+  const count = call.leased.count;
   // All columns share one buffer, so a grant costs one off-heap allocation instead of seven.
   const buffer = new ArrayBuffer(count * 48);
   const wide = count * 8;
@@ -168,21 +162,24 @@ export function grantedOutcome(
   const receiveCounts = new Uint32Array(buffer, wide * 5 + count * 4, count);
   const firstReceived = new Float64Array(buffer, wide * 4, count);
   const offsets = new Uint32Array(buffer, wide * 5, count);
-  let moved = false;
-  for (let i = 0; i < count; i++) {
-    const page = call.pages[i];
-    if (page === undefined) continue;
-    const slot = call.slots[i] ?? 0;
-    sequences[i] = page.firstSequence + slot;
-    entries[i] = page.entry(slot);
-    offsets[i] = page.offset(slot);
-    tokens[i] = page.token(slot);
-    deadlines[i] = page.visibleAt(slot);
-    receiveCounts[i] = page.receiveCount(slot);
-    firstReceived[i] = page.firstReceived(slot);
-    if (page.originQueue(slot) !== 0) moved = true;
-  }
-  const origins = moved ? originColumns(call) : NO_ORIGINS;
+  let filled = 0;
+  call.leased.forEachRun((page, first, length) => {
+    const token = page.token(first);
+    const deadline = page.visibleAt(first);
+    const receiveCount = page.receiveCount(first);
+    const firstReceivedAt = page.firstReceived(first);
+    for (let i = filled, slot = first; slot < first + length; i++, slot++) {
+      sequences[i] = page.firstSequence + slot;
+      entries[i] = page.entry(slot);
+      offsets[i] = page.offset(slot);
+      tokens[i] = token + (slot - first);
+      deadlines[i] = deadline;
+      receiveCounts[i] = receiveCount;
+      firstReceived[i] = firstReceivedAt;
+    }
+    filled += length;
+  });
+  const origins = originColumns(call);
   const outcome: GrantedOutcome = {
     kind: "granted",
     queueId: queue.id,
@@ -199,14 +196,14 @@ export function grantedOutcome(
     deadlines,
     receiveCounts,
     firstReceived,
-    originQueues: origins.originQueues,
-    originSequences: origins.originSequences,
-    sourceQueues: origins.sourceQueues,
+    originQueues: origins?.originQueues,
+    originSequences: origins?.originSequences,
+    sourceQueues: origins?.sourceQueues,
     failures: queue.failures.size > 0 ? failuresOf(call) : undefined,
   };
   const marked = withLastAttempts(
     core,
-    moved ? withEnvelopes(outcome, call) : outcome,
+    origins !== undefined ? withEnvelopes(outcome, call) : outcome,
     call,
     queue,
   );
@@ -214,9 +211,9 @@ export function grantedOutcome(
 }
 
 /** Adds the origins from which the node or edge that responds renders envelopes. */
-function withEnvelopes(outcome: GrantedOutcome, { pages, slots }: Call): GrantedOutcome {
-  if (pages.every((page) => page.notifications === undefined)) return outcome;
-  const envelopes = pages.map((page, i) => envelopeOriginOf(page, slots[i] ?? 0));
+function withEnvelopes(outcome: GrantedOutcome, { leased }: Call): GrantedOutcome {
+  if (!leased.hasPage((page) => page.notifications !== undefined)) return outcome;
+  const envelopes = leased.map(envelopeOriginOf);
   return envelopes.some(Boolean) ? { envelopes, ...outcome } : outcome;
 }
 
@@ -230,8 +227,8 @@ function withLastAttempts(
   const policy = queue.attributes.deadLetter;
   if (policy === undefined || core.level < UNIFORM_LEVEL) return outcome;
   if (outcome.receiveCounts.every((count) => count < policy.maximumReceives)) return outcome;
-  const isLastAttempt = Uint8Array.from(call.pages, (page, i) =>
-    Number(isExhausted(core, page, call.slots[i] ?? 0)),
+  const isLastAttempt = new Uint8Array(
+    call.leased.map((page, slot) => Number(isExhausted(core, page, slot))),
   );
   return isLastAttempt.includes(1) ? { isLastAttempt, ...outcome } : outcome;
 }
@@ -243,45 +240,37 @@ function withJobFields(
   call: Call,
   queue: QueueState,
 ): GrantedOutcome {
-  const keeps = (page: QueuePage, i: number): boolean =>
-    (page.jobs?.options(call.slots[i] ?? 0)?.keepResultMs ?? 0) > 0;
+  const keeps = call.leased.map((page, slot) =>
+    Number((page.jobs?.options(slot)?.keepResultMs ?? 0) > 0),
+  );
   return {
     ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
     ...(isNearLimit(core, queue) && { pacing: "limited" }),
-    ...(call.pages.some(keeps) && {
-      keepsResult: Uint8Array.from(call.pages, (page, i) => Number(keeps(page, i))),
-    }),
+    ...(keeps.includes(1) && { keepsResult: new Uint8Array(keeps) }),
     ...outcome,
   };
 }
 
 /** Returns the failure reason of each of the call's messages, or undefined if none has one. */
 function failuresOf(call: Call): readonly string[] | undefined {
-  const failures = call.pages.map((page, i) => page.failure(call.slots[i] ?? 0));
+  const failures = call.leased.map((page, slot) => page.failure(slot));
   return failures.some((failure) => failure !== "") ? failures : undefined;
 }
 
-const NO_ORIGINS = {
-  originQueues: undefined,
-  originSequences: undefined,
-  sourceQueues: undefined,
-};
-
-function originColumns(call: Call): {
-  originQueues: Float64Array;
-  originSequences: Float64Array;
-  sourceQueues: Float64Array;
-} {
-  const count = call.pages.length;
-  const originQueues = new Float64Array(count);
-  const originSequences = new Float64Array(count);
-  const sourceQueues = new Float64Array(count);
-  for (let i = 0; i < count; i++) {
-    const page = call.pages[i];
-    const slot = call.slots[i] ?? 0;
-    originQueues[i] = page?.originQueue(slot) ?? 0;
-    originSequences[i] = page?.originSequence(slot) ?? 0;
-    sourceQueues[i] = page?.sourceQueue(slot) ?? 0;
-  }
-  return { originQueues, originSequences, sourceQueues };
+/** Returns undefined if none of the call's messages was moved here. */
+function originColumns({
+  leased,
+}: Call): Pick<GrantedOutcome, "originQueues" | "originSequences" | "sourceQueues"> | undefined {
+  if (!leased.hasPage((page) => page.origin !== undefined)) return undefined;
+  const originQueues = new Float64Array(leased.count);
+  const originSequences = new Float64Array(leased.count);
+  const sourceQueues = new Float64Array(leased.count);
+  leased.forEachMessage((page, slot, i) => {
+    originQueues[i] = page.originQueue(slot);
+    originSequences[i] = page.originSequence(slot);
+    sourceQueues[i] = page.sourceQueue(slot);
+  });
+  return originQueues.some((id) => id !== 0)
+    ? { originQueues, originSequences, sourceQueues }
+    : undefined;
 }

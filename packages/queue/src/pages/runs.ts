@@ -51,7 +51,8 @@ export function appendRun(
   if (!core.usesRuns) return 0;
   const { base, ready, queue, used: start } = page;
   const isBatch = call.kind === "sendBatch";
-  const first = (start - 1) * BASE_WORDS;
+  const entryLow = base[(start - 1) * BASE_WORDS] ?? 0;
+  const entryHighAndTime = base[(start - 1) * BASE_WORDS + 5] ?? 0;
   const end = Math.min(page.size, start + max);
   let slot = start;
   for (; slot < end; slot++) {
@@ -60,15 +61,15 @@ export function appendRun(
       call.at += DELAY_BYTES;
     }
     const row = slot * BASE_WORDS;
-    base[row] = base[first] ?? 0;
+    base[row] = entryLow;
     base[row + 1] = (call.at << 8) | STATE.fresh;
     base[row + 2] = 0;
     base[row + 3] = passMessage(call, isBatch);
     base[row + 4] = 0;
-    base[row + 5] = base[first + 5] ?? 0;
-    ready[slot >>> 5] = (ready[slot >>> 5] ?? 0) | (1 << (slot & 31));
+    base[row + 5] = entryHighAndTime;
   }
   const count = slot - start;
+  flipBits(ready, start, slot);
   page.used = slot;
   page.live += count;
   page.freshCount += count;
@@ -111,12 +112,11 @@ export function leaseRun(
     lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
     lease[slot * LEASE_WORDS + 1] = durationAndCount;
     lease[slot * LEASE_WORDS + FIRST_RECEIVED_WORD] = firstReceived;
-    ready[slot >>> 5] = (ready[slot >>> 5] ?? 0) & ~(1 << (slot & 31));
-    call.pages.push(page);
-    call.slots.push(slot);
   }
   const count = slot - first - 1;
   if (count === 0) return;
+  flipBits(ready, first + 1, slot);
+  call.leased.extendRun(count);
   core.chain.mixSeries(firstSequence + first + 1, 1, count);
   core.wheel.insertRun(page, first, count);
   budget.messages -= count;
@@ -164,8 +164,20 @@ export function deleteRun(
   return count;
 }
 
+/** Inverts the bits from `start` up to `end`, a word at a time. */
+function flipBits(bitmap: Uint32Array, start: number, end: number): void {
+  for (let from = start; from < end; from = (from | 31) + 1) {
+    const bits = -1 >>> (32 - Math.min(32, end - from));
+    bitmap[from >>> 5] = (bitmap[from >>> 5] ?? 0) ^ (bits << (from & 31));
+  }
+}
+
 /** Releases the bodies of the slots from `start` up to `end`, with one count for each log entry. */
 function releaseBodies(core: Core, page: QueuePage, start: number, end: number): void {
+  if (page.isInLogOrder && page.entry(start) === page.entry(end - 1)) {
+    core.releasedBodies.add(page.entry(start), end - start);
+    return;
+  }
   for (let from = start, slot = start; from < end; from = slot) {
     const entry = page.entry(from);
     while (slot < end && page.entry(slot) === entry) slot += 1;

@@ -30,3 +30,13 @@ test("a restored chain hash continues like the original", () => {
     "0000000afffffff0",
   ]);
 });
+
+test.each([1, 2 ** 31 - 9, 2 ** 32 - 9, 2 ** 51 - 99])(
+  "a series from %d hashes like its separate words",
+  (first) => {
+    const [series, separate] = [new ChainHash(), new ChainHash()];
+    series.mixSeries(first, 8, 5);
+    for (let i = 0; i < 5; i++) separate.mix(first + 8 * i);
+    expect(series.text).toBe(separate.text);
+  },
+);

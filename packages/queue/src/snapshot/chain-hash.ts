@@ -9,16 +9,20 @@ export class ChainHash {
 
   /** Mixes in a 32-bit word. */
   mix(word: number): void {
-    let a = Math.imul(this.#a ^ word, 0x01000193);
-    a = (a << 13) | (a >>> 19);
-    const b = Math.imul(this.#b + word, 0xcc9e2d51) ^ a;
-    this.#a = a;
-    this.#b = (b << 15) | (b >>> 17);
+    this.#a = nextFirstLane(this.#a, word);
+    this.#b = nextSecondLane(this.#b, word, this.#a);
   }
 
   /** Mixes in `count` words that start at `first` and increase by `step`. */
   mixSeries(first: number, step: number, count: number): void {
-    for (let i = 0; i < count; i++) this.mix(first + i * step);
+    let a = this.#a;
+    let b = this.#b;
+    for (let i = 0, word = first | 0; i < count; i++, word = (word + step) | 0) {
+      a = nextFirstLane(a, word);
+      b = nextSecondLane(b, word, a);
+    }
+    this.#a = a;
+    this.#b = b;
   }
 
   /** Mixes in an integer from 0 to 2^53 - 1. */
@@ -47,4 +51,14 @@ export class ChainHash {
   get text(): string {
     return this.first.toString(16).padStart(8, "0") + this.second.toString(16).padStart(8, "0");
   }
+}
+
+function nextFirstLane(lane: number, word: number): number {
+  const product = Math.imul(lane ^ word, 0x01000193);
+  return (product << 13) | (product >>> 19);
+}
+
+function nextSecondLane(lane: number, word: number, firstLane: number): number {
+  const mixed = Math.imul(lane + word, 0xcc9e2d51) ^ firstLane;
+  return (mixed << 15) | (mixed >>> 17);
 }

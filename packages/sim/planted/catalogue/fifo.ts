@@ -54,9 +54,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/operations/receive-fifo.ts",
-        find: "    call.slots.push(slot);\n  }\n  return true;",
+        find: "    call.leased.add(page, slot);\n  }\n  return true;",
         replace:
-          "    call.slots.push(slot);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
+          "    call.leased.add(page, slot);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
