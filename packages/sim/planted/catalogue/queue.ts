@@ -3,6 +3,7 @@ import type { PlantedBug } from "../bug.ts";
 import {
   faultFree,
   PACE,
+  withDataGroups,
   withDeadLetterQueue,
   withFaults,
   withLoad,
@@ -49,6 +50,22 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
+    name: "check-only-the-first-token-of-a-range",
+    promise: "a stale receipt within a range changes nothing",
+    patches: [
+      {
+        file: "queue/src/operations/tombstone.ts",
+        find: "token += 1 + run;",
+        replace:
+          "const next = hasRanges ? queue.find(sequence) : undefined;\ntoken = next?.token(sequence - next.firstSequence) ?? token + 1 + run;",
+      },
+    ],
+    caughtBy: ["stale-receipt", "responses"],
+    plan: (plan) =>
+      withRates(withLoad(withDataGroups(plan), { sendMax: 20, receiveMax: 10 }), { late: 3_000 }),
+    seedsMax: 10,
+  },
+  {
     name: "double-grant-a-lease",
     promise: "a message has at most one active lease",
     patches: [
@@ -59,7 +76,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/operations/receive.ts",
-        find: "deadlines[i] = page.visibleAt(slot);",
+        find: "deadlines[i] = deadline;",
         replace: "deadlines[i] = grant.replayed ? page.visibleAt(slot) : core.now + grant.leaseMs;",
       },
     ],
