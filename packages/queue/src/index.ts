@@ -127,7 +127,12 @@ export {
 export type { ValidateResult } from "./commands/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
-export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
+export {
+  ENTRY_BYTES_FULL,
+  EntryBuilder,
+  readEntryHeader,
+  readMatchVector,
+} from "./commands/entry.ts";
 export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
 export {
   attemptOfEndHold,

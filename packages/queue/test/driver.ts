@@ -74,14 +74,17 @@ export function applyEntry(
   index: number,
   data: Uint8Array,
 ): readonly PlainOutcome[] {
-  const outcomes: PlainOutcome[] = [];
-  machine.apply(logIndex(index), data, {
+  const outcomes: Outcome[] = [];
+  const pooled = new Uint8Array(data);
+  machine.apply(logIndex(index), pooled, {
     outcome(ordinal, outcome) {
       if (ordinal !== outcomes.length) throw new Error("outcomes out of order");
-      outcomes.push(plain(outcome));
+      outcomes.push(outcome);
     },
   });
-  return outcomes;
+  // A node reuses an entry's memory, so neither the state nor an outcome may keep a view of it.
+  pooled.fill(0xdb);
+  return outcomes.map(plain);
 }
 
 /** A machine together with its log position and clock. */

@@ -403,6 +403,11 @@ export class Raft {
     return term(this.#core.log.lastTerm);
   }
 
+  /** The first index in the cache of entries. Raft asks storage for earlier entries if it needs them again. */
+  get firstCachedIndex(): number {
+    return this.#core.log.tailFirst;
+  }
+
   /** The current term, durable or not. */
   get term(): Term {
     return this.#core.term;

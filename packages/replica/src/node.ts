@@ -132,7 +132,10 @@ export class NodeEngine {
         reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
         understands: (peer, feature) => this.#peerSupports(peer, feature),
-        released: (records) => this.#responseBudget.release(records),
+        released: (records) => {
+          ports.buffers?.endLoan(records);
+          this.#responseBudget.release(records);
+        },
         served: (call) => events.served?.(call),
       },
     );
@@ -178,7 +181,7 @@ export class NodeEngine {
     this.#startup.open();
   }
 
-  /** Queues a frame from an authenticated peer. */
+  /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#enqueue(() => {
       if (!this.#lineage.allows(from, bytes)) return;
@@ -232,8 +235,9 @@ export class NodeEngine {
     return this.#router.call(group, request, done);
   }
 
-  /** Releases a receive's body records from the response budget, after they were sent or are no longer needed. */
+  /** Releases a receive's body records after their last use. Their memory may be overwritten from then on. */
   released(records: readonly Uint8Array[]): void {
+    this.#ports.buffers?.endLoan(records);
     if (!this.#responseBudget.holds(records)) return;
     this.#later(() => this.#responseBudget.release(records));
     this.#ports.wake();
@@ -550,6 +554,7 @@ export class NodeEngine {
 
   #createDispatcher(): FrameDispatcher {
     return new FrameDispatcher({
+      buffers: this.#ports.buffers,
       router: this.#router,
       health: this.health,
       jobMemory: this.#replicas.jobMemory,

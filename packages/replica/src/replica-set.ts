@@ -329,6 +329,7 @@ export class ReplicaSet {
       acceptsCopies: ports.acceptsCopies,
       filterMessage: ports.filterMessage,
       runInSlices: ports.runInSlices,
+      buffers: ports.buffers,
       crc32: ports.crc32,
       metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
       saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),

@@ -178,14 +178,14 @@ export class Replica {
       clock: this.#clock,
       consistency: this.#consistency,
     };
-    const deps = this.#deps;
     return new Applier(
       recovered,
       observers,
       {
-        applied: (entry, machine) => deps.applied(entry, machine),
-        newer: (newer) => deps.newer(newer),
-        later: (task) => deps.later(task),
+        applied: (entry, machine) => this.#deps.applied(entry, machine),
+        newer: (newer) => this.#deps.newer(newer),
+        buffers: this.#deps.buffers,
+        later: (task) => this.#deps.later(task),
         failed: (what) => this.#storeFailed(what),
       },
       nowMs,

@@ -9,7 +9,14 @@
  *
  * An entry without commands is a time entry: it only advances cluster time.
  */
-import type { ClusterTimeMs, Incarnation, LogIndex, NodeId, WallTimeMs } from "@kqueuey/base";
+import type {
+  BufferPool,
+  ClusterTimeMs,
+  Incarnation,
+  LogIndex,
+  NodeId,
+  WallTimeMs,
+} from "@kqueuey/base";
 import { assert, ByteReader } from "@kqueuey/base";
 import {
   ENTRY_BYTES_MAX,
@@ -35,6 +42,9 @@ export const FLAG_MATCH_VECTOR = 1;
  */
 export const FLAG_WIDE_WINDOW = 2;
 const MATCH_BYTES = 18;
+const MATCH_VECTOR_BYTES_MAX = 1 + MATCH_VECTOR_MAX * MATCH_BYTES;
+/** The leader closes an entry once it has this size, so the command that exceeds it is the entry's last. */
+export const ENTRY_BYTES_FULL: number = 256 * 1024;
 
 /**
  * The leader's match index for one member at the time it wrote the entry. Raft uses it to detect a member that restarts
@@ -59,13 +69,23 @@ export interface EntryStamp {
   readonly hasNarrowWindow?: boolean;
 }
 
-/** Collects encoded commands into the leader's next log entry. */
+/**
+ * Collects encoded commands into the leader's next log entry. While the entry's final size is unknown, they are staged in
+ * a reused buffer. A command that makes the entry full is copied straight into the entry's own buffer.
+ */
 export class EntryBuilder {
-  #bytes: Uint8Array = new Uint8Array(16 * 1024);
+  readonly #buffers: BufferPool | undefined;
+  #staging: Uint8Array = new Uint8Array(16 * 1024);
+  #bytes: Uint8Array = this.#staging;
   #length = ENTRY_HEADER_BYTES;
   #commands = 0;
   #operations = 0;
   #version = 1;
+
+  /** With a pool, each finished entry has one reference, which belongs to the caller. */
+  constructor(buffers?: BufferPool) {
+    this.#buffers = buffers;
+  }
 
   /** The number of commands appended so far. */
   get commands(): number {
@@ -92,7 +112,7 @@ export class EntryBuilder {
    * entry.
    */
   append(command: Uint8Array, operations: number): number | undefined {
-    const bytesMax = ENTRY_BYTES_MAX - (1 + MATCH_VECTOR_MAX * MATCH_BYTES);
+    const bytesMax = ENTRY_BYTES_MAX - MATCH_VECTOR_BYTES_MAX;
     if (this.#commands === ENTRY_COMMANDS_MAX || this.#length + command.length > bytesMax)
       return undefined;
     if (this.#operations + operations > ENTRY_OPERATIONS_MAX) return undefined;
@@ -125,11 +145,11 @@ export class EntryBuilder {
     this.#length = ENTRY_HEADER_BYTES;
     this.#commands = 0;
     this.#operations = 0;
-    // If the buffer is at least three quarters full, return it without copying. Otherwise copy the entry, so that it
-    // does not keep a mostly empty buffer alive.
-    if (length * 4 < bytes.length * 3) return bytes.slice(0, length);
-    this.#bytes = new Uint8Array(bytes.length);
-    return bytes.subarray(0, length);
+    this.#bytes = this.#staging;
+    if (bytes !== this.#staging) return bytes.subarray(0, length);
+    const entry = this.#allocate(length);
+    entry.set(bytes.subarray(0, length));
+    return entry;
   }
 
   #appendMatchVector(vector: MatchVector): void {
@@ -150,11 +170,20 @@ export class EntryBuilder {
   #reserve(more: number): void {
     const needed = this.#length + more;
     if (needed <= this.#bytes.length) return;
-    let capacity = this.#bytes.length * 2;
-    while (capacity < needed) capacity *= 2;
-    const grown = new Uint8Array(capacity);
-    grown.set(this.#bytes.subarray(0, this.#length));
-    this.#bytes = grown;
+    const written = this.#bytes.subarray(0, this.#length);
+    if (needed <= ENTRY_BYTES_FULL) {
+      this.#staging = new Uint8Array(Math.min(2 * needed, ENTRY_BYTES_FULL));
+      this.#bytes = this.#staging;
+    } else {
+      // Doubling keeps the cost linear for a caller that continues to append to a full entry.
+      const spare = this.#bytes === this.#staging ? MATCH_VECTOR_BYTES_MAX : needed;
+      this.#bytes = this.#allocate(needed + spare);
+    }
+    this.#bytes.set(written);
+  }
+
+  #allocate(length: number): Uint8Array {
+    return this.#buffers?.allocate(length) ?? new Uint8Array(length);
   }
 }
 

@@ -44,6 +44,7 @@ describe("Applier", () => {
           events.push(`${count} released in ${entry}`),
       },
       raft: {
+        firstCachedIndex: 1,
         applied: (index: number) => events.push(`applied ${index}`),
         recordMatchVector: (_: unknown, vector: MatchVector) =>
           events.push(`match ${vector[0]?.match}`),

@@ -13,6 +13,7 @@ import type { PendingCommand, Proposals } from "../leader/proposals.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import { CommittedEntries } from "./committed-entries.ts";
 import { type ConsistencyChecker, HASH_EVERY_ENTRIES } from "./consistency-checker.ts";
+import { EntryReleaser } from "./entry-releaser.ts";
 
 /**
  * The limits for one event-loop iteration; the last entry may exceed them. They let a node respond to its peers however
@@ -36,11 +37,11 @@ interface EntryObservers {
 
 interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm"> {
   readonly store: Pick<GroupStore, "readEntries" | "bodiesAdded" | "bodiesReleased">;
-  readonly raft: Pick<Raft, "applied" | "recordMatchVector">;
+  readonly raft: Pick<Raft, "applied" | "recordMatchVector" | "firstCachedIndex">;
 }
 
 /** The callbacks of {@link Applier}. */
-export interface ApplierDeps extends Pick<ReplicaDeps, "applied" | "newer" | "later"> {
+export interface ApplierDeps extends Pick<ReplicaDeps, "applied" | "newer" | "later" | "buffers"> {
   failed(failure: StoreFailure): void;
 }
 
@@ -53,6 +54,7 @@ export class Applier {
   readonly #observers: EntryObservers;
   readonly #deps: ApplierDeps;
   readonly #committed: CommittedEntries;
+  readonly #releaser: EntryReleaser | undefined;
   readonly #outcomes: { readonly pending: PendingCommand; readonly outcome: Outcome }[] = [];
   #machine: QueueMachine;
   #lastTerm: Term;
@@ -79,6 +81,7 @@ export class Applier {
     this.#lastTerm = state.appliedTerm;
     this.#observers = observers;
     this.#deps = deps;
+    this.#releaser = deps.buffers && new EntryReleaser(deps.buffers);
     this.#nowMs = nowMs;
     this.#committed = new CommittedEntries({
       store: state.store,
@@ -106,9 +109,16 @@ export class Applier {
     this.isInstalling = false;
   }
 
-  /** Queues a committed range from Raft. */
+  /**
+   * Queues a committed range from Raft, and releases the memory of earlier entries. The caller must first send the
+   * messages of the same `Ready`, because they may contain those entries.
+   */
   add(committed: NonNullable<Ready["committed"]>): void {
     this.#committed.add(committed);
+    this.#releaser?.releaseUpTo(
+      Math.min(this.#machine.appliedIndex, this.#raft.firstCachedIndex - 1),
+    );
+    this.#releaser?.add(committed.entries);
     for (const { data } of committed.entries) this.#batchBytes += data.length;
   }
 

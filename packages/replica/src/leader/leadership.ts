@@ -55,6 +55,7 @@ export interface LeadershipDeps {
     | "filterMessage"
     | "runInSlices"
     | "crc32"
+    | "buffers"
     | "randomBytes"
   >;
   readonly raft: Raft;
@@ -77,7 +78,7 @@ export interface LeadershipDeps {
 
 /** One period of leadership: the requests in progress, the batching of commands, and the background tasks. */
 export class Leadership {
-  readonly proposals: Proposals = new Proposals();
+  readonly proposals: Proposals;
   readonly reads: PendingReads = new PendingReads();
   /**
    * The leases that this leader holds on messages whose bodies are lost (see lost-bodies.ts). After a step-down the
@@ -150,6 +151,7 @@ export class Leadership {
   constructor(deps: LeadershipDeps) {
     this.#deps = deps;
     const { applier, clock, limits, node } = deps;
+    this.proposals = new Proposals(node.buffers);
     const machine = (): Applier["machine"] => applier.machine;
     const propose: Leadership["propose"] = (command, operations, pending) =>
       this.propose(command, operations, pending);

@@ -3,10 +3,10 @@
  * Raft log entry that is still being built. That entry is then closed and proposed to Raft, and its callers wait until
  * it is applied.
  */
-import type { LogIndex, Term } from "@kqueuey/base";
+import type { BufferPool, LogIndex, Term } from "@kqueuey/base";
 import { assert, clusterTime, TransientMap, wallTime } from "@kqueuey/base";
 import type { EntryStamp, Outcome } from "@kqueuey/queue";
-import { EntryBuilder } from "@kqueuey/queue";
+import { ENTRY_BYTES_FULL, EntryBuilder } from "@kqueuey/queue";
 
 /** The callbacks of a caller that waits for a command's outcome. Exactly one of them is called, once. */
 export interface PendingCommand {
@@ -27,7 +27,6 @@ export interface ClosedEntry {
   readonly pending: readonly (PendingCommand | undefined)[];
 }
 
-const ENTRY_BYTES_FULL: number = 256 * 1024;
 /** An entry is applied within one event-loop iteration, so this bounds the length of an iteration. */
 const ENTRY_OPERATIONS_FULL = 1_024;
 
@@ -36,10 +35,14 @@ const NO_STAMP: EntryStamp = { clusterTimeMs: clusterTime(0), wallTimeMs: wallTi
 
 /** The open entry and the proposed entries that are not yet applied. */
 export class Proposals {
-  readonly #builder = new EntryBuilder();
+  readonly #builder: EntryBuilder;
   #open: (PendingCommand | undefined)[] = [];
   readonly #inFlight = new TransientMap<LogIndex, InFlight>();
   #inFlightBytes = 0;
+
+  constructor(buffers?: BufferPool) {
+    this.#builder = new EntryBuilder(buffers);
+  }
 
   /** The bytes of accepted commands that are not yet applied. */
   get bytes(): number {

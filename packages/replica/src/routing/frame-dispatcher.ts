@@ -1,5 +1,5 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
-import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { BufferPool, GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
@@ -29,6 +29,7 @@ export interface FrameDispatcherDeps {
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
   readonly jobMemory: Pick<JobMemoryMonitor, "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
+  readonly buffers?: BufferPool | undefined;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   /** Returns true if the peer's replica may be from before a recovery of the group, or this node's replica is. */
@@ -125,6 +126,7 @@ export class FrameDispatcher {
     { packets }: Extract<Frame, { kind: "raft" }>,
     nowMs: MonotonicMs,
   ): void {
+    const { buffers } = this.#deps;
     for (const packet of packets) {
       const message = decodeRaftMessage(packet.message);
       if (message === undefined) {
@@ -133,8 +135,13 @@ export class FrameDispatcher {
       if (message === undefined || message.from !== from) continue;
       const isTimed = message.kind === "heartbeat-response" && packet.group === 0;
       if (isTimed) this.#deps.peers.trips.responded(from, nowMs);
+      // `EntryReleaser` releases these references.
+      if (message.kind === "append-request")
+        for (const { data } of message.entries) buffers?.retain(data);
       this.#deps.replica(packet.group)?.onMessage(message, packet, nowMs);
     }
+    // This is the frame's own reference. Frames of other kinds keep theirs, so their handlers may keep views of them.
+    if (packets[0] !== undefined) buffers?.release(packets[0].message);
   }
 
   #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
