@@ -4,7 +4,6 @@
  * cloned processes repeat their ids.
  */
 import { randomFillSync } from "node:crypto";
-import { crc32 } from "node:zlib";
 import type { Crc32, GroupId } from "@kqueuey/base";
 import {
   asKeyHash,
@@ -14,6 +13,7 @@ import {
   withContent,
 } from "@kqueuey/queue";
 import { isCollision, METADATA_GROUP } from "@kqueuey/replica";
+import { nodeCrc32 } from "../host/crc32.ts";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "./broker.ts";
 import { digestOf } from "./digests.ts";
 import { hasJobOptions, storedOptionsOf } from "./jobs/job-options.ts";
@@ -45,7 +45,7 @@ export class RequestIds {
     if (requestId === undefined) return { kind: "hash", hash: this.#draw() };
     const text = `${principal}\0${action}\0${queue}\0${requestId}`;
     const plain = digestOf(text, ID_BYTES);
-    const hash = withContent(plain, content(crc32));
+    const hash = withContent(plain, content(nodeCrc32));
     if (isFirstTry === true) {
       return { kind: "hash", hash: isCollision(hash, this.#isKnown) ? this.#draw() : hash };
     }
