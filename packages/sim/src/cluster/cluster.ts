@@ -17,6 +17,7 @@ import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
 import { type EngineEndpoint, NodeProcess } from "./node-process.ts";
+import { OverwritingPool } from "./overwriting-pool.ts";
 
 /** The configuration of a simulated cluster. */
 export interface ClusterOptions {
@@ -30,6 +31,8 @@ export interface ClusterOptions {
   readonly walSegmentBytes?: number;
   readonly retainedBytesMax?: number;
   readonly cacheBytesMax?: number;
+  /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
+  readonly pooling?: { readonly tailBytesMax: number };
   readonly reserveBytes?: number;
   readonly requestTimeoutMs?: number;
   /** Short windows make the nodes retire sealed partitions in short runs. */
@@ -185,6 +188,7 @@ export class SimCluster {
     this.log(id, "start");
     const { disk, clocks } = node;
     const process: NodeProcess = new NodeProcess({
+      pool: this.#options.pooling && new OverwritingPool(),
       world: this.world,
       network: this.network,
       disk,
@@ -369,7 +373,7 @@ export class SimCluster {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),
       bootstrap: options.bootstrap ?? false,
-      raft: {},
+      raft: options.pooling ?? {},
       limits: {
         waitingPollsMax: 10_000,
         proposedBytesMax: 16 * 1024 * 1024,

@@ -20,6 +20,7 @@ import type { World } from "../world.ts";
 import { CALENDAR } from "./calendar.ts";
 import type { NodeClocks } from "./clocks.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
+import type { OverwritingPool } from "./overwriting-pool.ts";
 import { TOPIC_PORTS } from "./topic-ports.ts";
 
 /** The interval at which an engine that does not sleep is run with the current time, in ms. */
@@ -34,6 +35,7 @@ export interface ProcessHost {
   readonly random: Prng;
   readonly config: NodeConfig;
   readonly events: NodeEvents;
+  readonly pool?: OverwritingPool | undefined;
   /** If true, the engine runs only when it is woken or has slept for as long as it asked, as in a server. */
   readonly sleeps: boolean;
   /** Called after each step of the engine. */
@@ -104,6 +106,7 @@ export class NodeProcess {
           deliver: (completion) => this.#passOrHold(() => this.#runGuarded(completion)),
         }),
         crc32,
+        buffers: host.pool?.buffers,
         digest: digest16,
         random,
         calendar: CALENDAR,
@@ -178,7 +181,8 @@ export class NodeProcess {
   get receiver(): Receiver {
     const { engine } = this;
     return {
-      onFrame: (from: NodeId, channel: Channel, frame: Uint8Array) => {
+      onFrame: (from: NodeId, channel: Channel, bytes: Uint8Array) => {
+        const frame = this.#host.pool?.readFrame(bytes) ?? bytes;
         if (this.#state.kind === "running") engine.onFrame(from, channel, frame);
         else this.#passOrHold(() => engine.onFrame(from, channel, frame));
       },
@@ -199,7 +203,8 @@ export class NodeProcess {
         const respond = (reply: EngineReply): void => {
           handles.delete(handle);
           if (this.#responseStallMs > 0) this.#stallResponse();
-          this.#passOrHold(() => done(reply));
+          const written = this.#host.pool?.writeReply(reply, engine) ?? reply;
+          this.#passOrHold(() => done(written));
         };
         this.#passOrHold(() => {
           handles.set(handle, 0);
@@ -254,7 +259,8 @@ export class NodeProcess {
       log: events.log,
       roleChanged: events.roleChanged,
       applied: (group, entry, machine) => {
-        if (!hasEnded()) events.applied?.(group, entry, machine);
+        if (!hasEnded())
+          events.applied?.(group, this.#host.pool?.copyEntry(entry) ?? entry, machine);
       },
     };
   }
