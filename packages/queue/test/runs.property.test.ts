@@ -115,7 +115,13 @@ function drawCommand(random: Prng, grants: readonly TestLease[][]): TestCommand 
       size: random.between(0, 100),
       delayMs: isRare() ? random.pick([0, 500]) : undefined,
     }));
-    return { op: "send", queue: 1, messages };
+    if (random.chance(1, 2)) return { op: "send", queue: 1, messages };
+    return {
+      op: "send",
+      queue: 1,
+      messages: messages.map(({ size }) => ({ size })),
+      isBatch: true,
+    };
   }
   if (kind === 1) {
     const visibilityMs = random.pick([0, 300, 2_000, HOUR, HOUR]);
