@@ -17,6 +17,7 @@ export type ScenarioName =
   | "long-outage"
   | "slow-disk-then-power-loss"
   | "crash-then-power-loss"
+  | "corrupt-batch-read"
   | "corrupt-entry-replicated"
   | "late-repair-response"
   | "full-then-drained"

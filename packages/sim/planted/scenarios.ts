@@ -26,7 +26,11 @@ import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
 import { outdatedMetadata } from "./scenarios/outdated-metadata.ts";
 import { recoveredConfiguration } from "./scenarios/recovered-configuration.ts";
 import { recoveredTopic } from "./scenarios/recovered-topic.ts";
-import { corruptEntryReplicated, lateRepairResponse } from "./scenarios/repair.ts";
+import {
+  corruptBatchRead,
+  corruptEntryReplicated,
+  lateRepairResponse,
+} from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
 import { rollingStaleDisks } from "./scenarios/rolling-stale-disks.ts";
@@ -49,6 +53,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "long-outage": longOutage,
   "slow-disk-then-power-loss": slowDiskThenPowerLoss,
   "crash-then-power-loss": crashThenPowerLoss,
+  "corrupt-batch-read": corruptBatchRead,
   "corrupt-entry-replicated": corruptEntryReplicated,
   "late-repair-response": lateRepairResponse,
   "full-then-drained": fullThenDrained,

@@ -1,6 +1,6 @@
 /** Planted bugs in the handling of corrupt, full and stale disks, and of data from another cluster. */
 import type { PlantedBug } from "../bug.ts";
-import { faultFree } from "../tuning.ts";
+import { faultFree, withDataGroups, withSmallFiles } from "../tuning.ts";
 
 /** The planted bugs in the handling of disk faults. */
 export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
@@ -18,6 +18,35 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     plan: (plan) => faultFree(plan),
     scenario: "corrupt-entry-replicated",
     seedsMax: 1,
+  },
+  {
+    name: "extract-from-an-unverified-batch",
+    promise: "only messages that were sent are delivered",
+    patches: [
+      {
+        file: "storage/src/bodies/record-finder.ts",
+        find: 'if (found.kind !== "record") return found;',
+        replace: "",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "corrupt-batch-read",
+    seedsMax: 1,
+  },
+  {
+    name: "read-the-wrong-rows-of-a-batch",
+    promise: "a message is delivered with the body that was sent",
+    patches: [
+      {
+        file: "storage/src/bodies/record-finder.ts",
+        find: "extract(data, offset, count,",
+        replace: "extract(data, batch - count * deps.framing.rowBytes, count,",
+      },
+    ],
+    caughtBy: ["responses"],
+    plan: (plan) => withSmallFiles(withDataGroups(plan)),
+    seedsMax: 3,
   },
   {
     name: "accept-a-repair-response-from-before-restart",

@@ -4,7 +4,7 @@
  */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";
+import { CorruptibleCluster, WITH_BATCHES } from "../../test/harness/corruptible-cluster.ts";
 import { followersOf, NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
@@ -33,6 +33,17 @@ export function corruptEntryReplicated(): readonly Violation[] {
   const unexpected = names.filter((name) => !NAMES.includes(name));
   if (unexpected.length === 0 && !names.includes("message-12")) return NO_VIOLATIONS;
   return violationOf(PROMISE, `node ${next} delivered a corrupt message: ${unexpected.join(", ")}`);
+}
+
+/** The leader reads part of a batch record that is corrupt on its disk. The extracted part has a new checksum. */
+export function corruptBatchRead(): readonly Violation[] {
+  const fixture = new CorruptibleCluster({ cacheBytesMax: 0, ...WITH_BATCHES });
+  fixture.sendBatch(NAMES);
+  fixture.cluster.world.runFor(300);
+  fixture.corruptBody(fixture.cluster.awaitLeader(10_000), "message-12");
+  const names = fixture.drain();
+  if (names.join() === NAMES.join()) return NO_VIOLATIONS;
+  return violationOf(PROMISE, `sent ${NAMES.join(", ")}, but delivered ${names.join(", ")}`);
 }
 
 /**

@@ -5,8 +5,8 @@
  *     block length u32 | CRC-32 of the table u32 | table | the bytes of the ranges, concatenated
  *     table: entry index u53 | range count u32 | for each range: offset in the entry's data u32, length u32
  *
- * A range at offset 0 is a whole entry, which is how a snapshot stores it. Any other range consists of ordinary records,
- * which compaction or repair has copied. The offsets of the ranges ascend, and ranges are not adjacent.
+ * A range at offset 0 is a whole entry, which is how a snapshot stores it. Any other range consists of ordinary
+ * records, which compaction or repair has copied. The offsets of the ranges ascend, and ranges are not adjacent.
  *
  * A message that was extracted from a batch record keeps the offset of its row. Its record is longer than the row, so
  * its range may overlap the following ones. An offset belongs to the last range that starts at or before it.
