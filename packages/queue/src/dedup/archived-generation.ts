@@ -5,7 +5,7 @@
  *
  *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
  *     12 bytes of hash · u8 length · the command's encoded outcome      for other commands
- *     12 bytes of hash · u8 1 · u16 length · the encoded outcome        for a batch key with a longer outcome
+ *     12 bytes of hash · u8 6 · u16 length · the encoded outcome        for a batch key with a longer outcome
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
@@ -16,7 +16,7 @@ import { ARCHIVED_HASH_BYTES as HASH_BYTES, isBatchHash } from "./request-hash.t
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
 /** Announces a 16-bit length. No retry record is as short as this. */
-const LONG_OUTCOME = 1;
+const LONG_OUTCOME = 6;
 /** Every retry record starts with the command's kind and its queue. */
 const OUTCOME_HEADER_BYTES = 7;
 /** The average size of a record's index entry, including free slots. */
