@@ -28,6 +28,7 @@ import { configInvalid, startupError } from "./config/startup-errors.ts";
 import type { Declarations } from "./declared/declarations.ts";
 import { Declarer } from "./declared/declarer.ts";
 import { type EdgePlan, planEdges } from "./edge/node/edge-plan.ts";
+import { createBufferPool } from "./host/buffers.ts";
 import { nodeCalendar } from "./host/calendar.ts";
 import { nodeClock } from "./host/clock.ts";
 import { nodeCrc32 } from "./host/crc32.ts";
@@ -126,6 +127,7 @@ class ServerNode implements RunningServer {
   readonly #spare: SpareDescriptors;
   readonly #startReserve: StartReserve;
   readonly #driver: Driver;
+  readonly #buffers = createBufferPool();
   readonly #engine: NodeEngine;
   readonly #settings: ReplicatedSettings;
   readonly #draining: DrainController;
@@ -185,6 +187,7 @@ class ServerNode implements RunningServer {
       relay,
       engine: this.#engine,
       sockets: this.#encryption.sockets,
+      buffers: this.#buffers,
       logger,
       onAcceptError: this.#acceptFailed,
       onRemoved: () => this.#onRemoved(),
@@ -293,6 +296,7 @@ class ServerNode implements RunningServer {
       {
         disk: this.#disk,
         crc32: nodeCrc32,
+        buffers: this.#buffers,
         digest: (bytes) => createHash("sha256").update(bytes).digest(),
         random: nodeRandom,
         calendar: nodeCalendar,

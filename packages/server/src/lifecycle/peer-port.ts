@@ -1,5 +1,5 @@
 /** Creates the node's peer transport from the configuration and connects it to the engine and the logger. */
-import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
+import { type BufferPool, type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -30,6 +30,8 @@ export interface PeerPortDeps {
   /** Defaults to plaintext TCP. */
   readonly sockets?: PeerSockets | undefined;
   readonly engine: NodeEngine;
+  /** The pool that the engine uses. */
+  readonly buffers: BufferPool;
   readonly logger: Logger;
   /** Takes the frames that carry forwarded administration requests. */
   readonly relay?: Pick<PeerRelay, "onFrame">;
@@ -76,6 +78,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       ...(deps.sockets === undefined ? {} : { sockets: deps.sockets }),
       // The engine supplies the peers once the data directory is open.
       peers: [],
+      buffers: deps.buffers,
       frameBytesMax: FRAME_BYTES_MAX,
       promptBytesMax: PROMPT_BYTES_MAX,
       deferrableBytesMax: DEFERRABLE_BYTES_MAX,
