@@ -122,6 +122,14 @@ export class Raft {
     return role.lead.heartbeatDueMs + Math.max(0, Math.min(slackMs, config.heartbeatMs));
   }
 
+  /** Like `nextTimerMs`, on a node without any work. Three heartbeats still fit into the election timeout. */
+  get quiescentTimerMs(): number {
+    const { role, electionDueMs, config } = this.#core;
+    if (role.kind !== "leader") return electionDueMs;
+    const slackMs = config.electionTimeoutMinMs / 3 - config.heartbeatMs;
+    return role.lead.heartbeatDueMs + Math.max(0, slackMs);
+  }
+
   /** Makes the next pre-vote due soon. A quarter of the timeout's random part remains, to avoid split votes. */
   shortenElectionTimer(): void {
     const core = this.#core;

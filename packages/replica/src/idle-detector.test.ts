@@ -35,11 +35,11 @@ test("idle nodes run a fraction as often as busy ones, and keep their leader", (
 });
 
 test.each([
-  { electionTimeoutMinMs: 600, intervalMs: 80 },
-  { electionTimeoutMinMs: 300, intervalMs: 60 },
-  { electionTimeoutMinMs: 200, intervalMs: 40 },
+  { electionTimeoutMinMs: 600, intervalMs: 200 },
+  { electionTimeoutMinMs: 300, intervalMs: 100 },
+  { electionTimeoutMinMs: 120, intervalMs: 40 },
 ])(
-  "with an election timeout of $electionTimeoutMinMs ms, an idle leader stretches a heartbeat of 40 ms to $intervalMs ms",
+  "with an election timeout of $electionTimeoutMinMs ms, a quiescent leader stretches a heartbeat of 40 ms to $intervalMs ms",
   ({ electionTimeoutMinMs, intervalMs }) => {
     const cluster = new EngineCluster(3, { raft: { heartbeatMs: 40, electionTimeoutMinMs } });
     for (const node of cluster.nodes) cluster.start(node);
@@ -77,7 +77,7 @@ test.each([3_050, 3_300])("a quiescent leader ends a long poll of %i ms on time"
   const untilMs = cluster.now + waitMs;
   expect(cluster.call(leader, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
   expect(leader.engine.isQuiescent).toBe(true);
-  expect(cluster.now - untilMs).toBeLessThanOrEqual(120);
+  expect(cluster.now - untilMs).toBeLessThanOrEqual(SLEEP_MS_MAX);
 });
 
 test("idle followers replace a leader that has stalled", () => {
@@ -93,7 +93,8 @@ test("background writes and waiting calls keep a node ticking", () => {
   const detector = new IdleDetector({
     diskChanges: () => node.diskChanges,
     isWaiting: () => node.isWaiting,
-    staysHealthyFor: () => false,
+    maySkipTicksFor: () => false,
+    hasPartitionPolls: () => false,
     replicas: () => [],
   });
   expect([detector.sleepMs(0), detector.sleepMs(1_000)]).toEqual([TICK_EVERY_MS, SLEEP_MS_MAX]);

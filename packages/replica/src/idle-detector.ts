@@ -20,7 +20,7 @@ export const SLEEP_MS_MAX = 100;
 /** An idle node may be quiescent after this long. Most retries of background tasks are more frequent. */
 export const QUIESCENT_AFTER_MS = 1_500;
 /** The longest sleep of a quiescent node, which is the longest heartbeat interval with the default settings. */
-const QUIESCENT_SLEEP_MS_MAX = 120;
+const QUIESCENT_SLEEP_MS_MAX = 200;
 /** The longest time between two ticks of a quiescent node. */
 const QUIESCENT_TICK_MS_MAX = STATUS_EVERY_MS + QUIESCENT_SLEEP_MS_MAX + TICK_EVERY_MS;
 /** The leader of group 0 wakes this much earlier, so that its heartbeats trigger those of the other nodes. */
@@ -43,8 +43,10 @@ export interface IdleDetectorDeps {
   diskChanges(): number;
   /** Returns true while the node is starting, or a call is waiting for its retry. */
   isWaiting(): boolean;
-  /** Returns true if the node and its links are healthy, and no peer can count as silent within `ms`. */
-  staysHealthyFor(ms: number): boolean;
+  /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
+  maySkipTicksFor(ms: number): boolean;
+  /** Returns true if long polls on partitioned queues may be waiting at this node. */
+  hasPartitionPolls(): boolean;
   replicas(): Iterable<Replica>;
 }
 
@@ -57,6 +59,7 @@ export class IdleDetector {
   #hasTicked = false;
   #activeAtMs = 0;
   #diskChanges = 0;
+  #sleepMs = 0;
 
   constructor(deps: IdleDetectorDeps) {
     this.#deps = deps;
@@ -64,6 +67,11 @@ export class IdleDetector {
 
   get isQuiescent(): boolean {
     return this.#isQuiescent;
+  }
+
+  /** The last result of `sleepMs`. */
+  get plannedSleepMs(): number {
+    return this.#sleepMs;
   }
 
   recordActivity(): void {
@@ -87,6 +95,11 @@ export class IdleDetector {
 
   /** Returns the time from the engine's last run, at `nowMs`, until its next one. */
   sleepMs(nowMs: number): number {
+    this.#sleepMs = this.#plan(nowMs);
+    return this.#sleepMs;
+  }
+
+  #plan(nowMs: number): number {
     const diskChanges = this.#deps.diskChanges();
     if (this.#hasActivity || diskChanges !== this.#diskChanges) this.#activeAtMs = nowMs;
     this.#hasActivity = false;
@@ -108,20 +121,19 @@ export class IdleDetector {
     if (nowMs - this.#activeAtMs < QUIESCENT_AFTER_MS) return false;
     for (const replica of this.#deps.replicas()) {
       if (replica.hasInput || replica.role.leader === 0 || replica.history.isSampling) return false;
-      if (nowMs - replica.activeAtMs < QUIESCENT_AFTER_MS) return false;
+      const hasPurgedPages = replica.machine.sweep(0);
+      if (hasPurgedPages || nowMs - replica.activeAtMs < QUIESCENT_AFTER_MS) return false;
       if (replica.isLeader && replica.untilWorkMs() <= QUIESCENT_TICK_MS_MAX) return false;
     }
-    return this.#deps.staysHealthyFor(QUIESCENT_TICK_MS_MAX);
+    return this.#deps.maySkipTicksFor(QUIESCENT_TICK_MS_MAX);
   }
 
   #untilRaftTimerMs(nowMs: number): number {
-    let sleepMs = QUIESCENT_SLEEP_MS_MAX;
-    for (const { group, isLeader, raft } of this.#deps.replicas()) {
+    let sleepMs = this.#deps.hasPartitionPolls() ? SLEEP_MS_MAX : QUIESCENT_SLEEP_MS_MAX;
+    for (const { group, isLeader, raft, waitingPolls } of this.#deps.replicas()) {
       const headStartMs = isLeader && group === METADATA_GROUP ? HEAD_START_MS : 0;
-      sleepMs = Math.min(
-        sleepMs,
-        Math.max(raft.timerDueMs, raft.nextTimerMs - headStartMs) - nowMs,
-      );
+      const dueMs = Math.max(raft.timerDueMs, raft.quiescentTimerMs - headStartMs);
+      sleepMs = Math.min(sleepMs, dueMs - nowMs, waitingPolls > 0 ? SLEEP_MS_MAX : sleepMs);
     }
     return Math.max(TICK_EVERY_MS, sleepMs);
   }

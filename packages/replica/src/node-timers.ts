@@ -7,7 +7,7 @@ import type { NodeEvents } from "./api/node-config.ts";
 import type { BackupCoordinator } from "./backup/backup-coordinator.ts";
 import type { ClusterHealth } from "./health/cluster-health.ts";
 import type { NodeReadiness } from "./health/node-readiness.ts";
-import { STATUS_EVERY_MS } from "./health/peer-status.ts";
+import { type NodeReport, STATUS_EVERY_MS } from "./health/peer-status.ts";
 import { ReadinessLog } from "./health/readiness.ts";
 import type { StatusReporter } from "./health/status-reporter.ts";
 import { IDLE_AFTER_MS, type IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
@@ -18,10 +18,13 @@ import type { PlacementController } from "./placement/placement-controller.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
 import type { ReplicaSet } from "./replica-set.ts";
 import type { GroupReporter } from "./routing/group-reporter.ts";
-import type { FirstElection } from "./startup/first-election.ts";
+import { FirstElection } from "./startup/first-election.ts";
 import type { Startup } from "./startup/startup.ts";
 
-/** A quiescent node repeats the reports that never expire, such as its features and conditions, only this often. */
+/**
+ * A quiescent node ticks its storage, and repeats the reports that never expire, only this often. Its other ticks are
+ * *brief*.
+ */
 const FULL_REPORT_EVERY_MS = 2_000;
 
 /** The components that have timers. */
@@ -29,7 +32,7 @@ export interface NodeTimersDeps {
   readonly addressBook: AddressBook;
   readonly backups: BackupCoordinator;
   readonly events: NodeEvents;
-  readonly firstElection: FirstElection | undefined;
+  readonly electsEarly: boolean;
   readonly groupReporter: GroupReporter;
   readonly health: ClusterHealth;
   readonly idle: IdleDetector;
@@ -40,12 +43,18 @@ export interface NodeTimersDeps {
   readonly replicas: ReplicaSet;
   readonly startup: Startup;
   readonly statusReporter: StatusReporter;
+  peerReports(): readonly NodeReport[];
 }
 
 /** Decides which timers each engine run fires. */
 export class NodeTimers {
   readonly #deps: NodeTimersDeps;
   readonly #readinessLog = new ReadinessLog();
+  readonly #firstElection = new FirstElection({
+    raft: () => this.#deps.replicas.get(METADATA_GROUP)?.raft,
+    peerReports: () => this.#deps.peerReports(),
+    announce: () => this.#deps.statusReporter.sendTo(this.#deps.addressBook.others),
+  });
   #nextTickMs = 0;
   #nextRaftTickMs = 0;
   #nextMetadataMs = 0;
@@ -67,21 +76,30 @@ export class NodeTimers {
     else this.#tick(nowMs, wallMs);
   }
 
+  /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
+  maySkipTicksFor(ms: number): boolean {
+    const { health, placement, startup } = this.#deps;
+    const { storage } = startup;
+    if (storage === undefined || storage.isLogFull || storage.hasBackgroundWork) return false;
+    return placement.isStable && health.staysHealthyFor(ms);
+  }
+
   #tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     const deps = this.#deps;
     const { isQuiescent } = deps.idle;
     const isBrief = isQuiescent && nowMs < this.#nextFullReportMs;
-    this.#nextTickMs = nowMs + TICK_EVERY_MS;
+    // Work that arrives just after a brief tick must not find the clock of the storage out of date.
+    if (!isBrief) this.#nextTickMs = nowMs + TICK_EVERY_MS;
     deps.idle.recordTick();
     deps.repair.tick(nowMs);
     deps.backups.tick(nowMs);
     const { storage } = deps.startup;
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
-    storage?.tick(nowMs);
+    if (!isBrief) storage?.tick(nowMs);
     if (!isBrief) this.#followMetadata(nowMs);
     if (!isBrief) deps.replicas.jobMemory.tick(nowMs);
     deps.replicas.tick(nowMs, wallMs);
-    deps.firstElection?.tick();
+    if (deps.electsEarly) this.#firstElection.tick();
     deps.health.tick();
     deps.placement.tick(nowMs, isQuiescent);
     // The report on the groups follows every status, so a brief tick need not check it for changes.

@@ -47,7 +47,6 @@ import { GroupReporter } from "./routing/group-reporter.ts";
 import { createPeerRepair } from "./routing/group-senders.ts";
 import { GroupTable } from "./routing/group-table.ts";
 import { Router } from "./routing/router.ts";
-import { FirstElection } from "./startup/first-election.ts";
 import { isAbandoned } from "./startup/hosting.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
 import { FEATURES, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
@@ -87,13 +86,9 @@ export class NodeEngine {
   readonly #idle = new IdleDetector({
     diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
     isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
-    staysHealthyFor: (ms) => !this.isStorageFull && this.health.staysHealthyFor(ms),
+    maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms),
+    hasPartitionPolls: () => this.partitions.hasPolls,
     replicas: () => this.replicas(),
-  });
-  readonly #firstElection = new FirstElection({
-    raft: () => this.#replicas.get(METADATA_GROUP)?.raft,
-    peerReports: () => this.peerReports(this.#nowMs),
-    announce: () => this.#statusReporter.sendTo(this.#addressBook.others),
   });
   #inbox: (() => void)[] = [];
   #nowMs: MonotonicMs = monotonic(0);
@@ -297,7 +292,7 @@ export class NodeEngine {
     this.#wallMs = wallMs;
     this.#router.beginRun(nowMs);
     this.#replicas.setTime(nowMs, wallMs);
-    const stallMs = this.health.stalls.recordRun(nowMs);
+    const stallMs = this.health.stalls.recordRun(nowMs, this.#idle.plannedSleepMs);
     if (stallMs > 0) for (const { raft } of this.replicas()) raft.stalled(nowMs, stallMs);
     if (stallMs > 0) this.#idle.endQuiescence();
     const tasks = this.#inbox;
@@ -313,7 +308,7 @@ export class NodeEngine {
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
   }
 
-  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 120 ms if idle. */
+  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 200 ms if idle. */
   sleepMs(): number {
     return this.#idle.sleepMs(this.#nowMs);
   }
@@ -503,11 +498,12 @@ export class NodeEngine {
       addressBook: this.#addressBook,
       backups: this.backups,
       events: this.#events,
-      firstElection: this.#config.electsEarly === true ? this.#firstElection : undefined,
+      electsEarly: this.#config.electsEarly === true,
       groupReporter: this.#groupReporter,
       health: this.health,
       idle: this.#idle,
       lineage: this.#lineage,
+      peerReports: () => this.peerReports(this.#nowMs),
       placement: this.#placement,
       readiness: this.#readiness,
       repair: this.#repair,

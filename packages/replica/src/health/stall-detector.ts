@@ -49,19 +49,25 @@ export class StallDetector {
     return this.#nowMs - this.#delayedAtMs < WINDOW_MS ? "delayed" : "steady";
   }
 
-  /** Records the start of an engine run. Returns the length of the stall that preceded it, or 0. */
-  recordRun(nowMs: number): number {
+  /**
+   * Records the start of an engine run, which followed a planned sleep of `sleepMs`. Returns the length of the stall
+   * that preceded the run, or 0.
+   */
+  recordRun(nowMs: number, sleepMs = 0): number {
     const gapMs = this.#hasRun ? nowMs - this.#nowMs : 0;
     // A new process has missed the stalls that its peers still count, so it must not look healthier than they do.
     if (!this.#hasRun) this.#delayedAtMs = nowMs;
     this.#hasRun = true;
     this.#nowMs = nowMs;
     this.#runningMs += Math.min(gapMs, this.#stallMs);
-    if (gapMs > this.#stallMs * DELAY_FRACTION) this.#delayedAtMs = nowMs;
-    if (gapMs <= this.#stallMs) return 0;
-    this.#stallsAtMs.shift();
-    this.#stallsAtMs.push(nowMs);
-    return gapMs;
+    // The thresholds allow for an ordinary sleep. The longer sleep of a quiescent node is no sign of load.
+    const loadMs = gapMs - Math.max(0, sleepMs - SLEEP_MS_MAX);
+    if (loadMs > this.#stallMs * DELAY_FRACTION) this.#delayedAtMs = nowMs;
+    if (loadMs > this.#stallMs) {
+      this.#stallsAtMs.shift();
+      this.#stallsAtMs.push(nowMs);
+    }
+    return gapMs > this.#stallMs ? gapMs : 0;
   }
 
   /** Starts a backoff period, unless one is running, because this node gives up leadership for its load. */

@@ -153,6 +153,11 @@ export class PartitionRouter {
     for (const line of lines) line.run(nowMs);
   }
 
+  /** True if receives are waiting at this node, or did so recently. */
+  get hasPolls(): boolean {
+    return this.#lines.size > 0;
+  }
+
   #tick(): void {
     this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
     for (const [queueId, entry] of this.#lines) {

@@ -25,8 +25,11 @@ const HAND_OVER_AFTER_MS = 30_000;
 /** A cluster that gives up on a node quickly also trusts a returning one quickly. */
 const HAND_OVER_FRACTION_MAX = 0.25;
 const RUN_EVERY_MS = 200;
-/** In a stable cluster, a quiescent node waits longer between its runs, by this fraction of the time to a handover. */
-const QUIESCENT_DELAY_FRACTION = 1 / 15;
+/**
+ * While the cluster is stable and group 0 is unchanged, only a handover can become due. Runs are then further apart by
+ * these fractions of the time to a handover, which is half a second or three seconds by default.
+ */
+const STABLE_DELAY_FRACTIONS = { awake: 1 / 60, quiescent: 1 / 10 };
 /** The number of steps in one version of the layout. It is enough to found a group on every node. */
 const STEPS_MAX = 64;
 
@@ -51,7 +54,9 @@ export class PlacementController {
   readonly #duties = new WeakMap<Replica, { term: Term; duties: GroupLeaderDuties }>();
   #view: ClusterView | undefined;
   #nextRunMs = 0;
-  #isStable = false;
+  #isStable = true;
+  /** The applied index of group 0 at the last run. */
+  #observedIndex = 0;
 
   constructor(
     config: Pick<NodeConfig, "placement">,
@@ -74,11 +79,15 @@ export class PlacementController {
     this.settings.tick(nowMs);
     this.recovery.tick(nowMs);
     this.#healthPolicy.tick(nowMs);
-    const delayMs =
-      isQuiescent && this.#isStable ? this.#handOverAfterMs * QUIESCENT_DELAY_FRACTION : 0;
-    if (nowMs < this.#nextRunMs + delayMs) return;
+    if (nowMs < this.#nextRunMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
     if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;
+    const { appliedIndex } = metadata.machine;
+    if (this.#isStable && appliedIndex === this.#observedIndex) {
+      const fraction = STABLE_DELAY_FRACTIONS[isQuiescent ? "quiescent" : "awake"];
+      if (nowMs < this.#nextRunMs + fraction * this.#handOverAfterMs) return;
+    }
+    this.#observedIndex = appliedIndex;
     const layout = this.#deps.layout ?? initialLayout(metadata);
     // A new cluster waits for its first groups, so every tick counts until they are active.
     const isStarting =
@@ -98,6 +107,11 @@ export class PlacementController {
     if (!this.#proposer.isBusy) this.#writeLayout(metadata, layout, view);
     // The first layout must count the voters before any of them is demoted.
     if (layout.version > 0) this.#changeVoters(metadata, layout, view);
+  }
+
+  /** True if the last run found no failure and no change of membership in progress. */
+  get isStable(): boolean {
+    return this.#isStable;
   }
 
   /** Returns the plan according to the latest observation, or undefined if the cluster has no data groups. */
@@ -145,10 +159,15 @@ export class PlacementController {
   }
 }
 
-/** Returns true if every node is up, every group has a leader, and no replica is leaving its group. */
+/** Returns true if every node is up, and every group has a leader and the voters that it should have. */
 function isStable(layout: Layout, view: ClusterView): boolean {
   for (const { boot } of view.nodes.values()) if (boot === undefined) return false;
-  return layout.groups.every(({ id, leaving }) => leaving.length === 0 && view.groups.has(id));
+  if (nextVoterStep(layout, view) !== undefined) return false;
+  return layout.groups.every(({ id, nodes, leaving }) => {
+    const members = view.groups.get(id)?.membership?.members ?? [];
+    if (leaving.length > 0 || members.length !== nodes.length) return false;
+    return members.every((member) => member.role === "voter" && nodes.includes(member.id));
+  });
 }
 
 /** A restart makes a node forget that its cluster is new, so a cluster without queues counts as new too. */

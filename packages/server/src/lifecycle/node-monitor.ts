@@ -18,6 +18,8 @@ import type { Driver } from "./driver.ts";
 import type { NodeTls } from "./node-tls.ts";
 
 const CHECK_INTERVAL_MS = 1_000;
+/** The replicated state of a quiescent node does not change, so this many checks in a row may leave it out. */
+const QUIESCENT_SKIPS_MAX = 4;
 /**
  * A wall clock outside these years is considered wrong. For example, a machine without a clock battery starts in 1970.
  */
@@ -51,6 +53,7 @@ export class NodeMonitor {
   readonly #expiryLogs = new WeakMap<Replica, ExpiryLog>();
   readonly #undeliverable: UndeliverableLog;
   #timer: NodeJS.Timeout | undefined;
+  #skips = 0;
 
   constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
@@ -73,19 +76,26 @@ export class NodeMonitor {
   }
 
   #check(): void {
-    const { access, conditions, draining, encryption, engine, startReserve, zone } = this.#deps;
+    const { access, conditions, encryption, engine, startReserve } = this.#deps;
     this.#checkLoopDelay();
     this.#checkClock();
+    if (engine.isQuiescent && this.#skips < QUIESCENT_SKIPS_MAX) this.#skips += 1;
+    else this.#checkState();
+    encryption.tick();
+    access.tick();
+    conditions.tick();
+    void startReserve.ensure(nodeClock.monotonicMs());
+  }
+
+  #checkState(): void {
+    const { conditions, draining, engine, replacements, zone } = this.#deps;
+    this.#skips = 0;
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
     this.#checkMessages();
     this.#checkCopies();
     draining.check();
     zone.check();
-    void this.#deps.replacements.check();
-    encryption.tick();
-    access.tick();
-    conditions.tick();
-    void startReserve.ensure(nodeClock.monotonicMs());
+    void replacements.check();
   }
 
   /** Reports the expired, lost and stuck messages of every replica. */

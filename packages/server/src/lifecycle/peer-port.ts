@@ -85,6 +85,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       silentAfterMs: Math.max(SILENT_MIN_MS, 3 * config.electionTimeoutMs),
       nonce: nodeRandom.nextU32() * 0x1_0000 + (nodeRandom.nextU32() & 0xffff),
       incarnation: () => engine.incarnation,
+      isQuiescent: () => engine.isQuiescent,
       admit: (from, incarnation) => admitPeer(engine, from, incarnation),
     },
     {

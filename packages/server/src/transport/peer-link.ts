@@ -136,10 +136,15 @@ export class PeerLink {
    */
   dropIfSilent(sinceMs: number, heardMs: number): boolean {
     const state = this.#state;
-    if (state.kind !== "up") return false;
-    if (Math.max(state.sinceMs, this.#keepaliveMs ?? heardMs) >= sinceMs) return false;
+    if (state.kind !== "up" || !this.isSilent(sinceMs, heardMs)) return false;
     state.socket.destroy();
     return true;
+  }
+
+  /** Returns true if `dropIfSilent` would drop the connection. */
+  isSilent(sinceMs: number, heardMs: number): boolean {
+    const state = this.#state;
+    return state.kind === "up" && Math.max(state.sinceMs, this.#keepaliveMs ?? heardMs) < sinceMs;
   }
 
   /**

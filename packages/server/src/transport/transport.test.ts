@@ -21,6 +21,7 @@ class FaultyProxy {
   /** Simulates a peer that has stopped reading. */
   isStuck = false;
   connections = 0;
+  keepalives = 0;
 
   constructor(to: () => number) {
     this.#server = createServer((near) => {
@@ -36,6 +37,7 @@ class FaultyProxy {
         if (this.isStuck) near.pause();
       });
       far.on("data", (bytes) => {
+        if (bytes.length === 1) this.keepalives += 1;
         if (!this.#isCut) near.write(bytes);
       });
       near.on("close", () => {
@@ -148,6 +150,18 @@ test("a silent connection is dropped and redialled, and both ends are notified",
   expect(right.transport.send(one, "main", [new Uint8Array([7])])).toBe(true);
   await until(() => left.frames.length > 0);
   expect([...(left.frames[0] ?? [])]).toEqual([7]);
+});
+
+test("a quiescent node drops a connection that is cut while the peer's own connection works", async () => {
+  const [left, right] = await startPair({ silentAfterMs: 1_300, isQuiescent: () => true });
+  await until(() => left.wire.keepalives >= 2);
+  left.wire.cut();
+  await until(() => {
+    right.transport.send(one, "main", [new Uint8Array(1)]);
+    return left.events.includes("silent main");
+  });
+  await until(() => !left.transport.isUp(two));
+  expect(left.events).toContain("down main");
 });
 
 test("an idle connection stays up while the peer is active on another channel", async () => {

@@ -22,6 +22,8 @@ const SILENT_AFTER_MS = 1_000;
 const PENDING_HANDSHAKES_MAX = 64;
 /** The interval of keepalives and of the check for silent peers. */
 const KEEPALIVE_INTERVAL_MS = 250;
+/** The interval on a quiescent node. Every version tolerates a silence of at least two seconds. */
+const QUIESCENT_KEEPALIVE_INTERVAL_MS = 900;
 /** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
 const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
@@ -53,6 +55,8 @@ export interface TransportOptions {
   /** A random number that identifies this process. See `Hello.nonce`. */
   readonly nonce: number;
   incarnation(): Incarnation;
+  /** Returns true while the node has no work and should wake rarely. */
+  isQuiescent?(): boolean;
   /** Decides whether a connecting node is a member. By default, exactly the nodes in `peers` are. */
   admit?(from: NodeId, incarnation: Incarnation): "welcome" | "unknown-node" | "removed-node";
 }
@@ -103,7 +107,7 @@ export class Transport implements Net {
    */
   readonly #accepted = new Set<Socket>();
   #keepaliveTimer: NodeJS.Timeout | undefined;
-  #lastKeepaliveMs = 0;
+  #keepaliveDueMs = 0;
   #isOpen = false;
   #closed = false;
 
@@ -178,8 +182,7 @@ export class Transport implements Net {
     this.#server.on("error", (error) => this.#events.onAcceptError?.(error));
     this.#isOpen = true;
     for (const link of this.#links.values()) link.open();
-    this.#lastKeepaliveMs = performance.now();
-    this.#keepaliveTimer = setInterval(() => this.#keepalive(), KEEPALIVE_INTERVAL_MS);
+    this.#scheduleKeepalive(performance.now());
   }
 
   /** The port on which the transport listens. */
@@ -210,7 +213,7 @@ export class Transport implements Net {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    clearInterval(this.#keepaliveTimer);
+    clearTimeout(this.#keepaliveTimer);
     for (const link of this.#links.values()) link.close();
     const done = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const { socket } of this.#incoming.values()) socket.destroy();
@@ -251,13 +254,32 @@ export class Transport implements Net {
     });
   }
 
+  /** Chooses the long interval only if no connection can time out during it, so that it delays no detection. */
+  #scheduleKeepalive(nowMs: number): void {
+    const sinceMs = nowMs + QUIESCENT_KEEPALIVE_INTERVAL_MS - this.#options.silentAfterMs;
+    const mayWait = this.#options.isQuiescent?.() === true && this.#hasHeardAllSince(sinceMs);
+    const intervalMs = mayWait ? QUIESCENT_KEEPALIVE_INTERVAL_MS : KEEPALIVE_INTERVAL_MS;
+    this.#keepaliveDueMs = nowMs + intervalMs;
+    this.#keepaliveTimer = setTimeout(() => this.#keepalive(), intervalMs);
+  }
+
+  #hasHeardAllSince(sinceMs: number): boolean {
+    for (const { id } of this.#peers) {
+      const heardMs = this.#incoming.get(key(id, "main"))?.lastHeardMs;
+      if (heardMs === undefined || heardMs < sinceMs) return false;
+      for (const channel of ["main", "bulk"] as const)
+        if (this.#links.get(key(id, channel))?.isSilent(sinceMs, heardMs) === true) return false;
+    }
+    return true;
+  }
+
   /** Sends keepalives on inbound connections and drops the connections of silent peers. */
   #keepalive(): void {
     const nowMs = performance.now();
     const { silentAfterMs } = this.#options;
     // If this process was stalled, data that arrived meanwhile is still unread, so the peers must not count as silent.
-    const wasStalled = nowMs - this.#lastKeepaliveMs > silentAfterMs / 2;
-    this.#lastKeepaliveMs = nowMs;
+    const wasStalled = nowMs - this.#keepaliveDueMs > silentAfterMs / 2 - KEEPALIVE_INTERVAL_MS;
+    this.#scheduleKeepalive(nowMs);
     for (const incoming of this.#incoming.values()) {
       if (incoming.socket.writableLength === 0) incoming.socket.write(KEEPALIVE);
       if (wasStalled) incoming.lastHeardMs = nowMs;

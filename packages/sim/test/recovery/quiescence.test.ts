@@ -46,9 +46,11 @@ describe.each([3, 5])("%i quiescent nodes", (nodes) => {
     const isUnready = (id: NodeId): boolean => engineOf(cluster, id).unreadyReason() !== undefined;
     expect(cluster.world.runUntil(() => cluster.ids.some(isUnready), 6_000)).toBe(false);
     const frames = sends.mock.calls.filter(([, , , [head]]) => head?.[0] === RAFT_FRAME);
-    expect(frames.length / (nodes * (nodes - 1))).toBeLessThan(60);
+    expect(frames.length / (nodes * (nodes - 1))).toBeLessThan(36);
     expect(ticks.mock.calls.length).toBeLessThanOrEqual(12);
+    cluster.world.runFor(10_000);
     expect(termsOf(cluster)).toEqual(terms);
+    for (const id of cluster.ids) expect(engineOf(cluster, id).health.stalls.load).toBe("steady");
   });
 
   test("confirm a linearizable read without waiting for their next heartbeat", () => {

@@ -393,6 +393,12 @@ export class GroupEngine implements GroupStore {
     this.#cache.evict(this.#components.tail.durableIndex);
   }
 
+  /** Whether a checkpoint, a compaction or the preparation of a snapshot is in progress. */
+  get hasBackgroundWork(): boolean {
+    if (this.#components.checkpointer.running || this.#compactor?.running === true) return true;
+    return this.#snapshotProvider.isPreparing;
+  }
+
   /** Whether this group has any durable state. */
   get holdsSomething(): boolean {
     const { tail } = this.#components;

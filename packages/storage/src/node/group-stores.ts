@@ -157,11 +157,16 @@ export class GroupStores {
 
   /** Gives each group that this node leads an equal share of the entry cache, or more if the others leave it unused. */
   #divideCache(): void {
-    const leaders = [...this.#engines.values()].filter((engine) => engine.isLeading);
     const { cacheBytesMax } = this.#deps.limits;
-    const share = Math.floor(cacheBytesMax / leaders.length);
-    const unused = leaders.reduce((left, engine) => left - engine.entryCacheBytes, cacheBytesMax);
-    for (const engine of leaders)
-      engine.shareCache(Math.max(share, engine.entryCacheBytes + unused));
+    let leaders = 0;
+    let unused = cacheBytesMax;
+    for (const engine of this.#engines.values()) {
+      if (!engine.isLeading) continue;
+      leaders += 1;
+      unused -= engine.entryCacheBytes;
+    }
+    const share = Math.floor(cacheBytesMax / leaders);
+    for (const engine of this.#engines.values())
+      if (engine.isLeading) engine.shareCache(Math.max(share, engine.entryCacheBytes + unused));
   }
 }

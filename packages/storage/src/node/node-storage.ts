@@ -105,6 +105,8 @@ export interface NodeStorage {
   readonly isLogFull: boolean;
   /** The number of requests so far that modify the directory. */
   readonly diskChanges: number;
+  /** Whether any group has work in progress that advances with each tick. */
+  readonly hasBackgroundWork: boolean;
   walStats(): WalStats;
   /** Drives all timers and background work. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void;
@@ -411,6 +413,11 @@ class OpenStorage implements NodeStorage {
 
   get isLogFull(): boolean {
     return this.#wal.isFull;
+  }
+
+  get hasBackgroundWork(): boolean {
+    for (const engine of this.#engines.values()) if (engine.hasBackgroundWork) return true;
+    return false;
   }
 
   get diskChanges(): number {

@@ -67,6 +67,11 @@ export class SnapshotProvider {
     return this.#prepared?.planning === true;
   }
 
+  /** Whether a snapshot needs further ticks before it is ready. */
+  get isPreparing(): boolean {
+    return this.#prepared?.ready === false;
+  }
+
   /** The first log index that a follower needs after installing the current snapshot. */
   get neededFrom(): number {
     return this.#prepared === undefined ? Number.MAX_SAFE_INTEGER : this.#prepared.meta.index + 1;

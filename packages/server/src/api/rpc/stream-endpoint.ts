@@ -34,7 +34,8 @@ export class StreamEndpoint {
   readonly #connections = new Map<StreamConnection, StreamSocket>();
   readonly #server: WebSocketServer;
   readonly #partialMessages: BodyBudget;
-  readonly #timer: ReturnType<typeof setInterval>;
+  /** Runs only while there are connections, so that it does not wake an idle node. */
+  #timer: ReturnType<typeof setInterval> | undefined;
   /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
 
@@ -58,8 +59,6 @@ export class StreamEndpoint {
     };
     const { limits, monotonicMs } = this.#context;
     this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, monotonicMs);
-    this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS);
-    this.#timer.unref();
   }
 
   /** The number of open connections. */
@@ -116,6 +115,8 @@ export class StreamEndpoint {
   ): void {
     const streamSocket = new StreamSocket(webSocket, socket);
     const connection = new StreamConnection(this.#context, streamSocket, caller);
+    if (this.#connections.size === 0)
+      this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS).unref();
     this.#connections.set(connection, streamSocket);
     const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
     // The library's listener was added first, so it has already emitted the frames that this chunk completes.
@@ -142,7 +143,9 @@ export class StreamEndpoint {
       this.#connections.delete(connection);
       partial.release();
       connection.onClose();
-      if (this.#connections.size === 0) this.#onEmpty?.();
+      if (this.#connections.size > 0) return;
+      clearInterval(this.#timer);
+      this.#onEmpty?.();
     });
   }
 }
