@@ -1,4 +1,4 @@
-/** Generators of random message bodies, which no system can compress or deduplicate. */
+/** Generators of random message bodies and metadata, which no system can compress or deduplicate. */
 import { randomBytes } from "node:crypto";
 
 const POOL_BYTES = 1_048_576;
@@ -33,4 +33,29 @@ export function numberedBody(number: number, source: () => Uint8Array): Uint8Arr
 /** Reads the number that `numberedBody` stored in a body. */
 export function numberOf(body: Uint8Array): number {
   return new DataView(body.buffer, body.byteOffset, body.byteLength).getUint32(0);
+}
+
+/** The metadata of a message in W1c. */
+export interface Metadata {
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly traceHeader: string;
+}
+
+/** Returns two attributes and a W3C trace header, which always have the same size. */
+export function randomMetadata(): Metadata {
+  const hex = (bytes: number): string => randomBytes(bytes).toString("hex");
+  return {
+    attributes: { type: "order.created", tenant: hex(6) },
+    traceHeader: ["00", hex(16), hex(8), "01"].join("-"),
+  };
+}
+
+/** The size of the trace header and of the attributes' names, types and values. */
+export const METADATA_BYTES: number = sizeOf(randomMetadata());
+
+function sizeOf({ attributes, traceHeader }: Metadata): number {
+  return Object.entries(attributes).reduce(
+    (sum, [name, value]) => sum + name.length + "String".length + value.length,
+    traceHeader.length,
+  );
 }

@@ -2,7 +2,7 @@
  * The minimal client interface that the workloads need from a queue system. Each driver is tuned as an experienced user
  * of that system would tune it, and its header says how.
  */
-import type { JobFeature } from "./load-protocol.ts";
+import type { DriverFeature } from "./load-protocol.ts";
 
 /** The jobs per second of a limit that no system reaches. It is the highest that KQueuey accepts. */
 export const UNREACHED_RATE = 100_000;
@@ -17,7 +17,7 @@ export interface Batch {
 /** A client of one queue system, bound to one queue. */
 export interface Driver {
   /** Creates the queue with the configured replication and durability, and prepares to send and receive. */
-  open(queue: string, feature?: JobFeature): Promise<void>;
+  open(queue: string, feature?: DriverFeature): Promise<void>;
   /** Like `open`, but subscribes the queue to a topic, to which `send` then publishes. Only W9 uses it. */
   subscribe?(topic: string, queue: string): Promise<void>;
   /** Resolves when the server has confirmed every message. */

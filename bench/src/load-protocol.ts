@@ -33,7 +33,7 @@ export interface Tuning {
 /** The workload that a load process runs, with its parameters. */
 export type WorkloadSpec =
   /** W1: sends, receives and acknowledges concurrently. Senders stay at most `window` messages ahead. */
-  | { readonly kind: "throughput"; readonly seconds: number; readonly window: number }
+  | { readonly kind: "throughput"; readonly seconds: number; readonly window: number; readonly feature?: "metadata" }
   /** W1b: fills the queue, then drains it. */
   | { readonly kind: "fill-drain"; readonly messages: number }
   /** Fills the queue and leaves the messages in it, to prepare a backlog for W5. */
@@ -65,6 +65,9 @@ export interface JobsSpec {
 
 /** A feature of W8b, W8c or W8g: three priorities in turn, a rate limit that is not reached, or a history. */
 export type JobFeature = "priorities" | "limit" | "history";
+
+/** A feature that a driver is opened with. With "metadata" (W1c), messages have attributes and a trace header. */
+export type DriverFeature = JobFeature | "metadata";
 
 /** W8d to W8f: measure KQueuey's rate limits and schedules. */
 export interface JobControlSpec {

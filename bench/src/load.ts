@@ -42,7 +42,7 @@ async function main(assignment: Assignment): Promise<Measurements> {
   if (assignment.work.kind === "fan-out")
     return await fanOut(assignment, assignment.work, milestones);
   const driver = await openDriver(assignment.target);
-  const feature = assignment.work.kind === "jobs" ? assignment.work.feature : undefined;
+  const feature = "feature" in assignment.work ? assignment.work.feature : undefined;
   await driver.open(assignment.queue, feature);
   return await measure(driver, assignment, milestones);
 }

@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { JobFeature, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
+import { metadataCosts } from "./metadata-costs.ts";
 import { OUTBOX } from "./outbox.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
@@ -48,6 +49,8 @@ export function workloads(): readonly Workload[] {
       fixedWarmUpSeconds: 0,
       work: () => ({ kind: "fill-drain", messages: FILL_MESSAGES }),
     }),
+    metadataCosts(128, WINDOW),
+    metadataCosts(1_024, WINDOW),
     loadWorkload({
       name: "latency",
       alias: "W2",

@@ -10,14 +10,16 @@ import {
   type Topic,
   type Worker,
 } from "@kqueuey/client";
+import { type Metadata, randomMetadata } from "../bodies.ts";
 import type { Batch, Driver } from "../driver.ts";
 import { NO_MESSAGES, UNREACHED_RATE } from "../driver.ts";
-import type { JobFeature } from "../load-protocol.ts";
+import type { DriverFeature } from "../load-protocol.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
 
 /** Exceeds the number of receiving callers, because every running handler holds a message for one caller. */
 const CONCURRENCY = 64;
 const PREFETCH = 1_000;
+const BATCH_MAX = 1_000;
 const PRIORITIES = ["high", "normal", "low"] as const;
 
 /** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
@@ -34,18 +36,21 @@ export class KqueueyDriver implements Driver {
   readonly #deliveries = new DeliveryBuffer<ActiveMessage>();
   #worker: Worker | undefined;
   #hasPriorities = false;
+  /** The metadata for each position in a batch. It is empty unless the workload asks for metadata. */
+  #metadata: readonly Metadata[] = [];
 
   constructor(endpoints: readonly string[]) {
     this.#client = createClient({ endpoints, name: "bench", timeoutMs: 60_000 });
     this.#queue = this.#client.queue("bench");
   }
 
-  async open(name: string, feature?: JobFeature): Promise<void> {
+  async open(name: string, feature?: DriverFeature): Promise<void> {
     const attributes = {
       ...(feature === "limit" && { limit: { rate: { count: UNREACHED_RATE } } }),
       ...(feature === "history" && { historyMs: 86_400_000 }),
     };
     this.#hasPriorities = feature === "priorities";
+    if (feature === "metadata") this.#metadata = Array.from({ length: BATCH_MAX }, randomMetadata);
     await this.#client.createQueue(name, { attributes });
     this.#queue = this.#client.queue(name);
   }
@@ -61,6 +66,12 @@ export class KqueueyDriver implements Driver {
     if (this.#topic !== undefined) {
       if (bodies.length === 1 && only !== undefined) await this.#topic.publish(only);
       else await this.#topic.publishBatch(bodies);
+    } else if (this.#metadata.length > 0) {
+      const messages = bodies.map((body, i) => {
+        const metadata = this.#metadata[i % BATCH_MAX];
+        return { body, attributes: metadata?.attributes, traceHeader: metadata?.traceHeader };
+      });
+      await this.#queue.sendBatch(messages);
     } else if (this.#hasPriorities)
       await this.#queue.sendBatch(bodies.map((body, i) => ({ body, priority: PRIORITIES[i % 3] })));
     else if (bodies.length === 1 && only !== undefined) await this.#queue.send(only);
@@ -71,6 +82,9 @@ export class KqueueyDriver implements Driver {
     if (max === 1) return this.#receiveOne(waitMs);
     const messages = await this.#queue.receive({ maxMessages: max, waitMs });
     if (messages.length === 0) return NO_MESSAGES;
+    // The client decodes metadata on access, so the driver reads it as an application would.
+    if (this.#metadata.length > 0 && !messages.every(hasMetadata))
+      throw new Error("a message was delivered without its attributes or its trace header");
     return {
       bodies: messages.map((message) => message.body),
       acknowledge: async () => {
@@ -109,4 +123,8 @@ export class KqueueyDriver implements Driver {
     await this.#worker?.stop();
     await this.#client.close();
   }
+}
+
+function hasMetadata({ attributes, traceHeader }: Message): boolean {
+  return attributes["tenant"] !== undefined && traceHeader !== undefined;
 }
