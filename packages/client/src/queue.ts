@@ -27,13 +27,7 @@ import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
 import { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
-import {
-  type OperationArguments,
-  type ReceiptOperation,
-  type ReceiptRef,
-  Receipts,
-  releaseAction,
-} from "./consumer/receipts.ts";
+import { type ReceiptRef, Receipts, releaseAction } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
 import { JobCalls } from "./jobs/job-calls.ts";
 import { JobMethods } from "./jobs/job-methods.ts";
@@ -207,7 +201,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
     given: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("tombstone", given, CALL_RULES);
-    const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, { ms: 0 }), options);
+    const outcomes = await this.#receipts.all("tombstone", refsOf(receipts), { ms: 0 }, options);
     notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
   }
@@ -219,12 +213,9 @@ export class ClientQueue extends JobMethods implements JobQueue {
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("extend", given, EXTEND_RULES);
     const visibilityTimeoutMs = checkLease(leaseMs);
-    const entries = entriesOf(
-      receipts,
-      extendArguments(visibilityTimeoutMs, options, this.#deps.featureLevel()),
-    );
+    const args = extendArguments(visibilityTimeoutMs, options, this.#deps.featureLevel());
     const sentMs = this.#deps.timers.nowMs();
-    const outcomes = await this.#receipts.all("extend", entries, options);
+    const outcomes = await this.#receipts.all("extend", refsOf(receipts), args, options);
     notifyEffective(receipts, outcomes, (message) => message.extended(visibilityTimeoutMs, sentMs));
     return outcomes;
   }
@@ -234,8 +225,13 @@ export class ClientQueue extends JobMethods implements JobQueue {
     given: ReleaseOptions = {},
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("release", given, RELEASE_RULES);
-    const entries = entriesOf(receipts, releaseArguments(options));
-    const outcomes = await this.#receipts.all(releaseAction(options), entries, options);
+    const args = releaseArguments(options);
+    const outcomes = await this.#receipts.all(
+      releaseAction(options),
+      refsOf(receipts),
+      args,
+      options,
+    );
     notifyEffective(receipts, outcomes, (message) => message.done(false));
     return outcomes;
   }
@@ -308,16 +304,11 @@ function notifyEffective(
   });
 }
 
-function entriesOf(receipts: readonly Receipt[], args: OperationArguments): ReceiptOperation[] {
+function refsOf(receipts: readonly Receipt[]): ReceiptRef[] {
   if (!Array.isArray(receipts)) {
     throw invalidValue("the first argument", receipts, "an array of messages or receipt handles");
   }
-  // Spreading `args` for each receipt would take several times as long.
-  const { ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress } = args;
-  return receipts.map((given: Receipt, at): ReceiptOperation & Required<OperationArguments> => {
-    const receipt = receiptRefOf(given, at);
-    return { receipt, ms, failure, stack, isFinal, usesRetryPolicy, holdGroupMs, progress };
-  });
+  return receipts.map(receiptRefOf);
 }
 
 function receiptRefOf(receipt: Receipt, at: number): ReceiptRef {

@@ -237,6 +237,12 @@ function withHeaders(message: NewMessage, headers: TraceHeaders): NewMessage {
   }
   const { attributes = {} } = message;
   if (!isRecord(attributes)) return message;
-  const all = { ...headers, ...attributes };
-  return Object.keys(all).length > ATTRIBUTES_MAX ? message : { ...message, attributes: all };
+  const all = merge(headers, attributes);
+  return Object.keys(all).length > ATTRIBUTES_MAX ? message : merge(message, { attributes: all });
+}
+
+/** `Object.assign` is ten times as fast as spreading on Node 20, but does not copy a property named `__proto__`. */
+function merge<A extends object, B extends object>(first: A, second: B): A & B {
+  const needsSpread = Object.hasOwn(first, "__proto__") || Object.hasOwn(second, "__proto__");
+  return needsSpread ? { ...first, ...second } : Object.assign({}, first, second);
 }

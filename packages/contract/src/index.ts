@@ -191,6 +191,7 @@ export { errorMessage, isRecord } from "./unknown-values.ts";
 export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute, HotAttributeInput } from "./wire/attributes.ts";
+export { isBinaryType } from "./wire/attributes.ts";
 export type { HotJobOptions } from "./wire/job-options.ts";
 export { jobOptionsOf } from "./wire/job-options.ts";
 export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";
@@ -204,6 +205,7 @@ export {
   RECEIPT_PART_BYTES,
   uuidText,
 } from "./wire/packed.ts";
+export { PayloadAssembler } from "./wire/payload-assembler.ts";
 export { requestTooComplex } from "./wire/reader.ts";
 export type {
   HotIndexedReceiptResult,

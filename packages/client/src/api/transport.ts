@@ -30,8 +30,11 @@ export interface Transport {
 
 /** One connection or connection attempt. */
 export interface StreamSocket {
-  /** Sends one binary frame and takes ownership of its bytes. It may be called only between `opened` and `closed`. */
-  send(bytes: Uint8Array): void;
+  /**
+   * Sends one binary frame and takes ownership of its bytes. It may be called only between `opened` and `closed`. A
+   * socket may call `release` once, when nothing refers to the bytes any more, and the client then reuses their memory.
+   */
+  send(bytes: Uint8Array, release?: () => void): void;
   /** Sends a WebSocket ping. */
   ping(): void;
   /** Closes the connection immediately. A `closed` event follows. */

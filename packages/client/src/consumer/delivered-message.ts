@@ -25,6 +25,7 @@ import {
 } from "../validation/arguments.ts";
 import type { ParsedData } from "../validation/data-schema.ts";
 import type { LeaseBatch, Leased } from "./lease-batch.ts";
+import { type AttributeRecord, attributeRecordOf } from "./message-metadata.ts";
 import { PackedMessage } from "./packed-message.ts";
 import { extendArguments, releaseArguments } from "./receipt-options.ts";
 import {
@@ -52,7 +53,7 @@ export class DeliveredMessage implements Message, Leased {
   readonly #context: MessageContext;
   /** The copy of the body that a handler was given. */
   #ownBody: Uint8Array | undefined;
-  #attributes: Record<string, string | Uint8Array> | undefined;
+  #attributes: AttributeRecord | undefined;
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
   /** The length of the lease when it was granted. */
@@ -171,13 +172,8 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get attributes(): Readonly<Record<string, string | Uint8Array>> {
-    // `Object.fromEntries` is safe for an attribute named `__proto__`, unlike assignment.
-    this.#attributes ??= Object.fromEntries(
-      this.#hot.attributes.map(({ name, type, value }) => {
-        const isBinary = type === "Binary" || type.startsWith("Binary.");
-        return [name, isBinary ? this.#isolated(value) : utf8.decode(value)];
-      }),
-    );
+    if (this.#hot instanceof PackedMessage) this.#attributes ??= this.#hot.textMetadata?.attributes;
+    this.#attributes ??= attributeRecordOf(this.#hot.attributes, (value) => this.#isolated(value));
     return this.#attributes;
   }
 

@@ -12,6 +12,7 @@ import {
   RECEIPT_PART_BYTES,
   uuidText,
 } from "@kqueuey/contract";
+import { decodeTextMetadata, type TextMetadata } from "./message-metadata.ts";
 
 const NO_ATTRIBUTES: readonly HotAttribute[] = Object.freeze([]);
 
@@ -23,6 +24,7 @@ export class PackedMessage implements HotReceivedMessage {
   readonly #bodyStart: number;
   readonly #metadataStart: number;
   #body: Uint8Array | undefined;
+  #textMetadata: TextMetadata | undefined;
 
   constructor(packed: HotPackedMessages, index: number, bodyStart: number, metadataStart: number) {
     this.packed = packed;
@@ -55,7 +57,17 @@ export class PackedMessage implements HotReceivedMessage {
   }
 
   get traceHeader(): string | undefined {
-    return this.#readMetadata()?.traceHeader();
+    const decoded = this.textMetadata;
+    return decoded === undefined ? this.#readMetadata()?.traceHeader() : decoded.traceHeader;
+  }
+
+  /** The decoded metadata, if the fast path for short ASCII text applies. */
+  get textMetadata(): TextMetadata | undefined {
+    const { metadata } = this.packed.bodies;
+    if (metadata === undefined) return undefined;
+    const length = metadata.lengths[this.index] ?? 0;
+    this.#textMetadata ??= decodeTextMetadata(metadata.bytes, this.#metadataStart, length);
+    return this.#textMetadata;
   }
 
   /** Returns a reader at this message's item of the metadata column, if the response has that column. */
@@ -118,34 +130,31 @@ export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
 export function receiptRunsOf(
   messages: readonly (PackedMessage | string)[],
 ): readonly HotReceiptRun[] | undefined {
+  if (!messages.every((message) => typeof message !== "string")) return undefined;
   const runs: HotReceiptRun[] = [];
-  for (let from = 0; from < messages.length; ) {
-    const first = messages[from];
-    if (first === undefined || typeof first === "string") return undefined;
-    const { packed } = first;
-    const indexes: number[] = [];
-    for (; from < messages.length; from++) {
-      const next = messages[from];
-      if (next === undefined || typeof next === "string") return undefined;
-      if (next.packed !== packed) break;
-      indexes.push(next.index);
-    }
-    runs.push({ ...packed.receipts, parts: partsAt(packed.receipts.parts, indexes) });
-  }
+  let from = 0;
+  messages.forEach(({ packed }, at) => {
+    if (at + 1 < messages.length && messages[at + 1]?.packed === packed) return;
+    const { head, parts, tail } = packed.receipts;
+    runs.push({ head, parts: partsOf(parts, messages.slice(from, at + 1)), tail });
+    from = at + 1;
+  });
   return runs;
 }
 
-function partsAt(parts: Uint8Array, indexes: readonly number[]): Uint8Array {
-  if (indexes.length * RECEIPT_PART_BYTES === parts.length && isAscending(indexes)) return parts;
-  const chosen = new Uint8Array(indexes.length * RECEIPT_PART_BYTES);
-  indexes.forEach((index, i) => {
-    const at = index * RECEIPT_PART_BYTES;
-    chosen.set(parts.subarray(at, at + RECEIPT_PART_BYTES), i * RECEIPT_PART_BYTES);
-  });
+/** Returns the elements of `parts` that belong to the messages. Those of consecutive messages are not copied. */
+function partsOf(parts: Uint8Array, messages: readonly PackedMessage[]): Uint8Array {
+  const first = messages[0]?.index ?? 0;
+  if (messages.every(({ index }, i) => index === first + i))
+    return parts.subarray(
+      first * RECEIPT_PART_BYTES,
+      (first + messages.length) * RECEIPT_PART_BYTES,
+    );
+  const chosen = new Uint8Array(messages.length * RECEIPT_PART_BYTES);
+  let at = 0;
+  for (const { index } of messages) {
+    for (let i = 0; i < RECEIPT_PART_BYTES; i++)
+      chosen[at++] = parts[index * RECEIPT_PART_BYTES + i] ?? 0;
+  }
   return chosen;
-}
-
-function isAscending(indexes: readonly number[]): boolean {
-  for (let i = 0; i < indexes.length; i++) if (indexes[i] !== i) return false;
-  return true;
 }

@@ -98,6 +98,11 @@ interface BatchResponse {
 }
 
 const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
+/** The options behind the actions that a node of an earlier release may not support. */
+const JOB_FEATURES: Partial<Record<ReceiptAction, string>> = {
+  hold: "holdGroupMs",
+  postpone: "postpone",
+};
 const BATCH_MAX = RELAXED_LIMITS.batchEntries.max;
 /** The maximum number of batches in flight per batcher. */
 const IN_FLIGHT_MAX = 4;
@@ -170,7 +175,7 @@ export class Receipts {
   }
 
   #batchersOf(operation: ReceiptOperation): GroupBatchers {
-    const group = groupOf(operation);
+    const group = groupOf(operation.receipt);
     return this.#groups.get(group) ?? this.#addGroup(this.#groups.size < GROUPS_MAX ? group : 0);
   }
 
@@ -225,21 +230,23 @@ export class Receipts {
     for (const { unawaited } of this.#groups.values()) unawaited.tombstone.flush();
   }
 
-  /** Applies the action to all entries and returns their outcomes in order. Rejects if a whole batch fails. */
+  /** Applies the action to all receipts and returns their outcomes in order. Rejects if a whole batch fails. */
   async all(
     action: ReceiptAction,
-    entries: readonly ReceiptOperation[],
+    receipts: readonly ReceiptRef[],
+    args: OperationArguments,
     options: CallOptions,
   ): Promise<ReceiptOutcome[]> {
-    const isShort = entries.length > 0 && entries.length <= SHORT_LIST_MAX;
+    const isShort = receipts.length > 0 && receipts.length <= SHORT_LIST_MAX;
     if (isShort && options.signal === undefined && options.timeoutMs === undefined) {
-      return this.#allInSharedBatches(action, entries);
+      return this.#allInSharedBatches(action, receipts, args);
     }
-    const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
-    const calls = divide(entries).map(async ({ operations, positions }) => {
-      const { exceptions } = await this.#rpc.call(this.#call(action, operations), options);
+    const outcomes: ReceiptOutcome[] = receipts.map(() => EFFECTIVE);
+    const calls = divide(receipts).map(async ({ receipts: some, positions }) => {
+      const call = this.#call(action, some, () => some.map((receipt) => ({ receipt, ...args })));
+      const { exceptions } = await this.#rpc.call(call, options);
       for (const result of exceptions) {
-        const position = positions[result.index];
+        const position = positions === undefined ? result.index : positions[result.index];
         if (position !== undefined) outcomes[position] = toOutcome(result);
       }
     });
@@ -250,11 +257,12 @@ export class Receipts {
   /** Like `all`, but shares batches with other callers. */
   #allInSharedBatches(
     action: ReceiptAction,
-    entries: readonly ReceiptOperation[],
+    receipts: readonly ReceiptRef[],
+    args: OperationArguments,
   ): Promise<ReceiptOutcome[]> {
     return new Promise((resolve, reject) => {
-      const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
-      let pending = entries.length;
+      const outcomes: ReceiptOutcome[] = receipts.map(() => EFFECTIVE);
+      let pending = receipts.length;
       let failed: KQueueyError | undefined;
       const end = (): void => {
         pending -= 1;
@@ -262,7 +270,7 @@ export class Receipts {
         if (failed === undefined) resolve(outcomes);
         else reject(failed);
       };
-      entries.forEach((operation, at) => {
+      receipts.forEach((receipt, at) => {
         const settle = (outcome: ReceiptOutcome): void => {
           outcomes[at] = outcome;
           end();
@@ -271,7 +279,7 @@ export class Receipts {
           failed ??= error;
           end();
         };
-        this.addAwaited(action, { settle, fail, endsMs: 0, ...operation });
+        this.addAwaited(action, { settle, fail, endsMs: 0, receipt, ...args });
       });
     });
   }
@@ -311,7 +319,9 @@ export class Receipts {
     entries: readonly ReceiptEntry[],
     { options, done }: { readonly options: CallOptions; readonly done: () => void },
   ): void {
-    this.#rpc.call(this.#call(action, entries), options).then(
+    const receipts = entries.map(({ receipt }) => receipt);
+    const call = this.#call(action, receipts, () => entries);
+    this.#rpc.call(call, options).then(
       ({ exceptions, sentMs }) => {
         done();
         const byIndex = new Map(exceptions.map((result) => [result.index, result]));
@@ -329,17 +339,25 @@ export class Receipts {
     );
   }
 
-  #call(action: ReceiptAction, entries: readonly ReceiptOperation[]): Call<BatchResponse> {
+  /** A tombstone has no arguments, so it needs no object per receipt and never calls `operations`. */
+  #call(
+    action: ReceiptAction,
+    receipts: readonly ReceiptRef[],
+    operations: () => readonly ReceiptOperation[],
+  ): Call<BatchResponse> {
     const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
     return {
       method: METHOD[action === "tombstone" || action === "extend" ? action : "release"],
       queue: this.#queue,
-      partitionKey: entries[0] === undefined ? 0 : groupOf(entries[0]),
+      partitionKey: receipts[0] === undefined ? 0 : groupOf(receipts[0]),
       mutates: true,
       isLongPoll: false,
-      jobFeature: action === "hold" ? "holdGroupMs" : undefined,
-      ...(action === "postpone" && { jobFeature: action, protocolMin: UNIFORM_PROTOCOL_VERSION }),
-      write: (writer) => writeRequest(writer, action, head, entries),
+      jobFeature: JOB_FEATURES[action],
+      protocolMin: action === "postpone" ? UNIFORM_PROTOCOL_VERSION : undefined,
+      write: (writer) => {
+        if (action === "tombstone") writeTombstones(writer, head, receipts);
+        else writeRequest(writer, action, head, operations());
+      },
       read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
         sentMs: timing.firstSentMs,
@@ -348,48 +366,67 @@ export class Receipts {
   }
 }
 
-/** The operations of one call, and their positions in the caller's list. */
+/** The receipts of one call. */
 interface Share {
-  readonly operations: ReceiptOperation[];
-  readonly positions: number[];
+  readonly receipts: readonly ReceiptRef[];
+  /** Their positions in the caller's list. Absent if the call has the whole list. */
+  readonly positions?: readonly number[];
 }
 
 /** Divides a list into calls, each with the receipts of one Raft group. */
-function divide(operations: readonly ReceiptOperation[]): readonly Share[] {
+function divide(receipts: readonly ReceiptRef[]): readonly Share[] {
+  if (isFromOneResponse(receipts) && receipts.length <= BATCH_MAX) return [{ receipts }];
   const shares: Share[] = [];
-  const open = new Map<number, Share>();
-  operations.forEach((operation, position) => {
-    const group = groupOf(operation);
+  const open = new Map<number, { receipts: ReceiptRef[]; positions: number[] }>();
+  receipts.forEach((receipt, position) => {
+    const group = groupOf(receipt);
     let share = open.get(group);
     if (share === undefined || share.positions.length === BATCH_MAX) {
-      share = { operations: [], positions: [] };
+      share = { receipts: [], positions: [] };
       open.set(group, share);
       shares.push(share);
     }
-    share.operations.push(operation);
+    share.receipts.push(receipt);
     share.positions.push(position);
   });
   return shares;
 }
 
-function groupOf({ receipt }: ReceiptOperation): number {
+function isFromOneResponse(receipts: readonly ReceiptRef[]): boolean {
+  const [first] = receipts;
+  if (typeof first !== "object") return false;
+  for (const each of receipts)
+    if (typeof each !== "object" || each.packed !== first.packed) return false;
+  return true;
+}
+
+function groupOf(receipt: ReceiptRef): number {
   return groupOfReceipt(typeof receipt === "string" ? receipt : receipt.packed.receipts.head);
+}
+
+interface RequestHead {
+  readonly queue: string;
+  readonly omitSuccesses: boolean;
+  readonly requestId: string;
+}
+
+function writeTombstones(
+  writer: WireWriter,
+  head: RequestHead,
+  receipts: readonly ReceiptRef[],
+): void {
+  const runs = receiptRunsOf(receipts);
+  const receiptHandles = runs === undefined ? receipts.map(handleOf) : [];
+  encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
 }
 
 function writeRequest(
   writer: WireWriter,
-  action: ReceiptAction,
-  head: { readonly queue: string; readonly omitSuccesses: boolean; readonly requestId: string },
+  action: Exclude<ReceiptAction, "tombstone">,
+  head: RequestHead,
   entries: readonly ReceiptOperation[],
 ): void {
   switch (action) {
-    case "tombstone": {
-      const receipts = entries.map(({ receipt }) => receipt);
-      const runs = receiptRunsOf(receipts);
-      const receiptHandles = runs === undefined ? receipts.map(handleOf) : [];
-      encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
-      return;
-    }
     // The API accepts fractions of a millisecond, but the generated codecs accept only integers.
     case "extend": {
       const request = create(ExtendRequestSchema, {

@@ -218,7 +218,8 @@ export class Connection {
       throw error;
     }
     this.#calls.set(id, sink);
-    this.#socket.send(writer.take());
+    const frame = writer.take();
+    this.#socket.send(frame, () => writer.giveBack(frame));
     this.#silence.start();
     return id;
   }

@@ -59,6 +59,20 @@ test("messages of every frame size are sent and received intact", async () => {
   );
 });
 
+test("later requests and responses never overwrite queued requests or received messages", async () => {
+  await client.createQueue("q");
+  const queue = client.queue("q");
+  const bodyOf = (id: unknown) => Buffer.alloc(300_000, `${String(id)},`);
+  const received = [];
+  for (const round of ["a", "b", "c"]) {
+    const ids = [1, 2, 3].map((number) => round + number);
+    await Promise.all(ids.map((id) => queue.sendBatch([{ body: bodyOf(id), attributes: { id } }])));
+    received.push(...(await queue.receive({ maxMessages: 10, waitMs: 0 })));
+  }
+  const intact = received.filter(({ body, attributes }) => bodyOf(attributes["id"]).equals(body));
+  expect(new Set(intact.map(({ attributes }) => attributes["id"])).size).toBe(9);
+});
+
 test("frames of one event-loop iteration are sent in one write", async () => {
   await client.createQueue("q");
   const { port } = server.address() as AddressInfo;

@@ -5,6 +5,7 @@ import { WebSocket } from "ws";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { HostTime } from "../async/host-time.ts";
 import { clusterFetch } from "./cluster-fetch.ts";
+import { DirectSocket } from "./direct-socket.ts";
 import { httpUrl } from "./endpoint.ts";
 import { reportedIdentity } from "./identity-check.ts";
 import { explainTlsFailure } from "./tls-failure.ts";
@@ -41,17 +42,7 @@ function connectWebSocket(
   authorization?: string,
   ca?: string,
 ): StreamSocket {
-  const socket = new WebSocket(url, {
-    // A partial chain lets `ca` be an intermediate CA.
-    ...(ca === undefined ? {} : { ca, allowPartialTrustChain: true }),
-    ...(authorization === undefined ? {} : { headers: { authorization } }),
-    perMessageDeflate: false,
-    maxPayload: FRAME_BYTES_MAX,
-    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-    // Masking protects proxy caches from scripts in browsers (RFC 6455, section 10.3). No untrusted script runs here,
-    // and an all-zero mask saves both sides a pass over every frame.
-    generateMask: (mask) => mask.fill(0),
-  });
+  const socket = openWebSocket(url, authorization, ca);
   let reason = "";
   let refused = false;
   let isOpen = false;
@@ -90,10 +81,13 @@ function connectWebSocket(
     else void explainTlsFailure(url, failure).then((why) => events.closed(why ?? reason));
   });
   return {
-    send: (bytes) => {
+    send: (bytes, release) => {
       if (socket.readyState !== WebSocket.OPEN) return;
       coalescer.cork();
-      socket.send(bytes, ignoreError);
+      // After a failed write the socket may still refer to the bytes. A `close` event follows and reports the error.
+      socket.send(bytes, (error) => {
+        if (!error && upgraded?.destroyed === false) release?.();
+      });
     },
     ping: () => {
       if (socket.readyState === WebSocket.OPEN) socket.ping(undefined, undefined, ignoreError);
@@ -102,6 +96,23 @@ function connectWebSocket(
     bufferedBytes: () => socket.bufferedAmount,
     receivedBytes: () => upgraded?.bytesRead ?? 0,
   };
+}
+
+function openWebSocket(url: string, authorization?: string, ca?: string): WebSocket {
+  const direct = DirectSocket.supports(url) ? new DirectSocket() : undefined;
+  const socket = new WebSocket(url, {
+    ...(direct && { createConnection: () => direct.connect(url) }),
+    // A partial chain lets `ca` be an intermediate CA.
+    ...(ca === undefined ? {} : { ca, allowPartialTrustChain: true }),
+    ...(authorization === undefined ? {} : { headers: { authorization } }),
+    perMessageDeflate: false,
+    maxPayload: FRAME_BYTES_MAX,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    // Masking protects proxy caches from scripts in browsers (RFC 6455, section 10.3). No untrusted script runs here,
+    // and an all-zero mask saves both sides a pass over every frame.
+    generateMask: (mask) => mask.fill(0),
+  });
+  return socket.on("open", () => direct?.opened());
 }
 
 /**

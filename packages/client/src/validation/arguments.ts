@@ -72,9 +72,9 @@ export function checkValues(
   } = {},
 ): void {
   const { prefix = "", code, required = false } = options;
-  for (const [name, rule] of Object.entries(rules)) {
+  for (const name in rules) {
     const value = values[name];
-    const expected = value === undefined && !required ? undefined : rule(value);
+    const expected = value === undefined && !required ? undefined : rules[name]?.(value);
     if (expected !== undefined) throw invalidValue(`${prefix}${name}`, value, expected, code);
   }
 }

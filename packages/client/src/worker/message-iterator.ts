@@ -129,10 +129,10 @@ class Fetcher implements Iteration {
     this.#abort.abort();
     await this.#poll;
     this.#leases.close();
-    const entries = this.#prefetched.clear().map(({ receipt }) => ({ receipt, ms: 0 }));
-    if (entries.length === 0) return;
+    const receipts = this.#prefetched.clear().map(({ receipt }) => receipt);
+    if (receipts.length === 0) return;
     // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
-    await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(noop);
+    await this.#deps.receipts.all("releaseUnprocessed", receipts, { ms: 0 }, {}).catch(noop);
   }
 
   get #allowance(): number {

@@ -30,7 +30,7 @@ export function encodeAttribute(
   const mark = writer.begin(field, name.length + type.length + value.length + 12);
   writer.textFieldUnlessEmpty(1, name);
   writer.textFieldUnlessEmpty(2, type);
-  const valueField = isBinary(type) ? 4 : 3;
+  const valueField = isBinaryType(type) ? 4 : 3;
   if (typeof value === "string") writer.textField(valueField, value);
   else writer.bytesField(valueField, value);
   writer.end(mark);
@@ -73,7 +73,7 @@ export function defaultType(binary: boolean): string {
 }
 
 /** Returns whether values of this type are raw bytes instead of UTF-8. */
-export function isBinary(type: string): boolean {
+export function isBinaryType(type: string): boolean {
   return type === "Binary" || type.startsWith("Binary.");
 }
 

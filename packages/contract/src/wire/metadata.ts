@@ -8,7 +8,7 @@
  *
  * A blob is its length, as a varint of the shortest form, followed by its bytes.
  */
-import { type HotAttribute, type HotAttributeInput, isBinary } from "./attributes.ts";
+import { type HotAttribute, type HotAttributeInput, isBinaryType } from "./attributes.ts";
 import { decodeUtf8, malformed } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
@@ -128,7 +128,7 @@ export class MetadataReader {
     const traceHeader = this.traceHeader();
     const attributes = this.attributes();
     for (const { type, value } of attributes)
-      if (!isBinary(type)) decodeUtf8(value, 0, value.length);
+      if (!isBinaryType(type)) decodeUtf8(value, 0, value.length);
     return traceHeader === undefined ? { attributes } : { attributes, traceHeader };
   }
 

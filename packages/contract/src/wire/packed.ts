@@ -270,14 +270,17 @@ export function checkReceiptParts(parts: Uint8Array): void {
 
 /** Formats the 16 bytes at offset `at` as a UUID string. */
 export function uuidText(bytes: Uint8Array, at: number): string {
-  let text = "";
   for (let i = 0; i < MESSAGE_ID_BYTES; i++) {
-    if (i === 4 || i === 6 || i === 8 || i === 10) text += "-";
-    text += HEX[bytes[at + i] ?? 0] ?? "";
+    const byte = bytes[at + i] ?? 0;
+    const position = UUID_POSITIONS[i] ?? 0;
+    uuidCodes[position] = HEX_DIGITS.charCodeAt(byte >>> 4);
+    uuidCodes[position + 1] = HEX_DIGITS.charCodeAt(byte & 0xf);
   }
-  return text;
+  // One call creates a flat string. Concatenation would create an object for each of 20 parts.
+  return String.fromCharCode(...uuidCodes);
 }
 
-const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
-  byte.toString(16).padStart(2, "0"),
-);
+const HEX_DIGITS = "0123456789abcdef";
+/** The position of each byte's digits in a UUID string. Hyphens fill the gaps. */
+const UUID_POSITIONS = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34);
+const uuidCodes: number[] = Array.from("-".repeat(36), (hyphen) => hyphen.charCodeAt(0));

@@ -152,12 +152,19 @@ export class WireWriter {
       this.raw(value);
       return;
     }
+    const { length } = value;
+    if (length < 0x80) {
+      this.reserve(1 + length);
+      if (copyAscii(value, this.#bytes, this.#at + 1)) {
+        this.#bytes[this.#at] = length;
+        this.#at += 1 + length;
+        return;
+      }
+    }
     this.u8(0);
-    const before = this.length;
+    const mark = this.length * 8 + 1;
     this.#text(value);
-    const length = this.length - before;
-    if (length < 0x80) this.#bytes[this.#at - length - 1] = length;
-    else this.end(before * 8 + 1);
+    this.end(mark);
   }
 
   /** Writes a packed repeated uint32 field, unless `values` is empty. */
@@ -269,16 +276,8 @@ export class WireWriter {
     const length = text.length;
     if (length <= ASCII_LOOP_MAX) {
       this.reserve(length);
-      const bytes = this.#bytes;
-      let at = this.#at;
-      let i = 0;
-      for (; i < length; i++) {
-        const code = text.charCodeAt(i);
-        if (code > 0x7f) break;
-        bytes[at++] = code;
-      }
-      if (i === length) {
-        this.#at = at;
+      if (copyAscii(text, this.#bytes, this.#at)) {
+        this.#at += length;
         return;
       }
     }
@@ -286,6 +285,18 @@ export class WireWriter {
     this.reserve(length * 3);
     this.#at += encoder.encodeInto(text, this.#bytes.subarray(this.#at)).written;
   }
+}
+
+/** Writes one byte per character at `at`, and returns whether the text was ASCII, so that those bytes are its UTF-8. */
+function copyAscii(text: string, bytes: Uint8Array, at: number): boolean {
+  const { length } = text;
+  let bits = 0;
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    bits |= code;
+    bytes[at + i] = code;
+  }
+  return bits < 0x80;
 }
 
 /** Returns the smallest power of two that is larger than a slab and at least `bytes`. */
