@@ -489,7 +489,7 @@ const shape = {
   heartbeatMs: numberKey(
     { kind: "ms", min: 5, max: 10_000 },
     "60",
-    "The interval between a leader's heartbeats. An idle Raft group may double it, up to a fifth of the election timeout.",
+    "The interval between a leader's heartbeats. An idle Raft group may extend it, up to a third of the election timeout.",
   ),
   deadAfterMs: numberKey(
     { kind: "ms", min: 5_000, max: 30 * 86_400_000 },
