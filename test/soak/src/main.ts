@@ -8,10 +8,11 @@ import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { Testbed } from "../../system/nemesis/testbed.ts";
 import { FaultSchedule } from "./fault-schedule.ts";
 import { checkGrowth } from "./growth-check.ts";
-import { Load, QUEUE } from "./load.ts";
+import { Load } from "./load.ts";
 import { drawPlot } from "./plot.ts";
 import { describePage, describeResult, listProblems, type Result } from "./report.ts";
 import { leadership, type Sample, sampleNodes } from "./sample.ts";
+import { TARGET_QUEUE } from "./workloads.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const SAMPLE_EVERY_MS = 5_000;
@@ -22,14 +23,15 @@ const EVALUATED_MINUTES_MIN = 5;
 
 const HELP = `npm run soak -- [flags]
 
-Runs a three-node cluster under load and faults. Reports lost messages, deliveries after a tombstone, and
+Runs a three-node cluster under load and faults. The load has small and large batches, partitions,
+jobs and a topic. Reports lost, duplicated and altered messages, deliveries after a tombstone, and
 growth of memory, disk usage, file descriptors and latency.
 
   --minutes COUNT     duration; growth is evaluated from 10 minutes up (default 30)
   --seed SEED         seed that selects the faults (default random)
   --rate COUNT        messages per second (default 1500)
   --clients COUNT     number of clients (default 4)
-  --backlog COUNT     messages that the workers leave in the queue (default 5000)
+  --backlog COUNT     messages that the workers leave in the queues (default 5000)
   --body-bytes COUNT  size of each message body (default 1024)
   --out FOLDER        output folder for soak.json and soak.svg (default .kqueuey/soak)
   --write-docs        regenerate docs/internals/soak.md
@@ -88,7 +90,7 @@ async function soak(testbed: Testbed, load: Load): Promise<Result> {
   const stop = new AbortController();
   const faults = new FaultSchedule(testbed, seed, nowS);
   await load.start();
-  await testbed.targetQueue(QUEUE);
+  await testbed.targetQueue(TARGET_QUEUE);
   const injecting = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), stop.signal);
   const injectionEnded = injecting.catch(() => stop.abort());
   const samples: Sample[] = [];
@@ -110,12 +112,11 @@ async function soak(testbed: Testbed, load: Load): Promise<Result> {
   const evaluated = minutes / 2 >= EVALUATED_MINUTES_MIN;
   const terms = samples.map(({ term }) => term).filter((term) => term > 0);
   const { cpu, cores, memoryGiB, system, node, commit, at } = describeMachine(ROOT);
-  const { acknowledged, tombstoned, deliveries, resurrected, phantoms } = load.ledger;
   return {
     ...{ seed, minutes, commit, at, ...options },
     machine: `${cores} cores of ${cpu} with ${memoryGiB} GiB, ${system}, Node ${node}`,
-    ...{ acknowledged, tombstoned, deliveries, failures, resurrected, phantoms, left },
-    lost: load.ledger.lost(),
+    ...{ failures, left },
+    queues: load.counts(),
     elections: Math.max(0, ...terms) - Math.min(...terms, Math.max(0, ...terms)),
     faults: faults.injected,
     samples,

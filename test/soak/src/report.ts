@@ -1,6 +1,7 @@
 /** Formats the result of a soak run, for the terminal and for `docs/internals/soak.md`. */
 import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
 import type { GrowthCheck } from "./growth-check.ts";
+import type { Counts } from "./ledger.ts";
 import type { Sample } from "./sample.ts";
 import { median } from "./trend.ts";
 
@@ -15,15 +16,11 @@ export interface Result {
   readonly rate: number;
   readonly backlog: number;
   readonly bodyBytes: number;
-  readonly acknowledged: number;
-  readonly tombstoned: number;
-  readonly deliveries: number;
+  /** The totals of each queue that has a ledger, by its name. */
+  readonly queues: Readonly<Record<string, Counts>>;
   /** The number of messages whose send failed or had an unknown outcome, plus other calls that failed after retries. */
   readonly failures: number;
-  readonly lost: number;
-  readonly resurrected: number;
-  readonly phantoms: number;
-  /** The number of messages that were still in the queue at the end. */
+  /** The number of messages that were still in those queues at the end. */
   readonly left: number;
   readonly elections: number;
   readonly faults: readonly FaultRecord[];
@@ -32,12 +29,23 @@ export interface Result {
   readonly growthChecks: readonly GrowthCheck[];
 }
 
+/** The counts that must be 0, with their labels. */
+const VIOLATIONS: readonly (readonly [keyof Counts, string])[] = [
+  ["lost", "confirmed but lost"],
+  ["resurrected", "delivered after the tombstone"],
+  ["phantoms", "delivered but never sent"],
+  ["duplicated", "stored twice"],
+  ["altered", "delivered with other contents"],
+];
+
 /** Describes each failed check. The list is empty if the run passed. */
 export function listProblems(result: Result): readonly string[] {
   const counts: readonly (readonly [number, string])[] = [
-    [result.lost, "confirmed sends were never delivered"],
-    [result.resurrected, "deliveries were granted after the message's tombstone"],
-    [result.phantoms, "deliveries were of messages that were never sent"],
+    ...Object.entries(result.queues).flatMap(([queue, totals]) =>
+      VIOLATIONS.map(
+        ([name, label]) => [totals[name], `messages of ${queue} were ${label}`] as const,
+      ),
+    ),
     [result.left, "messages could not be drained"],
   ];
   return [
@@ -54,6 +62,8 @@ export function listProblems(result: Result): readonly string[] {
 /** Formats the result as Markdown tables, which are also readable in a terminal. */
 export function describeResult(result: Result): string {
   return [
+    table(["Queue", "Sends confirmed", "Deliveries", "Messages tombstoned"], queueRows(result)),
+    "",
     table(["Measurement", "Value"], countRows(result)),
     "",
     table(
@@ -96,7 +106,15 @@ an idle machine, see the [benchmarks](../benchmarks.md).
 ## Method
 
 - **Load.** Clients send at a fixed rate regardless of the responses (an open loop), and workers leave a standing
-  backlog. Each body contains the message's number, and a ledger tracks every message in a few bytes.
+  backlog. Each body contains the message's number, and a ledger for each queue tracks every message in a few bytes.
+  Workers release one message in 499 for a minute, so that it outlives its batch. The messages are divided as follows:
+  - 25 % are sent in batches of 20.
+  - 40 % are sent in batches of 1,000, every second of which has attributes and trace headers. Faults at the leader hit
+    the leader of this queue.
+  - 15 % go to a queue with three partitions.
+  - 10 % are jobs with priorities, delays, results, retries, a concurrency limit and history. Each must arrive in a second
+    queue, either as a follow-up message or as a dead letter.
+  - 10 % are published to a topic with two subscriptions, one of which has a filter and a partitioned queue.
 - **Faults.** The nemesis injects one fault at a time and waits for the cluster to recover before the next. It kills,
   restarts and pauses processes; cuts and slows links and drops packets; fills, slows, stalls and powers off disks;
   corrupts files, wipes data directories and restores stale copies of them; and shifts wall clocks. Faults that the
@@ -109,8 +127,9 @@ an idle machine, see the [benchmarks](../benchmarks.md).
 - **Memory.** Memory and file descriptors are evaluated only for processes that ran through the whole second half. The
   heap is measured after a major garbage collection. A node that becomes leader for the first time fills caches that
   followers do not use, so its memory is evaluated from 90 seconds after that.
-- **Delivery.** At the end the queue is drained. A message is lost if its send was confirmed and it was never
-  delivered. A delivery comes after the tombstone if its fencing token is higher than that of the delivery whose
+- **Delivery.** At the end the queues are drained. A message is lost if its send was confirmed and it was never
+  delivered, or not again after its release. It was stored twice if it arrives with two ids. Every delivery is compared
+  with what was sent. A delivery comes after the tombstone if its fencing token is higher than that of the delivery whose
   tombstone took effect.`;
 
 function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
@@ -122,22 +141,26 @@ function describeVerdict(result: Result): string {
   const problems = listProblems(result);
   if (problems.length > 0) return problems.join("; ");
   const grew = result.growthChecks.length === 0 ? "" : " All growth was within its bound.";
-  return `No message was lost or delivered after its tombstone.${grew}`;
+  return `No message was lost, stored twice, altered or delivered after its tombstone.${grew}`;
+}
+
+function queueRows({ queues }: Result): string[][] {
+  return Object.entries(queues).map(([queue, { acknowledged, deliveries, tombstoned }]) => [
+    queue,
+    ...[acknowledged, deliveries, tombstoned].map(formatCount),
+  ]);
 }
 
 function countRows(result: Result): string[][] {
+  const total = (name: keyof Counts): string =>
+    formatCount(Object.values(result.queues).reduce((sum, counts) => sum + counts[name], 0));
   const latencies = (read: (sample: Sample) => number | undefined): string => {
     const values = result.samples.flatMap((sample) => read(sample) ?? []);
     return values.length === 0 ? "–" : `${median(values).toFixed(1)} ms`;
   };
   return [
-    ["sends confirmed", formatCount(result.acknowledged)],
-    ["deliveries", formatCount(result.deliveries)],
-    ["messages tombstoned", formatCount(result.tombstoned)],
     ["failed sends and calls", formatCount(result.failures)],
-    ["confirmed but lost", formatCount(result.lost)],
-    ["delivered after the tombstone", formatCount(result.resurrected)],
-    ["delivered but never sent", formatCount(result.phantoms)],
+    ...VIOLATIONS.map(([name, label]) => [label, total(name)]),
     ["elections", formatCount(result.elections)],
     ["send latency, median of the medians", latencies(({ p50Ms }) => p50Ms)],
     ["send latency, median of the 99th percentiles", latencies(({ p99Ms }) => p99Ms)],

@@ -28,9 +28,9 @@ export interface Sample {
   /** Send latency, measured from each send's scheduled time. Undefined if no send completed. */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
-  /** The number of messages in the queue, according to the ledger. */
+  /** The number of messages in the queues, according to the ledgers. */
   readonly backlog: number;
-  /** The highest reported term of the queue's group, or 0 if none responded. Each election increases it. */
+  /** The highest reported term of the target group, or 0 if none responded. Each election increases it. */
   readonly term: number;
   /** The leader of that term, or 0 if no node knows it. */
   readonly leader: number;
