@@ -320,7 +320,7 @@ export type { MoveTaskView } from "./moves/move-view.ts";
 export type { QueueExpiries } from "./operations/expiry-view.ts";
 export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
-export { endsAnyLease, leasesOf } from "./operations/grant-view.ts";
+export { earliestDeadline, endsAnyLease, leasesOf } from "./operations/grant-view.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
 export type {
   JobView,

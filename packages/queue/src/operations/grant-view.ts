@@ -10,6 +10,7 @@ import {
   requestIdBytes,
 } from "../commands/command.ts";
 import { readExtendJobs } from "../commands/job-commands.ts";
+import type { GrantedOutcome } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { STATE } from "../pages/page.ts";
@@ -23,6 +24,14 @@ const LEASE_BYTES = 12;
 export interface GrantOfRequest {
   readonly first: FencingToken;
   readonly count: number;
+}
+
+/** Returns the cluster time at which the first lease of a grant ends, or infinity if the grant is empty. */
+export function earliestDeadline({ deadlines }: GrantedOutcome): number {
+  // Spreading the column into `Math.min` would allocate a number for each message.
+  let earliest = Number.POSITIVE_INFINITY;
+  for (const deadline of deadlines) if (deadline < earliest) earliest = deadline;
+  return earliest;
 }
 
 /** Decodes the leases of a validated `tombstone` or `undelivered` command. */

@@ -3,7 +3,7 @@
  * attempt has put in the outbox, so a retry waits like the first attempt, even at another leader.
  */
 import type { CommandKind, GrantedOutcome, LaneScope } from "@kqueuey/queue";
-import { endsAnyLease } from "@kqueuey/queue";
+import { earliestDeadline, endsAnyLease } from "@kqueuey/queue";
 import type { AwaitedMessages } from "./delivery-barrier.ts";
 
 /** A grant waits only while this share of its leases remains, because one with less than half is undone. */
@@ -36,7 +36,7 @@ export function awaitedByGrant(
   receive: { readonly isFifo: boolean; readonly maxMessages: number },
 ): AwaitedMessages {
   const { queueId: queue, leaseMs, nowMs } = grant;
-  const remainingMs = Math.min(...grant.deadlines) - nowMs;
+  const remainingMs = earliestDeadline(grant) - nowMs;
   const waitMsMax =
     leaseMs === 0 ? Number.POSITIVE_INFINITY : remainingMs - LEASE_SHARE_MIN * leaseMs;
   if (receive.isFifo) return { queue, scope: "in-transit", waitMsMax };

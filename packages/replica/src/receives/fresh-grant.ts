@@ -1,6 +1,6 @@
 /** Decides whether a grant (the leases that one receive created) has enough time left to be delivered to the caller. */
 import type { ClusterTimeMs } from "@kqueuey/base";
-import type { GrantedOutcome } from "@kqueuey/queue";
+import { earliestDeadline, type GrantedOutcome } from "@kqueuey/queue";
 
 /**
  * Returns true if at least half of every lease remains. A grant that was delayed for longer, for example by a paused
@@ -9,7 +9,6 @@ import type { GrantedOutcome } from "@kqueuey/queue";
 export function isFreshGrant(grant: GrantedOutcome, now: ClusterTimeMs | undefined): boolean {
   if (grant.count === 0 || grant.leaseMs === 0) return true;
   if (now === undefined) return false;
-  let earliest = Number.POSITIVE_INFINITY;
-  for (const deadline of grant.deadlines) earliest = Math.min(earliest, deadline);
+  const earliest = earliestDeadline(grant);
   return earliest - now >= grant.leaseMs / 2;
 }
