@@ -34,7 +34,7 @@ test.each<[string, string, (ledger: Ledger) => void]>([
   ["a confirmed message without a delivery", "lost", (ledger) => ledger.acknowledge(1)],
   ["a released message without another delivery", "lost", (ledger) => ledger.release(MESSAGE)],
   [
-    "messages that were never sent",
+    "a message that was never sent",
     "phantoms",
     (ledger) => ledger.deliver(Number.NaN, FIRST, true),
   ],

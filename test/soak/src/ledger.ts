@@ -1,6 +1,6 @@
 /**
- * Tracks the state of every message of one queue in a few bytes, because a soak run sends millions. Each body contains the message's
- * number, so a delivery identifies its message.
+ * Tracks the state of every message of one queue in a few bytes, because a soak run sends millions. Each body
+ * contains the message's number, so a delivery identifies its message.
  */
 import { crc32 } from "node:zlib";
 import type { Message } from "@kqueuey/client";

@@ -65,7 +65,7 @@ export class Load {
     workload.destinations.map((each) => ({ workload, ledger: new Ledger(), ...each })),
   );
   readonly #options: LoadOptions;
-  readonly #clients: readonly JobClient[];
+  readonly #clients: readonly Required<JobClient>[];
   readonly #workers: Worker[] = [];
   readonly #latencies = hdr.build({
     lowestDiscernibleValue: 1,
@@ -151,7 +151,7 @@ export class Load {
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
-  #client(turn: number): JobClient {
+  #client(turn: number): Required<JobClient> {
     const client = this.#clients[turn % this.#clients.length];
     if (client === undefined) throw new Error("the load needs at least one client");
     return client;

@@ -112,8 +112,8 @@ an idle machine, see the [benchmarks](../benchmarks.md).
   - 40 % are sent in batches of 1,000, every second of which has attributes and trace headers. Faults at the leader hit
     the leader of this queue.
   - 15 % go to a queue with three partitions.
-  - 10 % are jobs with priorities, delays, results, retries, a concurrency limit and history. Each must arrive in a second
-    queue, either as a follow-up message or as a dead letter.
+  - 10 % are jobs with priorities, delays, results, retries, a concurrency limit and history. Each must arrive in a
+    second queue, either as a follow-up message or as a dead letter.
   - 10 % are published to a topic with two subscriptions, one of which has a filter and a partitioned queue.
 - **Faults.** The nemesis injects one fault at a time and waits for the cluster to recover before the next. It kills,
   restarts and pauses processes; cuts and slows links and drops packets; fills, slows, stalls and powers off disks;
@@ -129,8 +129,8 @@ an idle machine, see the [benchmarks](../benchmarks.md).
   followers do not use, so its memory is evaluated from 90 seconds after that.
 - **Delivery.** At the end the queues are drained. A message is lost if its send was confirmed and it was never
   delivered, or not again after its release. It was stored twice if it arrives with two ids. Every delivery is compared
-  with what was sent. A delivery comes after the tombstone if its fencing token is higher than that of the delivery whose
-  tombstone took effect.`;
+  with what was sent. A delivery comes after the tombstone if its fencing token is higher than that of the delivery
+  whose tombstone took effect.`;
 
 function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
   const load = `${clients} clients sent a total of ${rate} messages per second, each of ${bodyBytes} bytes`;

@@ -11,10 +11,10 @@ export interface Workload {
   /** Whether a message has attributes and a trace header. */
   hasMetadata(number: number): boolean;
   /** Creates what the workload needs besides its destinations. */
-  prepare?(client: JobClient): Promise<unknown>;
-  send(client: JobClient, messages: readonly Content[]): Promise<SendBatchResult>;
+  prepare?(client: Required<JobClient>): Promise<unknown>;
+  send(client: Required<JobClient>, messages: readonly Content[]): Promise<SendBatchResult>;
   /** Starts the worker that passes the messages on to their destination. */
-  work?(client: JobClient, onFailure: () => void): Worker;
+  work?(client: Required<JobClient>, onFailure: () => void): Worker;
 }
 
 /** A queue that must store each message of its workload exactly once. */
@@ -133,7 +133,7 @@ function sentTo(destination: Destination): Pick<Workload, "destinations" | "send
 }
 
 /** Each job reaches its destination either as the follow-up message of its acknowledgement or as a dead letter. */
-function workOnJobs(client: JobClient, onFailure: () => void): Worker {
+function workOnJobs(client: Required<JobClient>, onFailure: () => void): Worker {
   const finished = client.queue(FINISHED_JOBS);
   const planned = new Error("this attempt is meant to fail");
   const onError = (error: unknown): void => {
