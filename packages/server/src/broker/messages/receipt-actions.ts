@@ -85,7 +85,7 @@ export class ReceiptActions {
     return this.#settle(context, queue, batch);
   }
 
-  /** This node can apply a new feature level before the leader does, so a command with ranges still needs a fallback. */
+  /** This node can apply a new feature level before the leader does, so ranges still need a fallback. */
   #supportsRanges(): boolean {
     return featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
   }
