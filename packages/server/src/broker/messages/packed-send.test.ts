@@ -3,12 +3,14 @@ import { ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { formatBatchKey } from "@kqueuey/contract";
 import { DEFAULT_ATTRIBUTES, encodePackedSend, encodeSendBatch } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { bodiesOf, PartitionBench } from "../../../test/partition-bench.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import {
   type Broker,
   type NewMessage,
   type PackedBodies,
   type PackedMessages,
+  type ReceivedMessage,
   unpackBodies,
 } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -114,6 +116,46 @@ test("a stored batch has its queue's delay, and peek shows its messages", async 
   );
 });
 
+test("stored batches keep their retries through a repartitioning, and become dead letters and history", async () => {
+  const bench = new PartitionBench();
+  await bench.create("dead", { partitions: 3 });
+  await bench.create("q", {
+    deadLetter: { queue: "dead", maximumReceives: 1 },
+    jobs: { historyMs: 3_600_000 },
+  });
+  const messages = messagesOf(8);
+  const send = (from: number) =>
+    bench.run((broker) =>
+      broker.sendPacked(
+        { requestId: `from ${from}`, ...call },
+        "q",
+        pack(messages.slice(from, from + 4)),
+      ),
+    );
+  await send(0);
+  await bench.set("q", { partitions: 2 });
+  for (const from of [0, 4, 4]) await send(from);
+  for (const _ of ["sealed partition", "open partition"]) {
+    const received = await bench.receive("q");
+    const releases = received.map(({ receiptHandle }) => ({
+      receiptHandle,
+      delayMs: 0,
+      isFinal: true,
+    }));
+    await bench.run((broker) => broker.release(call, "q", releases));
+  }
+  expect(await bench.drain("q")).toEqual([]);
+  expect(
+    show(await bench.drain("dead"))
+      .split("\n")
+      .sort(),
+  ).toEqual(show(messages).split("\n"));
+  bench.cluster.advance(200);
+  const query = { state: "finished", after: 0, limit: 10, bodyBytes: 99 } as const;
+  const history = await bench.run((broker) => broker.peekMessages(call, "q", query));
+  expect(bodiesOf(history.messages).toSorted()).toEqual(bodiesOf(messages));
+});
+
 async function brokerWithQueue(attributes = {}, { broker } = new MemoryCluster()): Promise<Broker> {
   await broker.createQueue(call, "q", { ...OPTIONS, attributes });
   return broker;
@@ -127,9 +169,7 @@ function messagesOf(length: number): NewMessage[] {
   }));
 }
 
-function show(
-  messages: readonly Pick<NewMessage, "body" | "attributes" | "traceHeader">[],
-): string {
+function show(messages: readonly (NewMessage | ReceivedMessage)[]): string {
   const lines = messages.map(({ body, traceHeader, attributes }) =>
     [
       decodeUtf8(body),
