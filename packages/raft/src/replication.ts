@@ -48,6 +48,7 @@ export function sendAppends(core: RaftCore, lead: LeaderState): void {
  * commit index changed.
  */
 export function advanceCommit(core: RaftCore, lead: LeaderState): boolean {
+  if (core.commit >= core.log.lastIndex) return false;
   const index = lead.tracker.quorumIndex();
   if (index <= core.commit || core.log.termAt(index) !== core.term) return false;
   for (let at = Math.max(core.commit + 1, lead.firstIndex); at <= index; at++) {

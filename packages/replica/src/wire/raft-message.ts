@@ -66,10 +66,10 @@ const SHARED_DATA_BYTES = 4_096;
 const INCARNATION_MAX = 0xffff_ffff;
 /** Far above any real index. The limit keeps arithmetic on indexes from peers exact. */
 const INDEX_MAX = 2 ** 52;
-/** Encodes the messages without entries. Their copies are small enough for V8's heap, where allocation is cheap. */
+/** Encodes everything but batches of entries. The copies fit V8's heap, where allocation is cheap. */
 const reusedWriter = new ByteWriter();
 
-/** Encodes a message as consecutive chunks. Large entry data is shared rather than copied. */
+/** Encodes a message as consecutive chunks. The data of a large or single entry is shared rather than copied. */
 export function encodeRaftMessage(message: RaftMessage): Uint8Array[] {
   if (message.kind !== "append-request") {
     reusedWriter.truncate(0);
@@ -77,10 +77,17 @@ export function encodeRaftMessage(message: RaftMessage): Uint8Array[] {
     writeBody(reusedWriter, message);
     return [reusedWriter.take()];
   }
+  const only = message.entries.length === 1 ? message.entries[0] : undefined;
+  if (only !== undefined && only.data.length > 0) {
+    // The heads are small enough for V8's heap, so the usual append needs no buffer of its own.
+    reusedWriter.truncate(0);
+    writeAppendHead(reusedWriter, message);
+    writeEntryHead(reusedWriter, only);
+    return [reusedWriter.take(), only.data];
+  }
   const chunks: Uint8Array[] = [];
   // Size the buffer for all copied bytes, so that it is allocated only once.
   const writer = new ByteWriter(HEAD_BYTES + copiedBytes(message));
-  writeHead(writer, message);
   writeAppend(writer, message, chunks);
   return chunks;
 }
@@ -180,15 +187,24 @@ function writeIdentity(writer: ByteWriter, identity: Identity): void {
   writer.varint(identity.bootLastIndex);
 }
 
-function writeAppend(writer: ByteWriter, message: AppendRequest, chunks: Uint8Array[]): void {
-  let cut = 0;
+function writeAppendHead(writer: ByteWriter, message: AppendRequest): void {
+  writeHead(writer, message);
   writePosition(writer, message.prevIndex, message.prevTerm);
   writer.varint(message.commit);
   writer.varint(message.entries.length);
+}
+
+function writeEntryHead(writer: ByteWriter, entry: Entry): void {
+  writer.u8(ENTRY_KIND_CODES[entry.kind]);
+  writer.varint(entry.term);
+  writer.varint(entry.data.length);
+}
+
+function writeAppend(writer: ByteWriter, message: AppendRequest, chunks: Uint8Array[]): void {
+  let cut = 0;
+  writeAppendHead(writer, message);
   for (const entry of message.entries) {
-    writer.u8(ENTRY_KIND_CODES[entry.kind]);
-    writer.varint(entry.term);
-    writer.varint(entry.data.length);
+    writeEntryHead(writer, entry);
     if (entry.data.length < SHARED_DATA_BYTES) {
       writer.raw(entry.data);
       continue;

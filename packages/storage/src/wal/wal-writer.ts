@@ -469,10 +469,9 @@ export class WalWriter implements Wal {
     this.#inFlight = inFlight;
     this.#phase = "writing";
     this.#writingSinceMs = this.#nowMs;
-    const path = segmentPath(this.#config.directory, segment.id);
     const durable = (result: DiskResult<undefined>): void => {
       if (result.ok) this.#durable(active, inFlight);
-      else this.#fail(result.error, path);
+      else this.#fail(result.error, segmentPath(this.#config.directory, segment.id));
     };
     this.#deps.disk.write(active.file, position, chunks, (written) => {
       if (this.#state.kind === "failed") return;
