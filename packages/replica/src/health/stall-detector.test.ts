@@ -46,3 +46,10 @@ test("the backoff doubles up to 16 minutes, and starts again after as long witho
   runAfter(960_000);
   expect(giveUpTwoGroups()).toBe(30);
 });
+
+test("the long sleep of a quiescent node does not turn a short delay into a stall", () => {
+  const detector = new StallDetector(600);
+  detector.recordRun(0);
+  expect(detector.recordRun(350, 200)).toBe(0);
+  expect(detector.recordRun(800, 200)).toBe(450);
+});

@@ -63,11 +63,10 @@ export class StallDetector {
     // The thresholds allow for an ordinary sleep. The longer sleep of a quiescent node is no sign of load.
     const loadMs = gapMs - Math.max(0, sleepMs - SLEEP_MS_MAX);
     if (loadMs > this.#stallMs * DELAY_FRACTION) this.#delayedAtMs = nowMs;
-    if (loadMs > this.#stallMs) {
-      this.#stallsAtMs.shift();
-      this.#stallsAtMs.push(nowMs);
-    }
-    return gapMs > this.#stallMs ? gapMs : 0;
+    if (loadMs <= this.#stallMs) return 0;
+    this.#stallsAtMs.shift();
+    this.#stallsAtMs.push(nowMs);
+    return gapMs;
   }
 
   /** Starts a backoff period, unless one is running, because this node gives up leadership for its load. */
