@@ -26,6 +26,8 @@ import type { Startup } from "./startup/startup.ts";
  * *brief*.
  */
 const FULL_REPORT_EVERY_MS = 2_000;
+/** In a steady cluster, a busy node checks its health, its placement and its reports only this often. */
+const STEADY_CHECK_EVERY_MS = 50;
 
 /** The components that have timers. */
 export interface NodeTimersDeps {
@@ -58,6 +60,7 @@ export class NodeTimers {
   #nextTickMs = 0;
   #nextRaftTickMs = 0;
   #nextMetadataMs = 0;
+  #nextCheckMs = 0;
   #nextStatusMs = 0;
   #nextFullReportMs = 0;
 
@@ -99,23 +102,40 @@ export class NodeTimers {
     if (!isBrief) this.#followMetadata(nowMs);
     if (!isBrief) deps.replicas.jobMemory.tick(nowMs);
     deps.replicas.tick(nowMs, wallMs);
-    if (deps.electsEarly) this.#firstElection.tick();
-    deps.health.tick();
-    deps.placement.tick(nowMs, isQuiescent);
-    // The report on the groups follows every status, so a brief tick need not check it for changes.
-    if (!isBrief) deps.groupReporter.tick();
+    const isSteady = this.#isSteady(nowMs);
+    if (!isSteady || nowMs >= this.#nextCheckMs) {
+      // The first steady tick must still check, so that it reports a new leader.
+      this.#nextCheckMs = isSteady ? nowMs + STEADY_CHECK_EVERY_MS : nowMs;
+      if (deps.electsEarly) this.#firstElection.tick();
+      deps.health.tick();
+      deps.placement.tick(nowMs, isQuiescent);
+      // The report on the groups follows every status, so a brief tick need not check it for changes.
+      if (!isBrief) deps.groupReporter.tick();
+    }
     if (nowMs < this.#nextStatusMs && !deps.statusReporter.hasUrgentChange) return;
     this.#nextStatusMs = nowMs + STATUS_EVERY_MS;
     if (isBrief) deps.statusReporter.sendStatusTo(deps.addressBook.others);
     else this.#sendFullReport(nowMs);
   }
 
+  /** Returns true if the placement is stable, group 0 is not changing and no group is electing a leader. */
+  #isSteady(nowMs: MonotonicMs): boolean {
+    const { placement, replicas } = this.#deps;
+    if (!placement.isStable || this.#isMetadataChanging(nowMs)) return false;
+    for (const replica of replicas.values())
+      if (replica.isLeader ? !replica.isServing : replica.role.leader === 0) return false;
+    return true;
+  }
+
+  #isMetadataChanging(nowMs: MonotonicMs): boolean {
+    const metadata = this.#deps.replicas.get(METADATA_GROUP);
+    return metadata === undefined || nowMs - metadata.activeAtMs < IDLE_AFTER_MS;
+  }
+
   /** Adapts the node to its copy of group 0: on every tick while that is changing, and otherwise every 100 ms. */
   #followMetadata(nowMs: MonotonicMs): void {
     const { addressBook, lineage, replicas, startup } = this.#deps;
-    const metadata = replicas.get(METADATA_GROUP);
-    const isChanging = metadata === undefined || nowMs - metadata.activeAtMs < IDLE_AFTER_MS;
-    if (!isChanging && nowMs < this.#nextMetadataMs) return;
+    if (nowMs < this.#nextMetadataMs && !this.#isMetadataChanging(nowMs)) return;
     this.#nextMetadataMs = nowMs + SLEEP_MS_MAX;
     lineage.refresh();
     addressBook.addLogMembers();
