@@ -24,6 +24,14 @@ export function whenAborted(signal: AbortSignal | undefined, run: () => void): (
   };
 }
 
+/** Creates a controller whose signal serves many calls in turn. */
+export function reusableAbortController(): AbortController {
+  const controller = new AbortController();
+  // A permanent subscriber keeps the shared abort listener installed, so that calls do not add and remove it each time.
+  whenAborted(controller.signal, noop);
+  return controller;
+}
+
 function share(signal: AbortSignal): SharedListener {
   const callbacks = new Set<() => void>();
   const listener = (): void => {

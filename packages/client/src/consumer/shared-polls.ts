@@ -7,6 +7,7 @@
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
+import { reusableAbortController } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import type { DeliveredMessage } from "./delivered-message.ts";
@@ -47,6 +48,8 @@ export class SharedPolls {
   readonly #deps: SharedPollsDeps;
   #waiting: Waiter[] = [];
   #calls = 0;
+  /** The controller of an earlier call that was not cancelled. Creating one takes several microseconds. */
+  #spareAbort: AbortController | undefined;
   #isStartScheduled = false;
   #cancelExpiry: (() => void) | undefined;
 
@@ -135,7 +138,8 @@ export class SharedPolls {
       maxMessages += caller.maxMessages;
       waitMs = Math.min(waitMs, Math.max(1, Math.ceil(caller.endsMs - nowMs)));
     }
-    const abort = new AbortController();
+    const abort = this.#spareAbort ?? reusableAbortController();
+    this.#spareAbort = undefined;
     const onCancel = (): void => {
       if (callers.every(({ isCancelled }) => isCancelled)) abort.abort();
     };
@@ -145,6 +149,7 @@ export class SharedPolls {
       (messages) => {
         this.#calls -= 1;
         this.#distribute(messages, callers);
+        if (!abort.signal.aborted) this.#spareAbort = abort;
         this.#start();
       },
       (error: unknown) => {

@@ -10,7 +10,7 @@
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import { whenAborted } from "../async/abort-listeners.ts";
+import { reusableAbortController } from "../async/abort-listeners.ts";
 import { ArrivalRate } from "../async/arrival-rate.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
@@ -54,7 +54,7 @@ export class Poller {
   readonly #settings: WorkerSettings;
   readonly #deps: PollerDeps;
   readonly #worker: PollTarget;
-  #abort = newController();
+  #abort = reusableAbortController();
   readonly #arrivals = new ArrivalRate();
   readonly #backoff = new PollBackoff();
   /** The number of polls in flight, and the total number of messages that they requested. */
@@ -92,7 +92,7 @@ export class Poller {
   stopPrefetching(): void {
     this.#worker.prefetchTuner.reset();
     this.#abort.abort();
-    this.#abort = newController();
+    this.#abort = reusableAbortController();
   }
 
   /** Cancels the polls in flight and starts no more. */
@@ -216,11 +216,4 @@ export class Poller {
     this.#isPausing = false;
     this.fill();
   };
-}
-
-function newController(): AbortController {
-  const controller = new AbortController();
-  // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each time.
-  whenAborted(controller.signal, noop);
-  return controller;
 }
