@@ -33,7 +33,7 @@ export class DirectSocket {
     return this.#socket;
   }
 
-  /** Ends the handshake. If bytes have already followed it, the frame boundaries are unknown and nothing is assembled. */
+  /** Ends the handshake. If bytes have followed it, the frame boundaries are unknown and nothing is assembled. */
   opened(): void {
     if (this.#socket?.readableLength === 0) this.#assembler.beginFrames();
   }

@@ -52,7 +52,7 @@ export interface HotPackedMessages {
   readonly leaseRemainingMs: number;
 }
 
-/** Combines the bodies with their metadata column, which may be empty. Throws MALFORMED_REQUEST if a length is wrong. */
+/** Combines the bodies with their metadata, which may be empty. Throws MALFORMED_REQUEST if a length is wrong. */
 export function checkPackedBodies(bodies: PackedColumn, metadata: PackedColumn): PackedBodies {
   checkLengths(bodies, "bodies", "body_lengths");
   checkLengths(metadata, "metadata", "metadata_lengths");

@@ -1,5 +1,5 @@
 /**
- * Reads the payload of a large WebSocket frame from a socket directly into one buffer. Otherwise Node allocates a buffer
+ * Reads the payload of a large WebSocket frame directly into one buffer. Otherwise Node allocates a buffer
  * for every 64 KiB, and the WebSocket library copies those into yet another buffer.
  *
  * The library still receives every byte in order, and validates every frame. This file reads only the lengths in frame

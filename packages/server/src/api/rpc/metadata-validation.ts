@@ -1,5 +1,5 @@
 /**
- * Validates the metadata column of a packed send. A scan of the bytes accepts the usual items without decoding them. Any
+ * Validates the metadata column of a packed send. A scan accepts the usual items without decoding them. Any
  * other item is decoded and passed to `validateMessage`, which alone decides that a message is invalid.
  */
 import { encodeUtf8 } from "@kqueuey/base";

@@ -1,5 +1,5 @@
 /**
- * Adds the metadata column of a packed send to the send's content checksum. A client repeats a packed send as individual
+ * Adds the metadata column of a packed send to its content checksum. A client repeats a packed send as individual
  * messages if the retry goes to a node of an earlier release, so the checksum must equal that of `contentOfMessages`.
  * That function checksums a JSON text, which this file writes without creating an object or a string:
  *
