@@ -6,6 +6,7 @@ import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../broker/broker.ts";
 import { BodyBudget } from "../../http/body-budget.ts";
+import { WebSocketReads } from "../../http/websocket-reads.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import { PartialMessage } from "./partial-message.ts";
@@ -34,6 +35,7 @@ export class StreamEndpoint {
   readonly #connections = new Map<StreamConnection, StreamSocket>();
   readonly #server: WebSocketServer;
   readonly #partialMessages: BodyBudget;
+  readonly #reads = new WebSocketReads();
   /** Runs only while there are connections, so that it does not wake an idle node. */
   #timer: ReturnType<typeof setInterval> | undefined;
   /** Set during shutdown, and called when the last connection has closed. */
@@ -119,9 +121,8 @@ export class StreamEndpoint {
       this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS).unref();
     this.#connections.set(connection, streamSocket);
     const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
-    // The library's listener was added first, so it has already emitted the frames that this chunk completes.
-    socket.on("data", (chunk: Uint8Array) => {
-      partial.onChunk(chunk.length);
+    this.#reads.attach(socket, (bytes) => {
+      partial.onChunk(bytes);
       if (partial.isIncomplete) connection.onPartialFrame();
     });
     const { whenResponsive } = this.#context.node;
