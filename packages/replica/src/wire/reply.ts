@@ -83,9 +83,15 @@ const REGULAR_REPLY = union<RegularReply>({
 
 /** Encodes a reply. */
 export function encodeReply(reply: EngineReply): Uint8Array {
-  const writer = new ByteWriter();
+  const writer = new ByteWriter(reply.kind === "granted" ? estimateBytes(reply) : undefined);
   writeReply(writer, reply);
-  return writer.take();
+  return reply.kind === "granted" ? writer.view() : writer.take();
+}
+
+/** Returns enough room for an ordinary grant and its bodies, so that the writer copies the bodies only once. */
+function estimateBytes({ grant, records }: Extract<EngineReply, { kind: "granted" }>): number {
+  const fieldBytes = 256 + 40 * grant.count;
+  return records.reduce((sum, { length }) => sum + length, fieldBytes);
 }
 
 /** Appends the encoding of `encodeReply` to `writer`. */

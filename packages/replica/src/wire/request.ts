@@ -66,9 +66,11 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
 
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
-  const writer = new ByteWriter();
+  // A command may contain many bodies, so the writer starts with enough room and its buffer is not copied.
+  const commandBytes = request.kind === "command" ? request.command.length : 0;
+  const writer = new ByteWriter(256 + commandBytes);
   writeRequest(writer, request);
-  return writer.take();
+  return commandBytes > 0 ? writer.view() : writer.take();
 }
 
 /** Appends the encoding of `encodeRequest` to `writer`. */
