@@ -1,6 +1,7 @@
 /** The catalogue of planted bugs, assembled from one file per subject. */
 
 import type { PlantedBug } from "./bug.ts";
+import { BUFFER_BUGS } from "./catalogue/buffers.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
@@ -31,6 +32,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...FAIR_BUGS,
   ...RARE_BUGS,
   ...STORAGE_BUGS,
+  ...BUFFER_BUGS,
   ...DISK_FAULT_BUGS,
   ...TIME_BUGS,
   ...REPEATED_FAILURE_BUGS,

@@ -33,6 +33,8 @@ export interface SizePlan {
   readonly checkpointEveryBytes: number;
   readonly retainedBytesMax: number;
   readonly cacheBytesMax: number;
+  /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
+  readonly pooling?: { readonly tailBytesMax: number };
 }
 
 /** The settings of a cluster with data groups. */
@@ -109,6 +111,14 @@ export function planOf(seed: number, size: PlanSize): Plan {
   return size.only === undefined && size.withoutCompoundFaults !== true
     ? withCompoundFaults(plan)
     : plan;
+}
+
+/** Makes the nodes reuse buffers in some seeds. The others keep Raft's default cache, which holds a whole run. */
+export function withPooling(plan: Plan): Plan {
+  const random = stream(plan.seed, "pooling");
+  if (!random.chance(1, 3)) return plan;
+  const pooling = { tailBytesMax: random.pick([0, 2, 32]) * KIB };
+  return { ...plan, sizes: { ...plan.sizes, pooling } };
 }
 
 /** Adds compound faults and, in some seeds, a leftover bootstrap flag. */

@@ -1,7 +1,7 @@
 /**
  * Releases the Raft log's reference to the pooled memory of each entry. That reference is taken when the leader builds
- * the entry or a follower decodes it. Raft reports an entry as committed at most once, so no reference is released twice.
- * Entries that are rejected, truncated or superseded by a snapshot are left to the garbage collector.
+ * the entry or a follower decodes it. Raft reports an entry as committed at most once, so no reference is released
+ * twice. Entries that are rejected, truncated or superseded by a snapshot are left to the garbage collector.
  */
 import type { BufferPool } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";

@@ -287,11 +287,11 @@ export interface Delivery {
    * False once less than half of the lease is left. The API must then call `undelivered` and send an empty response.
    */
   stillFresh(): boolean;
-  /** Reports that the response was written to the socket. */
+  /** Reports that the response was written to the socket. The memory of the bodies may then be reused. */
   written(): void;
   /**
    * Reports that the response will not reach the client. The messages become available again and their receive counts
-   * are restored.
+   * are restored. The memory of the bodies may then be reused.
    */
   undelivered(): void;
 }

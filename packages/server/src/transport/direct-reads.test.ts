@@ -1,4 +1,4 @@
-/** Tests direct reads on accepted sockets. These tests fail if a version of Node changes the fields that they rely on. */
+/** Tests direct reads on accepted sockets. They fail if a version of Node changes the fields that they rely on. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, Socket } from "node:net";

@@ -6,7 +6,7 @@
 import { withDataGroups } from "../groups/group-plan.ts";
 import { withPartitions } from "../groups/partition-plan.ts";
 import type { Plan } from "../plan.ts";
-import { planOf } from "../plan.ts";
+import { planOf, withPooling } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
 import { hasJobsByDefault, nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
@@ -194,7 +194,7 @@ function planOfSeed(seed: number, options: SeedOptions): Plan {
 
 function trialOfSeed(seed: number, options: SeedOptions): Trial {
   const { faultyMs, twice, groups, partitions, jobs, topics } = options;
-  const plan = planOfSeed(seed, options);
+  const plan = withPooling(planOfSeed(seed, options));
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
   if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");

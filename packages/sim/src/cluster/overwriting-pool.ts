@@ -1,6 +1,6 @@
 /**
- * The buffer pool of a simulated process. It pools buffers of every size and overwrites each slab as soon as it is free,
- * so that a use after the last release corrupts an entry or a body, which the checkers then report.
+ * The buffer pool of a simulated process. It pools buffers of every size and overwrites each slab as soon as it is
+ * free, so that a use after the last release corrupts an entry or a body, which the checkers then report.
  */
 import { assert, BufferPool, equalBytes, must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";

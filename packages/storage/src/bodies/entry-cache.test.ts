@@ -1,5 +1,5 @@
 /** Tests the size accounting and eviction of `EntryCache`. */
-import { logIndex, Prng, term } from "@kqueuey/base";
+import { BufferPool, logIndex, Prng, term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import { expect, test, vi } from "vitest";
 import { EntryCache } from "./entry-cache.ts";
@@ -67,4 +67,27 @@ test("eviction copies no more array slots than the number of entries it evicts",
   const copied = copies.reduce((sum, length) => sum + length, 0);
   expect(copied).toBeGreaterThan(0);
   expect(copied).toBeLessThanOrEqual(7_000);
+});
+
+test("an evicted entry's memory is reused, unless a reader has it or it was truncated", () => {
+  const freed: (number | undefined)[] = [];
+  const buffers = new BufferPool({
+    slabBytesMin: 0,
+    freeBytesMax: 0,
+    create: (length) => new Uint8Array(length),
+    onFree: (slab) => freed.push(slab[0]),
+  });
+  const cache = new EntryCache(0, buffers);
+  for (const index of [1, 2, 3, 4]) {
+    const data = buffers.allocate(10).fill(index);
+    cache.push({ index: logIndex(index), term: term(1), kind: "commands", data });
+    buffers.release(data);
+  }
+  cache.get(1);
+  const retained = cache.retain([{ entry: 2 }, { entry: 2 }]);
+  cache.truncateFrom(4);
+  cache.evict(3);
+  expect(freed).toEqual([3]);
+  for (const data of retained) buffers.release(data);
+  expect(freed).toEqual([3, 2]);
 });

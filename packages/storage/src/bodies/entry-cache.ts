@@ -2,8 +2,8 @@
  * An in-memory cache of the most recent entries of a Raft log, contiguous up to the last entry. The entries share their
  * data with Raft and the WAL writer, so nothing is copied. Only durable entries are evicted.
  *
- * The cache holds a reference to each pooled entry, which also protects the entry while the WAL writes it. Only eviction
- * releases that reference, because a write of a truncated entry may still be in flight.
+ * The cache holds a reference to each pooled entry, which also protects the entry while the WAL writes it. Only
+ * eviction releases that reference, because a write of a truncated entry may still be in flight.
  */
 import { assert, type BufferPool, type Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";

@@ -2,10 +2,11 @@
  * Computes the same CRC-32 as zlib with WebAssembly SIMD, which is faster where zlib uses no CRC instructions.
  *
  * A CRC is the remainder of a polynomial division, so adding a multiple of the CRC polynomial to the input does not
- * change it. One such multiple is x^300 + x^155 + x^117 + x^89 + 1, on which the Chorba algorithm is also based. Squaring
- * it doubles every exponent, so the exponents may count bytes instead of bits. A byte can therefore be *folded*: it is
- * replaced by zero, and XORed into the bytes 145, 183, 211 and 300 places later. Once all bytes but the last 300 (the
- * *tail*) are folded, the input consists of leading zeroes and the tail, and zlib needs to read only the tail.
+ * change it. One such multiple is x^300 + x^155 + x^117 + x^89 + 1, on which the Chorba algorithm is also based.
+ * Squaring it doubles every exponent, so the exponents may count bytes instead of bits. A byte can therefore be
+ * *folded*: it is replaced by zero, and XORed into the bytes 145, 183, 211 and 300 places later. Once all bytes but the
+ * last 300 (the *tail*) are folded, the input consists of leading zeroes and the tail, and zlib needs to read only the
+ * tail.
  *
  * The input passes through the module's memory in chunks, each preceded by the last 300 folded bytes:
  *

@@ -50,8 +50,8 @@ export const op = {
 };
 
 /**
- * Compiles a program whose function has this body. Locals 0 and 1 are its parameters, and local 2 starts at zero. Throws
- * if the runtime cannot run the program.
+ * Compiles a program whose function has this body. Locals 0 and 1 are its parameters, and local 2 starts at zero.
+ * Throws if the runtime cannot run the program.
  */
 export function compileProgram(body: Code): Program {
   const parameters = vector([[I32], [I32]]);
