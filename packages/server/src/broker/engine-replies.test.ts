@@ -109,7 +109,8 @@ test("every broker call maps an unexpected reply to INTERNAL and a deleted queue
   const realCall = engine.call.bind(engine);
   for (const [reply, code, names] of replies) {
     engine.call = (group, request, done) => {
-      const isLookup = request.kind === "describe" && reply.kind === "outcome";
+      const readsCatalogue = request.kind === "inspect" && request.query.kind === "appliedIndex";
+      const isLookup = (request.kind === "describe" || readsCatalogue) && reply.kind === "outcome";
       if (request.kind === "find" || isLookup) return realCall(group, request, done);
       done(reply);
       return 0;
