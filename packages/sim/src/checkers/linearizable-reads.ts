@@ -7,6 +7,7 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Attributes, Queue } from "../auditor/model.ts";
+import { namesTopic } from "../auditor/topics/topic-commands.ts";
 import type {
   AttributeValues,
   ClientResponse,
@@ -54,15 +55,23 @@ export class LinearizableReads implements Checker {
     if (operation.kind === "find" && response.kind === "found") {
       this.#checkName(call, operation.queue, response.exists);
     } else if (operation.kind === "list" && response.kind === "listed") {
-      const listed = new Set(response.queues);
-      for (const name of listed) this.#checkName(call, name, true);
-      for (const name of this.#auditor.catalogue.changes.keys()) {
-        const isOmitted = name.startsWith(operation.prefix) && !listed.has(name);
-        if (isOmitted && !name.startsWith(SETTING_PREFIX)) this.#checkName(call, name, false);
-      }
+      this.#checkList(call, operation.prefix, new Set(response.queues));
     } else if (operation.kind === "describe" && response.kind === "described") {
       // `partitioned-depth` checks the descriptions of queues that may have partitions.
       if (invoked.isRouted !== true) this.#checkState(call, operation.queue, response);
+    }
+  }
+
+  /** Topics share the catalogue with queues, but a list of queues never includes one. */
+  #checkList(call: Call, prefix: string, listed: ReadonlySet<string>): void {
+    for (const name of listed) {
+      if (namesTopic(name)) this.#violations.report(`call ${call.invoked.call} listed ${name}`);
+      else this.#checkName(call, name, true);
+    }
+    for (const name of this.#auditor.catalogue.changes.keys()) {
+      const isQueue = !name.startsWith(SETTING_PREFIX) && !namesTopic(name);
+      const isOmitted = name.startsWith(prefix) && !listed.has(name);
+      if (isQueue && isOmitted) this.#checkName(call, name, false);
     }
   }
 
