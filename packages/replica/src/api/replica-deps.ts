@@ -37,8 +37,6 @@ export interface ReplicaLimits {
   readonly checkpointEveryBytes: number;
   /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
   readonly slowSyncMs: number;
-  /** Lets a leader leave work for the next tick (see steady-traffic.ts). Omit it if the clock can stand still. */
-  readonly mayWaitForTick?: boolean;
   /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
   readonly drainWindows?: DrainWindows | undefined;
 }

@@ -35,7 +35,6 @@ import { MemoryGuard } from "./memory-guard.ts";
 import { PendingReads } from "./pending-reads.ts";
 import { type PendingCommand, Proposals } from "./proposals.ts";
 import type { LeaderUsage } from "./shared-budgets.ts";
-import { SteadyTraffic } from "./steady-traffic.ts";
 
 /** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
 export interface LeadershipDeps {
@@ -143,12 +142,6 @@ export class Leadership {
     waitingPolls: () => this.receives.waiting,
     resultWaits: () => this.results.size,
   };
-  readonly #traffic = new SteadyTraffic({
-    machine: () => this.#deps.applier.machine,
-    hasOnlyIdleWorkers: (queue) => this.results.size === 0 && this.receives.waitingFor(queue) > 0,
-  });
-  /** True if there was a tick since the tasks of the optional features last ran. */
-  #hasTicked = false;
   readonly #loggedBoots = new LoggedBoots();
   /**
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
@@ -235,7 +228,6 @@ export class Leadership {
   /** Expires long polls, undoes held leases that are due, and checks for restarted members. */
   tick(nowMs: MonotonicMs): void {
     const { lost, raft } = this.#deps;
-    this.#hasTicked = true;
     this.receives.tick(nowMs);
     this.results.tick(nowMs);
     lost.tick(nowMs);
@@ -257,27 +249,18 @@ export class Leadership {
     this.#barrier.run();
     this.#publishes.run();
     this.receives.wake(nowMs);
-    this.#holdCopier.run(clusterNow);
-    if (this.#hasTicked || this.#deps.group === 0 || !this.#traffic.isPlain(nowMs))
-      this.#runFeatures(nowMs);
-    const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
-    if (this.#hold.isActive) return;
-    const needsEntry = wantsTimeEntry || this.#hasUnloggedBoot;
-    if (!this.proposals.hasOpen && !needsEntry) return;
-    // While a write is in flight, keep batching commands for the next write.
-    if (!writes.isIdle && !this.proposals.isFull) return;
-    if (needsEntry || !this.#traffic.defersEntry(nowMs, clusterNow)) this.#flush();
-  }
-
-  /** Runs the tasks of the optional features. During plain traffic they have only timers, so each tick is enough. */
-  #runFeatures(nowMs: MonotonicMs): void {
-    this.#hasTicked = false;
     this.#reconciler.run(nowMs);
     this.#drains.run(nowMs);
+    this.#holdCopier.run(clusterNow);
     this.#memory.run();
     this.#courier.run(nowMs);
     this.#excerpts.run(nowMs);
     this.#schedules.run(nowMs, this.#deps.wallMs());
+    const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
+    if (this.#hold.isActive) return;
+    if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
+    // While a write is in flight, keep batching commands for the next write.
+    if (writes.isIdle || this.proposals.isFull) this.#flush();
   }
 
   /** Adds a validated command to the log, or queues it during a backup's hold. */
@@ -288,13 +271,10 @@ export class Leadership {
   /** Adds a command to the entry that is being batched. If that entry is full, it is proposed first. */
   #add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
     if (this.proposals.isFull) this.#flush();
-    if (!this.proposals.add(command, operations, pending)) {
-      this.#flush();
-      const added = this.proposals.add(command, operations, pending);
-      assert(added, "a valid command must fit into an empty entry");
-    }
-    if (this.#deps.limits.mayWaitForTick === true)
-      this.#traffic.recordCommand(command, operations, this.#deps.nowMs());
+    if (this.proposals.add(command, operations, pending)) return;
+    this.#flush();
+    const added = this.proposals.add(command, operations, pending);
+    assert(added, "a valid command must fit into an empty entry");
   }
 
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
@@ -341,7 +321,6 @@ export class Leadership {
   #flush(): void {
     const { clock, dedupWindow, raft } = this.#deps;
     const nowMs = this.#deps.nowMs();
-    this.#traffic.recordEntry(nowMs);
     const vector = this.#takeMatchVector(nowMs);
     const closed = this.proposals.close({
       clusterTimeMs: clock.now(nowMs),

@@ -38,7 +38,6 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       // Staggers checkpoints by node id, so that the nodes do not all write one at the same time.
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),
       slowSyncMs: config.electionTimeoutMs,
-      mayWaitForTick: true,
     },
     placement: { deadAfterMs: config.deadAfterMs },
     store: { cacheBytesMax: config.recentBodiesBytesMax },

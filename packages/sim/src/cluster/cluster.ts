@@ -379,7 +379,6 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
-        mayWaitForTick: options.sleeps === true,
         ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },
       store: {
