@@ -33,7 +33,12 @@ export interface Tuning {
 /** The workload that a load process runs, with its parameters. */
 export type WorkloadSpec =
   /** W1: sends, receives and acknowledges concurrently. Senders stay at most `window` messages ahead. */
-  | { readonly kind: "throughput"; readonly seconds: number; readonly window: number; readonly feature?: "metadata" }
+  | {
+      readonly kind: "throughput";
+      readonly seconds: number;
+      readonly window: number;
+      readonly feature?: "metadata";
+    }
   /** W1b: fills the queue, then drains it. */
   | { readonly kind: "fill-drain"; readonly messages: number }
   /** Fills the queue and leaves the messages in it, to prepare a backlog for W5. */

@@ -26,7 +26,11 @@ export function metadataCosts(bodyBytes: number, window: number): Workload {
       const trial = { system, tuning, warmUpSeconds };
       const work = { kind: "throughput", seconds, window } as const;
       const plain = await runTrial({ ...trial, bodyBytes: bodyBytes + METADATA_BYTES, work });
-      const traced = await runTrial({ ...trial, bodyBytes, work: { ...work, feature: "metadata" } });
+      const traced = await runTrial({
+        ...trial,
+        bodyBytes,
+        work: { ...work, feature: "metadata" },
+      });
       const plainPerSecond = plain["perSecond"] ?? 0;
       return {
         ...traced,
