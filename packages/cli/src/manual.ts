@@ -38,7 +38,7 @@ function commandTable(program: Command): string {
   const rows = commandsOf(program).map((command) => {
     const usage = command.usage().replace("[options]", "").trim();
     const words = [...pathOf(command), usage].join(" ").trim();
-    return `| \`${words}\` | ${command.summary()} |`;
+    return `| \`${words.replaceAll("|", "\\|")}\` | ${command.summary()} |`;
   });
   return ["| Command | Description |", "|---|---|", ...rows].join("\n");
 }
