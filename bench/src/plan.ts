@@ -15,7 +15,7 @@ import { rabbitmq } from "./systems/rabbitmq.ts";
 import { celerySystems, singleServerSystems } from "./systems/single-server.ts";
 import type { RunningSystem, System } from "./systems/system.ts";
 import { TOPIC_COSTS } from "./topic-costs.ts";
-import { runLoad, runTrial, withSystem } from "./trial.ts";
+import { QUEUE, runLoad, runTrial, withSystem } from "./trial.ts";
 import type { ComparedMetric, Settings, Workload } from "./workload.ts";
 
 /** Every system configuration that the benchmark can run. A quick run prefers the peers that come first. */
@@ -218,8 +218,7 @@ function sqsCalls(names: Names, generator: "raw" | "sdk", signed: boolean): Work
         !quick && {
           plainServerCpuMicros: await plainServerMicros(SQS_CALLERS, SQS_BODY_BYTES),
         };
-      const measurements = await runTrial({
-        system: isKqueuey ? server : system,
+      const load = {
         tuning,
         bodyBytes: SQS_BODY_BYTES,
         warmUpSeconds,
@@ -230,8 +229,13 @@ function sqsCalls(names: Names, generator: "raw" | "sdk", signed: boolean): Work
           generator,
           ...(signed ? { credentials } : {}),
         },
+      } as const;
+      return await withSystem(isKqueuey ? server : system, async (running) => {
+        const measurements = await runLoad(running, load);
+        if (((await running.leaderIndex?.(QUEUE)) ?? 0) !== 0)
+          throw new Error("the node that received the calls does not lead the queue");
+        return { ...measurements, ...baseline };
       });
-      return { ...measurements, ...baseline };
     },
   };
 }
@@ -281,6 +285,9 @@ function loadWorkload({ work, bodyBytes = 128, ...definition }: LoadWorkload): W
 /** Estimates the duration of a load after its warm-up. */
 function measuredSeconds(work: WorkloadSpec): number {
   if (work.kind === "jobs") return 2 * work.seconds;
+  // W8e creates its schedules, and then waits between 30 and 90 seconds for the start of a minute.
+  if (work.kind === "job-control")
+    return { rate: 2 * work.seconds, schedules: 80, groups: work.seconds }[work.scenario];
   if (work.kind === "fan-out") return measuredSeconds(work.load);
   return "seconds" in work ? work.seconds : 20;
 }
@@ -294,7 +301,7 @@ function backlogWorkload(): Workload {
     appliesTo: only("kqueuey"),
     metrics: [higher("rateRatio", "rate relative to an empty queue")],
     loadSeconds: ({ growth, warmUpSeconds, seconds }) =>
-      growth.length * (warmUpSeconds + seconds) + Math.max(...growth) / TYPICAL_FILL_RATE,
+      (growth.length + 1) * (warmUpSeconds + seconds) + Math.max(...growth) / TYPICAL_FILL_RATE,
     run: (system, tuning, settings) =>
       withSystem(system, (running) => measureBacklogs(running, tuning, settings)),
   };
@@ -308,6 +315,9 @@ async function measureBacklogs(
 ): Promise<Measurements> {
   const measurements: Record<string, number> = {};
   const common = { tuning, bodyBytes: 128, warmUpSeconds: settings.warmUpSeconds };
+  const work = { kind: "throughput", seconds: settings.seconds, window: WINDOW } as const;
+  // All sizes share one cluster. Without this load, only the empty queue would be measured on new processes.
+  await runLoad(running, { ...common, work });
   let waiting = 0;
   let emptyQueueRate = 0;
   for (const target of settings.growth) {
@@ -315,14 +325,12 @@ async function measureBacklogs(
       await runLoad(running, { ...common, work: { kind: "fill", messages: target - waiting } });
       waiting = target;
     }
-    const { seconds } = settings;
-    const work = { kind: "throughput", seconds, window: WINDOW } as const;
     const { perSecond = 0, residentMiB = 0 } = await runLoad(running, { ...common, work });
     if (target === 0) emptyQueueRate = perSecond;
     measurements[`perSecondAt${target}`] = perSecond;
     measurements[`residentMiBAt${target}`] = residentMiB;
     if (emptyQueueRate > 0) measurements["rateRatio"] = perSecond / emptyQueueRate;
   }
-  if (running.restart !== undefined) measurements["restartMs"] = await running.restart();
+  if (running.restart !== undefined) measurements["restartMs"] = await running.restart(QUEUE);
   return measurements;
 }

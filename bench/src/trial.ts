@@ -37,7 +37,8 @@ const MONITOR = new URL("./loop-monitor.mjs", import.meta.url).href;
  * collection should not count against any system.
  */
 export const LARGE_YOUNG_GENERATION_FLAG = "--max-semi-space-size=64";
-const QUEUE = "bench";
+/** The queue of a trial that names no other. */
+export const QUEUE = "bench";
 /** A load process that runs longer than this is assumed to hang. */
 const LOAD_TIMEOUT_MS = 15 * 60_000;
 
@@ -111,7 +112,7 @@ export async function runLoad(
           phase === undefined
             ? costOf(before, after)
             : { ...cost, ...costPerCall(phase, before, after) };
-      } else if (report.kind === "steady") void running.killLeader?.(assignment.queue);
+      } else if (report.kind === "steady") running.killLeader?.(assignment.queue).catch(abort);
       else if (report.kind === "done") {
         const residentMiB = largestResidentMiB(running.pids);
         const { replicas } = running.target;
@@ -122,9 +123,12 @@ export async function runLoad(
     const child =
       running.startLoad?.(assignment, onReport) ?? startNodeLoad(program, assignment, onReport);
     killOnExit(child);
-    const limit = setTimeout(() => {
+    const abort = (error: Error): void => {
       child.kill("SIGKILL");
-      reject(
+      reject(error);
+    };
+    const limit = setTimeout(() => {
+      abort(
         new Error(`the load process did not finish within ${LOAD_TIMEOUT_MS / 60_000} minutes`),
       );
     }, LOAD_TIMEOUT_MS);

@@ -1,11 +1,14 @@
 /** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { UNIFORM_LEVEL } from "@kqueuey/contract";
 import {
   type Cluster,
   createCluster,
   FIRST_DATA_GROUP,
 } from "../../../test/system/harness/cluster.ts";
+import { call, listAt, numberAt } from "../../../test/system/harness/rpc.ts";
+import { until } from "../../../test/system/harness/until.ts";
 import type { RunningSystem, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
@@ -42,7 +45,13 @@ async function start(flags: readonly string[]): Promise<RunningSystem> {
   });
   try {
     cluster.startAll();
-    return wrapCluster(cluster, await cluster.leader({ group: FIRST_DATA_GROUP }));
+    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
+    const level = async (): Promise<number> =>
+      numberAt(await call(cluster.url(leader), "ClusterService/Status", {}), "level");
+    await until(async () => (await level()) >= UNIFORM_LEVEL, {
+      what: `feature level ${UNIFORM_LEVEL}`,
+    });
+    return wrapCluster(cluster, leader);
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -69,25 +78,36 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
       await cluster.kill(leader);
       return `node ${leader}`;
     },
-    restart: async () => {
+    leaderIndex: async (queue) => ordered.indexOf(await cluster.leader({ queue })),
+    restart: async (queue) => {
       beforeRestart = await collectLoopStats(cluster);
       await Promise.all(cluster.nodes.map(({ id }) => cluster.kill(id)));
       const startedMs = performance.now();
       cluster.startAll();
-      await cluster.leader();
+      await untilServed(cluster.url(leader), queue);
       return performance.now() - startedMs;
     },
     stats: async () => beforeRestart ?? (await collectLoopStats(cluster)),
     stop: async () => {
-      if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster);
+      if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster, ordered);
       await cluster.stop();
     },
   };
 }
 
+/** Waits for a send and a delivery. A node can be ready before the queue's group has replayed its log. */
+async function untilServed(url: string, queue: string): Promise<void> {
+  const isServed = async (): Promise<boolean> => {
+    await call(url, "QueueService/Send", { queue, messages: [{ text: "restarted" }] });
+    return listAt(await call(url, "QueueService/Receive", { queue }), "messages").length > 0;
+  };
+  await until(isServed, { what: `a delivery from queue ${queue}` });
+}
+
 /** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
-async function writeProfiles(cluster: Cluster): Promise<void> {
-  const programs = cluster.nodes.map(({ id }) => cluster.program(id));
+async function writeProfiles(cluster: Cluster, leaderFirst: readonly number[]): Promise<void> {
+  const programs = leaderFirst.map((id) => cluster.program(id));
+  console.log(`      profiles, leader first: ${programs.map(({ pid }) => pid).join(" ")}`);
   for (const program of programs) program.signal("SIGTERM");
   await Promise.all(programs.map((program) => program.ended()));
 }

@@ -20,10 +20,10 @@ export interface RunningSystem {
   readonly folder: string;
   /** Kills the leader of `queue` with SIGKILL and returns its name. Only `failover` needs it. */
   killLeader?(queue: string): Promise<string>;
-  /** Returns the position of the leader of `queue` in `pids`, or -1. Only `bench:failover` needs it. */
+  /** Returns the position of the leader of `queue` in `pids`, or -1. Only `sqs` and `bench:failover` use it. */
   leaderIndex?(queue: string): Promise<number>;
-  /** Kills and restarts all servers, and returns the ms until the system is available. Only `backlog` needs it. */
-  restart?(): Promise<number>;
+  /** Kills and restarts all servers, and returns the ms until `queue` is available. Only `backlog` needs it. */
+  restart?(queue: string): Promise<number>;
   /** Starts the system's own load process instead of `load.ts`, for a client that does not run on Node. */
   startLoad?(assignment: Assignment, onReport: (report: Report) => void): ChildProcess;
   /** Returns additional system-specific measurements by name. */
