@@ -150,12 +150,21 @@ test("connections are reused, and a stale one uses no attempt", async () => {
 });
 
 test("a job that crashes the application is dead-lettered, and the jobs that ran beside it are not", async () => {
-  const { queue, work, deadLetters } = await prepareWork(await cluster());
-  const app = await startApplication((text, response) => {
+  const { client, queue, work, deadLetters } = await prepareWork(await cluster());
+  // A healthy job keeps running until the worker holds every remaining job, and so could start the poison job.
+  const respondWhenAllAreLeased = async (response: ServerResponse): Promise<void> => {
+    const areAllLeased = async (): Promise<boolean> => {
+      const { available, delayed } = await client.describeQueue(queue.name);
+      return available + delayed === 0;
+    };
+    await until(areAllLeased, { what: "the worker to lease every remaining job" });
+    response.end();
+  };
+  const app = await startApplication(async (text, response) => {
     if (app.runs.length < 3) return;
     if (app.runs.length === 3) app.stop();
     else if (text === "poison") app.server.closeAllConnections();
-    else setTimeout(() => response.end(), 50);
+    else await respondWhenAllAreLeased(response);
   });
   await queue.sendBatch(["a", "poison", "b"]);
   await printed(await work(app.post), "is unavailable");

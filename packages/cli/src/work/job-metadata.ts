@@ -30,7 +30,7 @@ const FIELDS: readonly Field[] = [
   field("Fencing-Token", (message) => message.fencingToken),
   field("Last-Attempt", (message) => (message.isLastAttempt === true ? true : undefined)),
   field("Group", (message) => message.groupId),
-  // The last error and the trace header can come from the sender, who may make them too long for a header.
+  // The last error and the trace header can come from the sender, and may be too long for an HTTP header.
   field("Last-Error", (message) => limited(message.lastError, 256)),
   field("Trace-Header", (message) => limited(message.traceHeader, 1_024)),
 ];
