@@ -9,7 +9,7 @@ import {
 
 /** A running cluster with the queue `q` and the empty queue `other`. */
 export interface JobCluster {
-  readonly kq: LocalCluster;
+  readonly kq: LocalCluster<Required<JobClient>>;
   readonly client: Required<JobClient>;
   readonly queue: JobQueue;
 }

@@ -24,7 +24,7 @@ export interface CommandResult {
 export interface CommandLine {
   readonly run: (...args: string[]) => Promise<CommandResult>;
   /** Returns the cluster, which starts on first use and stops with the test. */
-  readonly cluster: () => Promise<LocalCluster>;
+  readonly cluster: () => Promise<LocalCluster<Required<JobClient>>>;
   /** Creates these queues and returns a client for the test's own calls, which `spy` does not see. */
   readonly client: (...queues: string[]) => Promise<Required<JobClient>>;
   /** Records and intercepts the calls that commands make. */
@@ -46,10 +46,10 @@ export function setUp(
   const stop = new AbortController();
   const connected: (readonly string[])[] = [];
   const accessKeys: (AccessKey | undefined)[] = [];
-  let starting: Promise<LocalCluster> | undefined;
+  let starting: Promise<LocalCluster<Required<JobClient>>> | undefined;
   onTestFinished(async () => (await starting)?.stop());
 
-  const cluster = (): Promise<LocalCluster> => {
+  const cluster = (): Promise<LocalCluster<Required<JobClient>>> => {
     starting ??= startTestCluster(clusterOptions);
     return starting;
   };

@@ -11,6 +11,7 @@ import type {
   SubscribeOptions,
   Topic,
 } from "../index.ts";
+import { type LocalCluster, startTestCluster } from "../testing/index.ts";
 
 interface Order {
   readonly kind: "placed" | "paid";
@@ -62,6 +63,14 @@ test("test doubles that know nothing about topics still have the client's types"
   const send: JobContext["send"] = (_queue: JobQueue | Queue | string, _message: NewMessage) => {};
   const inferred: JobContext["send"] = (queue) => void (typeof queue === "string" || queue.name);
   expectTypeOf([send, inferred]).toBeArray();
+});
+
+test("a double of the test cluster needs no topics, and the real test cluster has them", () => {
+  type Double = Omit<LocalCluster, "client"> & { client(): JobClient };
+  expectTypeOf<Double>().toExtend<LocalCluster>();
+  expectTypeOf<() => Promise<Double>>().toExtend<() => ReturnType<typeof startTestCluster>>();
+  const use = async () => (await startTestCluster()).client().topic<Order>("orders");
+  expectTypeOf(use).returns.resolves.toEqualTypeOf<Topic<Order>>();
 });
 
 test("a published message has the options of a send, apart from slots and results", () => {

@@ -42,10 +42,13 @@ export interface TestFaults {
   readonly deadLeaders?: number;
 }
 
-/** A cluster of real nodes that runs in this process, from {@link startTestCluster}. */
-export interface LocalCluster extends AsyncDisposable {
+/**
+ * A cluster of real nodes that runs in this process, from {@link startTestCluster}. `C` is the type of its clients.
+ * Write `LocalCluster<Required<JobClient>>` in tests that use topics.
+ */
+export interface LocalCluster<C extends JobClient = JobClient> extends AsyncDisposable {
   /** Creates a client that uses this cluster and its clock. `stop` closes it. */
-  client(options?: Omit<ClientOptions, "endpoints" | "transport">): Required<JobClient>;
+  client(options?: Omit<ClientOptions, "endpoints" | "transport">): C;
   /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
   /** The transport to pass to your own `createClient({ endpoints, transport })`. */
@@ -94,9 +97,14 @@ export interface LocalCluster extends AsyncDisposable {
  * await kq.stop();
  * ```
  */
+export function startTestCluster(
+  options?: StartTestClusterOptions,
+): Promise<LocalCluster<Required<JobClient>>>;
+/** The same function. `ReturnType` and mocking libraries use this last overload, so a test double needs no topics. */
+export function startTestCluster(options?: StartTestClusterOptions): Promise<LocalCluster>;
 export async function startTestCluster(
   options: StartTestClusterOptions = {},
-): Promise<LocalCluster> {
+): Promise<LocalCluster<Required<JobClient>>> {
   return new RunningCluster(options);
 }
 
