@@ -153,7 +153,10 @@ function readGrant(head: Uint8Array, tail: Uint8Array, mac: Mac): Grant | undefi
   if (head[0] !== VERSION || queue === 0 || grantFirst === 0) return undefined;
   if (grantFirst + grantCount >= 0x1_0000_0000_0000) return undefined;
   const expected = mac(head);
-  for (let i = 0; i < MAC_BYTES; i++) if (tail[i] !== expected[i]) return undefined;
+  // Every byte is compared, so that the time taken does not show how much of a wrong MAC is correct.
+  let difference = 0;
+  for (let i = 0; i < MAC_BYTES; i++) difference |= (tail[i] ?? 0) ^ (expected[i] ?? -1);
+  if (difference !== 0) return undefined;
   return {
     group: groupId(group),
     queueId: queueId(queue),
