@@ -58,6 +58,7 @@ export {
   storedEnvelopeBytes,
   withCopyOptions,
 } from "./commands/body-record.ts";
+export { CLUSTER_SECRET_BYTES } from "./commands/cluster-secret.ts";
 export type {
   CancelMoveCommand,
   CommandKind,

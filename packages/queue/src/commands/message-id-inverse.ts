@@ -8,6 +8,7 @@
  * ^ k) = c`, in which each bit of x follows from the bit below it.
  */
 import type { QueueId, Sequence } from "../ids.ts";
+import { messageIdKey } from "./cluster-secret.ts";
 import { MESSAGE_ID_BYTES, writeMessageId } from "./message-id.ts";
 
 const HIGH = 0x1_0000_0000;
@@ -68,7 +69,7 @@ export function sequenceOfId(
 }
 
 function initialLanes(key: Uint8Array): Lanes {
-  const { a, b, c, d } = wordsOf(key, true);
+  const { a, b, c, d } = wordsOf(messageIdKey(key), true);
   return { a: a ^ 0x736f6d65, b: b ^ 0x646f7261, c: c ^ 0x6c796765, d: d ^ 0x74656462 };
 }
 

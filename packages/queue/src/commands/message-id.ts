@@ -1,17 +1,17 @@
 /** Derives message ids from the queue id and the sequence number, so that ids need not be stored. */
-import { assert } from "@kqueuey/base";
 import type { QueueId, Sequence } from "../ids.ts";
+import { messageIdKey } from "./cluster-secret.ts";
 
 /** The size of a binary message id. */
 export const MESSAGE_ID_BYTES = 16;
 
 /**
  * Returns the id of the message with the given sequence number in `queue`: a version 8 (vendor-defined) UUID made from
- * a keyed 128-bit mix of both numbers. `key` is the cluster secret, at least 16 bytes long.
+ * a keyed 128-bit mix of both numbers. `key` is the cluster secret, of which only `messageIdKey` is used.
  *
- * The same pair always yields the same id, and an id reveals neither number without the key. The mix resembles
- * HalfSipHash (add, rotate and xor on 32-bit lanes, 2 + 8 rounds). An id confers no rights, so the mix need not be a
- * cryptographic MAC.
+ * The same pair always yields the same id. The mix has the rounds of HalfSipHash (add, rotate and xor on 32-bit lanes,
+ * 2 + 8 rounds), but it outputs nearly its whole state and can be run backwards. A client can therefore compute the key
+ * from its own ids, and then predict or decode any other id. An id must never confer a right.
  */
 export function messageId(key: Uint8Array, queue: QueueId, sequence: Sequence): string {
   mix(key, queue, sequence);
@@ -103,8 +103,8 @@ function mix(key: Uint8Array, queue: number, sequence: number): void {
 }
 
 /** Fills the key cache. Keys are never mutated, so the identity of the array identifies the key. */
-function readKey(key: Uint8Array): void {
-  assert(key.length >= 16, "the key for message ids must have at least 16 bytes");
+function readKey(secret: Uint8Array): void {
+  const key = messageIdKey(secret);
   for (let w = 0; w < 4; w++) {
     const at = w * 4;
     keyWords[w] =
@@ -113,7 +113,7 @@ function readKey(key: Uint8Array): void {
       ((key[at + 2] ?? 0) << 16) |
       ((key[at + 3] ?? 0) << 24);
   }
-  keyOfWords = key;
+  keyOfWords = secret;
 }
 
 const HYPHEN = 0x2d;

@@ -78,3 +78,20 @@ test("a receipt from another cluster or with altered text is rejected", () => {
     { message: expect.stringContaining(`"${"x".repeat(80)}…"`) },
   ]);
 });
+
+test("a receipt depends on every byte of the secret, including those that message ids do not reveal", () => {
+  const receipts = new Receipts(SECRET);
+  for (const at of SECRET.keys()) {
+    const other = new Receipts(SECRET.with(at, 0));
+    expect(receipts.read(other.make(GROUP, grantOf(1))[0] ?? "")).toBeUndefined();
+    expect(receipts.readRun(other.pack(GROUP, grantOf(1)))).toBeUndefined();
+  }
+  expect(() => new Receipts(SECRET.subarray(0, 16))).toThrow("the whole cluster secret");
+});
+
+test("a receipt is rejected if any one byte of its MAC is wrong", () => {
+  const receipts = new Receipts(SECRET);
+  const run = receipts.pack(GROUP, grantOf(1));
+  for (const [at, byte] of run.tail.entries())
+    expect(receipts.readRun({ ...run, tail: run.tail.with(at, byte ^ 1) })).toBeUndefined();
+});

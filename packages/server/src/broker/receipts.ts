@@ -2,10 +2,11 @@
  * Creates and verifies receipt handles. All handles of one grant (the leases that one receive creates) share one MAC,
  * which is keyed with the cluster secret.
  */
-import { equalBytes, type GroupId } from "@kqueuey/base";
+import { assert, equalBytes, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Base64Url, Grant, GrantedOutcome, Mac, Receipt } from "@kqueuey/queue";
 import {
+  CLUSTER_SECRET_BYTES,
   decodeReceipt,
   decodeReceiptRun,
   encodeGrantReceipts,
@@ -46,8 +47,9 @@ export class Receipts {
   readonly #macCache: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
   #nextSlot = 0;
 
-  /** `secret` is the 32-byte cluster secret. */
+  /** `secret` must be the whole cluster secret, because message ids reveal its first half. */
   constructor(secret: Uint8Array) {
+    assert(secret.length === CLUSTER_SECRET_BYTES, "receipts need the whole cluster secret");
     const make = createMac(secret, MAC_BYTES);
     this.#mac = (bytes) => {
       for (const { grant, mac } of this.#macCache) if (equalBytes(bytes, grant)) return mac;
