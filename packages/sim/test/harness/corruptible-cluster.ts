@@ -9,6 +9,7 @@ import {
   encodeReceive,
   encodeSend,
   encodeTombstone,
+  encodeTombstoneRanges,
   fencingToken,
   NO_REQUEST_ID,
   queueId,
@@ -31,6 +32,14 @@ const TIMEOUT_MS = 60_000;
 /** Gives a cluster the newest feature level, which stored batches need. Its two queues stay in group 0. */
 export const WITH_BATCHES: Partial<ClusterOptions> = {
   groups: { configOf: () => ({}), observersOf: () => [] },
+};
+
+/** Makes checkpoints and compaction happen soon, and makes every read go to the disk. */
+export const SMALL_FILES: Partial<ClusterOptions> = {
+  cacheBytesMax: 0,
+  checkpointEveryBytes: 16 * 1024,
+  walSegmentBytes: 128 * 1024,
+  retainedBytesMax: 16 * 1024,
 };
 
 /** Starts a cluster with two queues and provides synchronous calls and targeted corruption. */
@@ -105,14 +114,33 @@ export class CorruptibleCluster {
     this.cluster.engine(id)?.call(GROUP, receiveOf(QUEUE, leaseMs), () => undefined);
   }
 
-  tombstone({ grant }: Granted): void {
-    const leases = Array.from(grant.sequences, (at, i) => ({
-      sequence: sequence(at),
-      token: fencingToken(grant.tokens[i] ?? 0),
-    }));
-    this.submit((writer) =>
-      encodeTombstone(writer, { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases }),
+  tombstone(granted: Granted): void {
+    this.submit((writer) => encodeTombstone(writer, leasesOf(granted)));
+  }
+
+  /** Acknowledges the messages at the selected positions of a grant with a range tombstone. */
+  tombstoneRanges(granted: Granted, isSelected: (at: number) => boolean): void {
+    const all = leasesOf(granted);
+    const leases = all.leases.filter((_, at) => isSelected(at));
+    this.submit((writer) => encodeTombstoneRanges(writer, { ...all, leases }));
+  }
+
+  aFollower(): NodeId {
+    const leader = this.cluster.leader();
+    return must(
+      this.cluster.ids.find((id) => id !== leader),
+      "a follower",
     );
+  }
+
+  /** Transfers the leadership to a node, and throws if that does not succeed. */
+  makeLeader(id: NodeId): void {
+    const { cluster } = this;
+    for (let tries = 0; tries < 100 && cluster.leader() !== id; tries++) {
+      cluster.leadingReplica()?.raft.transferLeadership(id);
+      cluster.world.runUntil(() => cluster.leader() === id, 500);
+    }
+    if (cluster.leader() !== id) throw new Error(`node ${id} did not become the leader`);
   }
 
   /** Returns the number of messages in the queue, including leased and delayed ones. */
@@ -155,18 +183,24 @@ export class CorruptibleCluster {
   /** Sends one of `unsent` in each round of traffic. */
   #compact(kept: readonly string[], unsent: readonly string[], ids: readonly NodeId[]): void {
     const isMoved = (): boolean =>
-      ids.every((id) => kept.every((name) => this.#filesHolding(id, name, /bodies-/) > 0));
+      ids.every((id) => kept.every((name) => this.filesHolding(id, name, /bodies-/) > 0));
     for (let round = 0; round < 400; round++) {
       if (isMoved()) return;
       this.send(unsent.slice(round, round + 1));
-      const filler = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
-      this.send(filler, FILLER_QUEUE);
-      this.tombstone(this.receive(FILLER_QUEUE));
+      this.growLog(round);
     }
     throw new Error("compaction did not move the messages out of the WAL");
   }
 
-  #filesHolding(id: NodeId, name: string, kind: RegExp): number {
+  /** Sends and acknowledges ten messages of another queue. */
+  growLog(round: number): void {
+    const filler = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
+    this.send(filler, FILLER_QUEUE);
+    this.tombstone(this.receive(FILLER_QUEUE));
+  }
+
+  /** Counts the files of the node that hold the message and whose paths match `kind`. */
+  filesHolding(id: NodeId, name: string, kind: RegExp): number {
     const disk = this.cluster.disk(id);
     const files = disk.files().filter(({ path }) => kind.test(path));
     return files.filter(({ path }) => Buffer.from(disk.contents(path)).includes(`<${name}>`))
@@ -225,6 +259,14 @@ export class CorruptibleCluster {
     }
     throw new Error(`no response to ${request.kind}:\n${cluster.trace.slice(-40).join("\n")}`);
   }
+}
+
+function leasesOf({ grant }: Granted): Parameters<typeof encodeTombstone>[1] {
+  const leases = Array.from(grant.sequences, (at, i) => ({
+    sequence: sequence(at),
+    token: fencingToken(grant.tokens[i] ?? 0),
+  }));
+  return { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases };
 }
 
 function sendOf(names: readonly string[], queue: typeof QUEUE, encode = encodeSend): Uint8Array {

@@ -2,41 +2,19 @@
  * Tests that the messages of stored batches survive corruption in the WAL, after compaction and in
  * backups, and what is lost when no replica is intact.
  */
-import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { backupOfAllGroups, restartFromBackup } from "../harness/backups.ts";
-import { CorruptibleCluster, WITH_BATCHES } from "../harness/corruptible-cluster.ts";
+import { CorruptibleCluster, SMALL_FILES, WITH_BATCHES } from "../harness/corruptible-cluster.ts";
 
 /** A batch record of 16 KiB holds this many of the harness's bodies. */
 const PER_RECORD = 54;
 const NAMES = Array.from({ length: 2 * PER_RECORD + 5 }, (_, i) => `message-${i}`);
-const SMALL_FILES = {
-  cacheBytesMax: 0,
-  checkpointEveryBytes: 16 * 1024,
-  walSegmentBytes: 128 * 1024,
-  retainedBytesMax: 16 * 1024,
-};
 
 function withBatch(): CorruptibleCluster {
   const fixture = new CorruptibleCluster({ ...WITH_BATCHES, ...SMALL_FILES });
   fixture.sendBatch(NAMES);
   fixture.cluster.world.runFor(300);
   return fixture;
-}
-
-function aFollower({ cluster }: CorruptibleCluster): NodeId {
-  return must(
-    cluster.ids.find((id) => id !== cluster.leader()),
-    "a follower",
-  );
-}
-
-function makeLeader({ cluster }: CorruptibleCluster, id: NodeId): void {
-  for (let tries = 0; tries < 100 && cluster.leader() !== id; tries++) {
-    cluster.leadingReplica()?.raft.transferLeadership(id);
-    cluster.world.runUntil(() => cluster.leader() === id, 500);
-  }
-  expect(cluster.leader()).toBe(id);
 }
 
 function expectDelivered(fixture: CorruptibleCluster, names: readonly string[]): void {
@@ -88,7 +66,7 @@ test.each(["corruptBody", "corruptRows"] as const)(
   (corrupt) => {
     const fixture = withBatch();
     const { cluster } = fixture;
-    const node = aFollower(fixture);
+    const node = fixture.aFollower();
     fixture[corrupt](node, `message-${PER_RECORD}`);
     // The node finds the corruption in its own compaction, which its slow disk delays until the peers have finished.
     const { faults } = cluster.disk(node);
@@ -106,7 +84,7 @@ test.each(["corruptBody", "corruptRows"] as const)(
     expect(repairs[0]).toContain('"missing":1');
     for (const id of cluster.ids)
       if (id !== node) fixture.corruptBody(id, "message-100", /bodies-/);
-    makeLeader(fixture, node);
+    fixture.makeLeader(node);
     expectDelivered(fixture, NAMES.slice(100));
   },
 );
