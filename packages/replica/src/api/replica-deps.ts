@@ -51,7 +51,10 @@ export interface ReplicaDeps extends DedupSyncDeps {
   readonly ticks: TickSource;
   /** The highest incarnation of any replica of this group that this process has dropped, or 0. */
   readonly droppedIncarnation: number;
-  /** Releases the memory that these body records occupied in the response budget. */
+  /**
+   * Releases the memory that these body records occupied in the response budget. Unlike `NodeEngine.released`, it must
+   * not return them to the buffer pool, because inspections and replies without their lost messages still read them.
+   */
   released(records: readonly Uint8Array[]): void;
   /**
    * Sends a Raft message. A leader attaches its cluster time, and a follower may attach its own estimate of that time.
