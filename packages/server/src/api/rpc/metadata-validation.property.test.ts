@@ -79,6 +79,35 @@ test("both encodings of a full batch have the same request id", () => {
   );
 });
 
+test.each([0, 31, 32, 69])("both encodings agree if only item %i is not short ASCII text", (at) => {
+  const usual = { name: "kind", type: "String", value: "new" };
+  const messages = Array.from(
+    { length: 70 },
+    (_, i): HotNewMessageInput =>
+      i % 3 === 0 ? { body: "b" } : { body: "b", traceHeader: `${i}`, attributes: [usual] },
+  );
+  const others = [
+    { traceHeader: "t".repeat(128) },
+    { attributes: [{ ...usual, value: "é" }] },
+    { attributes: [{ ...usual, name: "n".repeat(128) }] },
+    { attributes: [{ ...usual, type: "Binary", value: Uint8Array.of(255) }] },
+  ];
+  for (const other of others) expectEquivalent(messages.with(at, { body: "b", ...other }));
+});
+
+test("both encodings have the same request id for value checksums of every decimal length", () => {
+  // The checksum of a long value comes from the injected function.
+  const packed = pack([
+    { body: "b", attributes: [{ name: "a", type: "", value: "v".repeat(200) }] },
+  ]);
+  const bounds = Array.from({ length: 10 }, (_, power) => [10 ** power - 1, 10 ** power]).flat();
+  for (const checksum of [...bounds, 2 ** 31, 2 ** 32 - 1]) {
+    const crc = (bytes: Uint8Array, seed = 0) =>
+      bytes.length === 200 ? checksum : crc32(bytes, seed);
+    expect(contentOfBodies(packed, crc)).toBe(contentOfMessages(unpackBodies(packed), crc));
+  }
+});
+
 test("both encodings of a send agree at each limit of the metadata", () => {
   const valid = { name: "a", type: "String", value: "v" };
   for (const excess of [0, 1]) {

@@ -2,6 +2,7 @@
  * Validates the metadata column of a packed send. A scan accepts the usual items without decoding them. Any
  * other item is decoded and passed to `validateMessage`, which alone decides that a message is invalid.
  */
+import { isAscii, isUtf8 } from "node:buffer";
 import { encodeUtf8 } from "@kqueuey/base";
 import { type Limits, MetadataReader, type PackedColumn } from "@kqueuey/contract";
 import {
@@ -24,9 +25,14 @@ const VALID_BODY = Uint8Array.of(1);
 export function isValidMetadata({ bytes, lengths }: PackedColumn, limits: Limits): boolean {
   const reader = new MetadataReader(bytes);
   const nameHashes = new Int32Array(limits.attributesPerMessage.max);
+  // One native scan of the column usually makes the scans of trace headers and values unnecessary.
+  const isAllAscii = isAscii(bytes);
   let start = 0;
   for (const length of lengths) {
-    if (reader.nextItem(length) > nameHashes.length || !isUsualItem(reader, nameHashes)) {
+    if (
+      reader.nextItem(length) > nameHashes.length ||
+      !isUsualItem(reader, nameHashes, isAllAscii)
+    ) {
       const metadata = new MetadataReader(bytes, start).decodeItem(length);
       if (validateMessage({ body: VALID_BODY, ...metadata }, limits) !== undefined) return false;
     }
@@ -36,13 +42,13 @@ export function isValidMetadata({ bytes, lengths }: PackedColumn, limits: Limits
 }
 
 /** `nameHashes` is scratch space. Names with different hashes are certainly distinct. */
-function isUsualItem(reader: MetadataReader, nameHashes: Int32Array): boolean {
+function isUsualItem(reader: MetadataReader, nameHashes: Int32Array, isAllAscii: boolean): boolean {
   const { bytes, traceStart, traceEnd } = reader;
-  if (traceEnd - traceStart > TRACE_HEADER_LENGTH_MAX || !isAscii(bytes, traceStart, traceEnd))
-    return false;
+  if (traceEnd - traceStart > TRACE_HEADER_LENGTH_MAX) return false;
+  if (!isAllAscii && !isText(bytes, traceStart, traceEnd)) return false;
   for (let count = 0; reader.nextAttribute(); count++) {
     const hash = hashOfUsualName(reader);
-    if (hash === 0 || !isUsualValue(reader)) return false;
+    if (hash === 0 || !isUsualValue(reader, isAllAscii)) return false;
     for (let i = 0; i < count; i++) if (nameHashes[i] === hash) return false;
     nameHashes[count] = hash;
   }
@@ -61,11 +67,11 @@ function hashOfUsualName({ bytes, nameStart, nameEnd }: MetadataReader): number 
   return hash;
 }
 
-/** Accepts ASCII strings, binary values and unsigned integers whose types have no label. */
-function isUsualValue(reader: MetadataReader): boolean {
+/** Accepts strings, binary values and unsigned integers whose types have no label. */
+function isUsualValue(reader: MetadataReader, isAllAscii: boolean): boolean {
   const { bytes, valueStart, valueEnd } = reader;
   if (valueStart === valueEnd) return false;
-  if (hasType(reader, STRING)) return isAscii(bytes, valueStart, valueEnd);
+  if (hasType(reader, STRING)) return isAllAscii || isText(bytes, valueStart, valueEnd);
   if (!hasType(reader, NUMBER)) return hasType(reader, BINARY);
   for (let at = valueStart; at < valueEnd; at++) {
     const digit = (bytes[at] ?? 0) - 0x30;
@@ -80,8 +86,8 @@ function hasType({ bytes, typeStart, typeEnd }: MetadataReader, type: Uint8Array
   return true;
 }
 
-function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
+function isText(bytes: Uint8Array, start: number, end: number): boolean {
   let bits = 0;
   for (let at = start; at < end; at++) bits |= bytes[at] ?? 0;
-  return bits < 0x80;
+  return bits < 0x80 || isUtf8(bytes.subarray(start, end));
 }
