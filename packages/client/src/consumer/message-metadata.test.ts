@@ -6,7 +6,7 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { attributeRecordOf, decodeTextMetadata } from "./message-metadata.ts";
+import { attributeRecordOf, TextMetadataDecoder } from "./message-metadata.ts";
 
 test.each([
   { name: "kind", type: "String", value: "new", traceHeader: "trace", isFast: true },
@@ -34,8 +34,34 @@ test.each([
     const item = new MetadataReader(column.bytes, start).decodeItem(length);
     const attributes = attributeRecordOf(item.attributes, (value) => value);
     expect(String(attributes[attribute.name])).toBe(attribute.value);
-    expect(decodeTextMetadata(column.bytes, start, length)).toEqual(
+    expect(new TextMetadataDecoder(column.bytes).decode(start, length)).toEqual(
       isFast ? { attributes, traceHeader } : undefined,
     );
   },
 );
+
+test.each([1, 7, 59])("items that are read in steps of %i keep their own values", (step) => {
+  const values = Array.from({ length: 60 }, (_, i) => (i === 40 ? "Köln" : `${i}`.repeat(i + 1)));
+  const writer = new WireWriter();
+  encodePackedSendRequest(writer, {
+    queue: "q",
+    bodies: values.map(() => "b"),
+    bodyBytes: Uint32Array.from(values, () => 1),
+    metadata: values.map((value) => ({
+      traceHeader: value,
+      attributes: [{ name: "n", type: "String", value }],
+    })),
+    omitSuccesses: true,
+    requestId: "",
+  });
+  const column = decodeSendRequest(writer.take()).packed?.metadata;
+  if (column === undefined) throw new Error("the request has no metadata column");
+  const decoder = new TextMetadataDecoder(column.bytes);
+  for (const i of values.keys()) {
+    const at = (i * step) % values.length;
+    const start = column.lengths.subarray(0, at).reduce((sum, length) => sum + length, 0);
+    expect(decoder.decode(start, column.lengths[at] ?? 0)).toEqual(
+      at === 40 ? undefined : { attributes: { n: values[at] }, traceHeader: values[at] },
+    );
+  }
+});

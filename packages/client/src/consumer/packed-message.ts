@@ -12,13 +12,19 @@ import {
   RECEIPT_PART_BYTES,
   uuidText,
 } from "@kqueuey/contract";
-import { decodeTextMetadata, type TextMetadata } from "./message-metadata.ts";
+import { type TextMetadata, TextMetadataDecoder } from "./message-metadata.ts";
 
 const NO_ATTRIBUTES: readonly HotAttribute[] = Object.freeze([]);
 
+/** What the messages of one response share. */
+interface PackedResponse extends HotPackedMessages {
+  /** Undefined if the response has no metadata column. */
+  readonly decoder?: TextMetadataDecoder;
+}
+
 /** One row of a packed response. */
 export class PackedMessage implements HotReceivedMessage {
-  readonly packed: HotPackedMessages;
+  readonly packed: PackedResponse;
   /** The message's index in the columns. */
   readonly index: number;
   readonly #bodyStart: number;
@@ -26,7 +32,7 @@ export class PackedMessage implements HotReceivedMessage {
   #body: Uint8Array | undefined;
   #textMetadata: TextMetadata | undefined;
 
-  constructor(packed: HotPackedMessages, index: number, bodyStart: number, metadataStart: number) {
+  constructor(packed: PackedResponse, index: number, bodyStart: number, metadataStart: number) {
     this.packed = packed;
     this.index = index;
     this.#bodyStart = bodyStart;
@@ -66,7 +72,7 @@ export class PackedMessage implements HotReceivedMessage {
     const { metadata } = this.packed.bodies;
     if (metadata === undefined) return undefined;
     const length = metadata.lengths[this.index] ?? 0;
-    this.#textMetadata ??= decodeTextMetadata(metadata.bytes, this.#metadataStart, length);
+    this.#textMetadata ??= this.packed.decoder?.decode(this.#metadataStart, length);
     return this.#textMetadata;
   }
 
@@ -115,8 +121,12 @@ export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
   let start = 0;
   let metadataStart = 0;
   const { lengths, metadata } = packed.bodies;
+  const response =
+    metadata === undefined
+      ? packed
+      : { decoder: new TextMetadataDecoder(metadata.bytes), ...packed };
   for (let index = 0; index < lengths.length; index++) {
-    messages.push(new PackedMessage(packed, index, start, metadataStart));
+    messages.push(new PackedMessage(response, index, start, metadataStart));
     metadataStart += metadata?.lengths[index] ?? 0;
     start += lengths[index] ?? 0;
   }

@@ -1,4 +1,5 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
+import { Buffer } from "node:buffer";
 import {
   type HotAttributeInput,
   type HotJobOptions,
@@ -99,7 +100,7 @@ export function toOutgoingMessage(
   if (input instanceof InvalidMessage) throw input.error;
   // A received message has many other properties, and reading its `data` may throw.
   const isForwarded = "receiptHandle" in input;
-  if (!isForwarded) warnUnknownOptions("a message", input, MESSAGE);
+  if (!isForwarded && !hasOnlyContent(input)) warnUnknownOptions("a message", input, MESSAGE);
   const options = input.body === undefined ? input : withoutForeignOptions(input, queue.timers);
   checkMessageOptions(options);
   const { traceHeader, groupId, key, deduplicationId = key } = options;
@@ -114,6 +115,15 @@ export function toOutgoingMessage(
   const job = jobOptionsOf(input, queue.isFifo);
   if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
   return { groupId, deduplicationId, job, ...message };
+}
+
+/** Recognises the most common messages several times as fast as a lookup of each property in the table of rules. */
+function hasOnlyContent(message: object): boolean {
+  for (const name in message) {
+    if (name !== "body" && name !== "data" && name !== "attributes" && name !== "traceHeader")
+      return false;
+  }
+  return true;
 }
 
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */

@@ -18,6 +18,14 @@ export const METADATA_PROTOCOL_VERSION = 17;
 const TRACE = 1;
 /** The format's limit, which is above the number of attributes that a send accepts. */
 const ATTRIBUTES_MAX = 64;
+/** The flags of an item as text. */
+const UNTRACED = String.fromCharCode(0);
+const TRACED = String.fromCharCode(TRACE);
+/** The number of items that are encoded as one string. It bounds the work that is wasted if they are not ASCII. */
+const TEXT_ITEMS_MAX = 32;
+const RECENT_KEYS_MAX = 256;
+/** The results of `keyAsText` by attribute name. Most applications use only a few names. */
+const recentKeys = new Map<string, { readonly type: string; readonly text: string }>();
 
 /** Concatenated values of varying length. `lengths` add up to the length of `bytes`. */
 export interface PackedColumn {
@@ -31,8 +39,73 @@ export interface MetadataInput {
   readonly traceHeader?: string | undefined;
 }
 
-/** Writes the item of one message, which must have at most 64 attributes. */
-export function encodeMetadata(writer: WireWriter, message: MetadataInput): void {
+/** Writes the item of each message, which must have at most 64 attributes. Returns the items' lengths. */
+export function encodeMetadataItems(
+  writer: WireWriter,
+  messages: readonly MetadataInput[],
+): Uint32Array {
+  const lengths = new Uint32Array(messages.length);
+  let done = 0;
+  // Native code copies one long string much faster than a loop copies its parts.
+  for (; done < messages.length; done += TEXT_ITEMS_MAX) {
+    const text = itemsAsText(messages, done, lengths);
+    if (text === undefined || !writer.tryAscii(text)) break;
+  }
+  for (; done < messages.length; done++) {
+    const start = writer.length;
+    encodeItem(writer, messages[done] ?? {});
+    lengths[done] = writer.length - start;
+  }
+  return lengths;
+}
+
+/**
+ * Returns up to `TEXT_ITEMS_MAX` items, starting at `from`, with one character for each byte, and stores their lengths.
+ * Both are correct only if the text is ASCII. Returns undefined if a value is binary or long.
+ */
+function itemsAsText(
+  messages: readonly MetadataInput[],
+  from: number,
+  lengths: Uint32Array,
+): string | undefined {
+  const end = Math.min(messages.length, from + TEXT_ITEMS_MAX);
+  let text = "";
+  for (let at = from; at < end; at++) {
+    const { attributes = [], traceHeader } = messages[at] ?? {};
+    if (attributes.length === 0 && traceHeader === undefined) continue;
+    const start = text.length;
+    text =
+      traceHeader === undefined
+        ? text + UNTRACED
+        : text + TRACED + lengthAsText(traceHeader) + traceHeader;
+    text += String.fromCharCode(attributes.length);
+    for (const { name, type, value } of attributes) {
+      if (typeof value !== "string" || value.length >= 0x80) return undefined;
+      text = text + keyAsText(name, type) + lengthAsText(value) + value;
+    }
+    lengths[at] = text.length - start;
+  }
+  return text;
+}
+
+/** Returns the blobs of an attribute's name and type as text. */
+function keyAsText(name: string, type: string): string {
+  const recent = recentKeys.get(name);
+  if (recent?.type === type) return recent.text;
+  const storedType = type === "" ? "String" : type;
+  // Unlike concatenation, `join` creates a flat string, which is copied in one step.
+  const text = [lengthAsText(name), name, lengthAsText(storedType), storedType].join("");
+  if (recentKeys.size >= RECENT_KEYS_MAX) recentKeys.clear();
+  recentKeys.set(name, { type, text });
+  return text;
+}
+
+/** A length that needs more than one byte becomes a character that is not ASCII. */
+function lengthAsText(field: string): string {
+  return String.fromCharCode(Math.min(field.length, 0x80));
+}
+
+function encodeItem(writer: WireWriter, message: MetadataInput): void {
   const { attributes, traceHeader } = message;
   const count = attributes?.length ?? 0;
   if (count === 0 && traceHeader === undefined) return;

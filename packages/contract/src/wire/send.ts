@@ -10,7 +10,7 @@ import {
   NO_ATTRIBUTES,
 } from "./attributes.ts";
 import { decodeJobOptions, encodeJobOptions, type HotJobOptions } from "./job-options.ts";
-import { encodeMetadata, type MetadataInput, type PackedColumn } from "./metadata.ts";
+import { encodeMetadataItems, type MetadataInput, type PackedColumn } from "./metadata.ts";
 import { checkPackedBodies, MESSAGE_ID_BYTES, type PackedBodies, uuidText } from "./packed.ts";
 import { malformed, requestTooComplex, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
@@ -139,13 +139,8 @@ export function encodePackedSendRequest(
 }
 
 function encodeMetadataColumn(writer: WireWriter, messages: readonly MetadataInput[]): void {
-  const lengths = new Uint32Array(messages.length);
   const mark = writer.begin(6, messages.length * 96);
-  messages.forEach((message, at) => {
-    const start = writer.length;
-    encodeMetadata(writer, message);
-    lengths[at] = writer.length - start;
-  });
+  const lengths = encodeMetadataItems(writer, messages);
   writer.end(mark);
   writer.uint32sField(7, lengths);
 }

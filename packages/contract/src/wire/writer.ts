@@ -167,6 +167,15 @@ export class WireWriter {
     this.end(mark);
   }
 
+  /** Writes the text without a tag or length if it is ASCII, and otherwise nothing. Returns whether it was ASCII. */
+  tryAscii(text: string): boolean {
+    this.reserve(text.length);
+    const target = this.#bytes.subarray(this.#at, this.#at + text.length);
+    if (encoder.encodeInto(text, target).read < text.length) return false;
+    this.#at += text.length;
+    return true;
+  }
+
   /** Writes a packed repeated uint32 field, unless `values` is empty. */
   uint32sField(field: number, values: Uint32Array): void {
     if (values.length === 0) return;
