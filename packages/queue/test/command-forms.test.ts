@@ -136,6 +136,20 @@ dropSchedules                   13     e9c862f0  7              1           []  
 claimKey                        32     03d88387  7              1           []            3
 limitMemory                     17     723de007  7              1           []            3
 holdGroups                      32     93171efd  7              1           []            3
+raiseLevel, to 6                13     0e1fe0fe  7              1           []            6
+syncQueue, topic                97     03c11763  7              1           []            3
+sendJobs, owner                 57     d0cd01f4  7              1           [37]          5
+sendJobs, long delay            61     80ac3a07  7              1           [41]          5
+extendJobs, same deadline       35     6ddd10af  7              1           []            5
+releaseJobs, postponing         36     0e219473  7              1           []            5
+changeMessage, long delay       26     f8ca5b3a  7              1           []            5
+changeMessage, running          24     35dba92e  7              1           []            6
+changeMessage, by id            36     b9aa59b5  7              1           []            6
+deliver, owner                  131    9c8633f8  7              1           [113]         5
+deliver, moved slot             137    116ce667  7              1           [119]         6
+deliver, long delay             141    b6c576e7  7              1           [123]         5
+ship, runs                      38     609f9626  7              501         []            3
+settleShipment, 501 items       523    8ea448bf  7              501         []            3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

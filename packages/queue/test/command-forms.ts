@@ -4,9 +4,10 @@
  */
 
 import { groupId, logIndex } from "@kqueuey/base";
+import { KEEP_DEADLINE } from "../src/commands/job-commands.ts";
 import { encodeLimitMemory } from "../src/commands/limit-memory-command.ts";
 import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
-import { encodeReportRoom } from "../src/commands/transfer-commands.ts";
+import { encodeReportRoom, encodeShip } from "../src/commands/transfer-commands.ts";
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
@@ -27,7 +28,7 @@ import {
   type ReserveQueueCommand,
   type SetQueueCommand,
 } from "../src/index.ts";
-import { jobFor } from "../src/jobs/job.ts";
+import { jobFor, PLAIN_JOB } from "../src/jobs/job.ts";
 import { encodeCommand as command, keyOf } from "./commands.ts";
 import {
   advancePartition,
@@ -47,7 +48,7 @@ import {
   removeSubscription,
   reserveTopic,
 } from "./subscriptions.ts";
-import { discardCopies, publish } from "./topic-commands.ts";
+import { discardCopies, publish, syncTopic } from "./topic-commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 const queue = 1;
@@ -64,6 +65,9 @@ const fair = { fairness: { inFlightMin: 2, inFlightPercent: 20 } };
 const jobs = { jobs: { maxMessages: 9 } };
 const withJobs = { attributes: { ...DEFAULT_ATTRIBUTES, ...jobs } };
 const candidates = [groupId(1), groupId(2)];
+const owned = { keepResultMs: 9, owner: "o" };
+const longDelay = { delayMs: 2 ** 33, retainsFromDue: true } as const;
+const change = { op: "changeMessage", queue, message: 1 } as const;
 const tick = { op: "fireSchedule", queue, name: "n", version: 1, tickMs: 2, nextMs: 3 } as const;
 
 /** The samples by name. */
@@ -221,6 +225,54 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       queueId: queueId(queue),
       holds: [{ groupKey: keyOf("a"), ms: 250 }],
     }),
+  ),
+  "raiseLevel, to 6": command({ op: "raise", level: 6 }),
+  "syncQueue, topic": syncTopic({ subscriptions: [10], draining: [20] }),
+  "sendJobs, owner": encodeJobCommand({ op: "sendJobs", queue, messages: [owned] }),
+  "sendJobs, long delay": encodeJobCommand({ op: "sendJobs", queue, messages: [longDelay] }),
+  "extendJobs, same deadline": encodeJobCommand({
+    op: "extendJobs",
+    queue,
+    lease: [1, 2, KEEP_DEADLINE],
+    progress: "half",
+  }),
+  "releaseJobs, postponing": encodeJobCommand({
+    op: "releaseJobs",
+    queue,
+    lease: [1, 2, 3],
+    isPostponed: true,
+  }),
+  "changeMessage, long delay": encodeJobCommand({ action: "reschedule", ...longDelay, ...change }),
+  "changeMessage, running": encodeJobCommand({
+    action: "cancel",
+    includesRunning: true,
+    ...change,
+  }),
+  "changeMessage, by id": encodeJobCommand({
+    action: "cancel",
+    origin: { queue: 2, sequence: 3 },
+    ...change,
+  }),
+  "deliver, owner": command(deliver(1, arriving(queue, { job: jobFor(owned) }))),
+  "deliver, moved slot": command(
+    deliver(1, arriving(queue, { job: { ...PLAIN_JOB, movedSlot: { name: "s", leftAtMs: 5 } } })),
+  ),
+  "deliver, long delay": command(
+    deliver(
+      1,
+      arriving(queue, { job: { ...PLAIN_JOB, followUp: { isFifo: false, options: longDelay } } }),
+    ),
+  ),
+  "ship, runs": encoded((writer) =>
+    encodeShip(writer, {
+      group: groupId(7),
+      number: 1,
+      items: [],
+      runs: [{ queue, target: 10, count: 501 }],
+    }),
+  ),
+  "settleShipment, 501 items": command(
+    settle(1, ...Array.from({ length: 501 }, () => DELIVERY.stored)),
   ),
 };
 

@@ -1,5 +1,5 @@
 /** Starts the current version on data directories and backups that earlier versions wrote. */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { describe, expect, test } from "vitest";
@@ -7,15 +7,19 @@ import type { Cluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
-import { numberAt } from "../harness/rpc.ts";
+import { listAt, numberAt } from "../harness/rpc.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
-import { BACKUP_FILE, BACKUP_FOLDER, CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
+import {
+  BACKUP_FILE,
+  BACKUP_FOLDER,
+  CLUSTER_ID,
+  DATA_FOLDER,
+  RESTORED_FOLDER,
+} from "./directories.ts";
+import { checkFeatures } from "./features/catalogue.ts";
+import { checkArrivals } from "./features/transit.ts";
 import { unpack } from "./packed-folders.ts";
-
-const WALL_CLOCK = new URL("../lab/wall-clock.mjs", import.meta.url).href;
-const CLOCK_FILE = "clock";
-
-const RESTORED_FOLDER = new URL("./restored/", import.meta.url);
+import { clockOf, setClock } from "./shifted-clock.ts";
 
 describe("disk format compatibility", () => {
   const files = readdirSync(DATA_FOLDER);
@@ -24,7 +28,11 @@ describe("disk format compatibility", () => {
   test.each(files)("the data in fixture %s is read completely and unchanged", async (file) => {
     const { cluster, notes } = await startFixture(new URL(file, DATA_FOLDER), 3);
     await using client = createClient({ endpoints: cluster.endpoints });
-    await checkContents(client, notesOf(notes));
+    const features = listAt(notes, "features");
+    const inTransit = listAt(notes, "inTransit").map(String);
+    if (features.length > 0) await checkFeatures(client, features, false);
+    else if (inTransit.length > 0) await checkArrivals(client, inTransit);
+    else await checkContents(client, notesOf(notes));
   });
 
   test.each(readdirSync(BACKUP_FOLDER))("the backup %s restores all its messages", async (file) => {
@@ -35,16 +43,19 @@ describe("disk format compatibility", () => {
     cluster.startAll();
     await cluster.leader();
     await using client = createClient({ endpoints: cluster.endpoints });
-    await checkRestoredContents(client, notesOf(notes));
+    const features = listAt(notes, "features");
+    if (features.length > 0) await checkFeatures(client, features, true);
+    else await checkRestoredContents(client, notesOf(notes));
   });
 
-  // Each of these fixtures is the directory of one node just after `kqueuey restore`, before its first start. The
-  // backup held the queue `orders` with two messages.
   test.each(readdirSync(RESTORED_FOLDER))(
     "the restored directory %s starts with its messages",
     async (file) => {
-      const { cluster } = await startFixture(new URL(file, RESTORED_FOLDER), 1);
+      const { cluster, notes } = await startFixture(new URL(file, RESTORED_FOLDER), 1);
       await using client = createClient({ endpoints: cluster.endpoints });
+      const features = listAt(notes, "features");
+      if (features.length > 0) return await checkFeatures(client, features, true);
+      // The backup of a fixture without features held the queue `orders` with two messages.
       const received = await client.queue("orders").receive({ maxMessages: 10 });
       expect(received.map(({ text }) => text)).toEqual(["first", "second"]);
     },
@@ -73,15 +84,6 @@ async function prepareFixture(file: URL, defaultNodes: number): Promise<Fixture>
   const nodes = numberAt(notes, "nodes") || defaultNodes;
   const cluster = await prepareCluster({ id: CLUSTER_ID, nodes, env: clockOf });
   writeTo(cluster.folder);
-  const offsetMs = numberAt(notes, "writtenAtMs") + 60_000 - Date.now();
-  writeFileSync(join(cluster.folder, CLOCK_FILE), String(offsetMs));
+  setClock(cluster.folder, numberAt(notes, "writtenAtMs") + 60_000);
   return { cluster, notes };
-}
-
-/** Returns the environment that makes a process use the shifted clock of the cluster in `folder`. */
-function clockOf(folder: string): Record<string, string> {
-  return {
-    NODE_OPTIONS: `--import ${WALL_CLOCK}`,
-    SYSTEM_TEST_CLOCK_FILE: join(folder, CLOCK_FILE),
-  };
 }

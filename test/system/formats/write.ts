@@ -1,10 +1,11 @@
 /**
- * Records the data directories and a backup of the current version as fixtures for formats.test.ts. Run it once for
- * each new format, with the fixtures' name, and never again after that format has been released:
+ * Records data directories and backups of the current version as fixtures for formats.test.ts. Run it once for each
+ * new format, with the fixtures' name and their contents, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 0.5.0-jobs
+ *     node scripts/run.mjs test/system/formats/write.ts 0.6.0-features features
  *
- * Add `--drop-replicas` after the name if the format of the WAL has changed. It makes the fixture larger.
+ * A file in the repository has at most 64 KiB, so the contents are divided among the recordings in `RECORDINGS`.
+ * Add `--drop-replicas` after `queues` if the format of the WAL has changed. It makes the fixture larger.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,14 +13,25 @@ import { basename, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { createAdminClient, createClient } from "@kqueuey/client";
 import { createCluster } from "../harness/cluster.ts";
+import { identityFlags } from "../harness/commands.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { filesOf } from "../nemesis/corruption.ts";
 import { populate, useDeduplicationKey } from "./contents.ts";
-import { BACKUP_FILE, BACKUP_FOLDER, CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
+import {
+  BACKUP_FILE,
+  BACKUP_FOLDER,
+  CLUSTER_ID,
+  DATA_FOLDER,
+  RESTORED_FOLDER,
+} from "./directories.ts";
+import { AGEING_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
+import { RECORDED_AT_MS } from "./features/feature.ts";
+import { createTarget, sendFollowUps, TARGET_QUEUE } from "./features/transit.ts";
 import { changeJobsInLog, populateJobs } from "./job-contents.ts";
-import { pack } from "./packed-folders.ts";
+import { pack, unpack } from "./packed-folders.ts";
 import { changePartitionsInLog, populatePartitions } from "./partitioned-contents.ts";
+import { clockOf, setClock } from "./shifted-clock.ts";
 
 /** With four nodes, every node lacks one group, and one group can be stopped while another works. */
 const NODES = 4;
@@ -27,32 +39,34 @@ const BULK_BODY = "x".repeat(1_000_000);
 const KEY = "order-17";
 const WAIT_MS = 300_000;
 
-const [name, flag] = process.argv.slice(2);
-if (name === undefined) throw new Error("missing argument: the name of the fixture, such as 0.5.0");
+const RECORDINGS = new Map([
+  ["queues", { nodes: NODES, record: recordQueues }],
+  ["features", { nodes: 1, record: recordFeatures }],
+  // With five nodes, group 0 keeps its quorum while a data group has lost its own.
+  ["transit", { nodes: 5, record: recordTransit }],
+]);
+
+const [name, contents = "", flag] = process.argv.slice(2);
+const recording = RECORDINGS.get(contents);
+if (recording === undefined)
+  throw new Error(`usage: write.ts NAME ${[...RECORDINGS.keys()].join("|")}`);
 
 // Elections are not the subject here, and a busy machine would cause many.
 const flags = ["--election-timeout-ms", "8000"];
-const cluster = await createCluster({ id: CLUSTER_ID, nodes: NODES, flags });
+const cluster = await createCluster({
+  id: CLUSTER_ID,
+  nodes: recording.nodes,
+  flags,
+  env: clockOf,
+});
+// The date is in the past, so a check that depends on the real date fails at once instead of months later.
+let now = setClock(cluster.folder, RECORDED_AT_MS);
 const client = createClient({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS });
 const backupFolder = join(cluster.folder, "backup");
 try {
   cluster.startAll();
   await cluster.leader();
-  await placeReplicas(flag === "--drop-replicas" ? [3, 5, 3] : [3]);
-  mkdirSync(backupFolder);
-  const plain = await populate(client, checkpointAll);
-  await archiveKey();
-  const heldInPartition = await populatePartitions(client);
-  const notes = { key: KEY, heldInPartition, resultId: await populateJobs(client), ...plain };
-  await backUp();
-  save(BACKUP_FOLDER, pack(backupFolder, { ...notes, writtenAtMs: Date.now() }));
-  rmSync(backupFolder, { recursive: true });
-  await changePartitionsInLog(client);
-  await changeJobsInLog(client);
-  const deadLetterId = await strandDeadLetter();
-  await stop(cluster.running);
-  const all = { ...notes, deadLetterId, nodes: NODES, writtenAtMs: Date.now() };
-  save(DATA_FOLDER, pack(cluster.folder, all));
+  await recording.record();
 } catch (error) {
   console.error(cluster.logs());
   throw error;
@@ -61,9 +75,128 @@ try {
   await cluster.stop();
 }
 
+/** Records the queues, data groups, partitions and job control of feature levels 1 to 5. */
+async function recordQueues(): Promise<void> {
+  await placeReplicas(flag === "--drop-replicas" ? [3, 5, 3] : [3]);
+  mkdirSync(backupFolder);
+  const plain = await populate(client, checkpointAll);
+  await archiveKey();
+  const heldInPartition = await populatePartitions(client);
+  const notes = { key: KEY, heldInPartition, resultId: await populateJobs(client), ...plain };
+  await backUp();
+  save(BACKUP_FOLDER, pack(backupFolder, { ...notes, writtenAtMs: now() }));
+  rmSync(backupFolder, { recursive: true });
+  await changePartitionsInLog(client);
+  await changeJobsInLog(client);
+  const deadLetterId = await strandDeadLetter();
+  await stop(cluster.running);
+  const all = { ...notes, deadLetterId, nodes: NODES, writtenAtMs: now() };
+  save(DATA_FOLDER, pack(cluster.folder, all));
+}
+
+/** Records each feature in a checkpoint and in the log, and then a backup of the checkpoint and its restore. */
+async function recordFeatures(): Promise<void> {
+  const aged = await writeFeatures(client, "aged", AGEING_FEATURES);
+  await compactAndArchive();
+  const saved = [...aged, ...(await writeFeatures(client, "saved", FEATURES))];
+  mkdirSync(backupFolder);
+  await backUp();
+  const backup = pack(backupFolder, { features: saved, writtenAtMs: now() });
+  rmSync(backupFolder, { recursive: true });
+  const checkpoints = manifestsOf(1);
+  const features = [...saved, ...(await writeFeatures(client, "logged", FEATURES))];
+  await stop([1]);
+  assert.equal(manifestsOf(1), checkpoints, "a checkpoint covers the commands for the log");
+  save(DATA_FOLDER, pack(cluster.folder, { features, nodes: 1, writtenAtMs: now() }));
+  save(BACKUP_FOLDER, backup);
+
+  rmSync(cluster.node(1).directory, { recursive: true });
+  unpack(backup).writeTo(backupFolder);
+  const args = ["restore", join(backupFolder, BACKUP_FILE), ...identityFlags(cluster, 1)];
+  const restore = new Program(args, { env: clockOf(cluster.folder) });
+  assert.equal((await restore.ended()).code, 0, restore.output);
+  rmSync(backupFolder, { recursive: true });
+  save(RESTORED_FOLDER, pack(cluster.folder, { features: saved, writtenAtMs: now() }));
+}
+
+/** Records messages in transit from topics and from a deleted and a purged queue, in a checkpoint and in the log. */
+async function recordTransit(): Promise<void> {
+  await placeReplicas([3]);
+  await createTarget(client);
+  const stopped = (await replicasOf(TARGET_QUEUE)).filter((id) => id !== 1).slice(0, 2);
+  const sources: string[] = [];
+  for (let i = 0; sources.length < 2; i++) {
+    await client.createQueue(`source-${i}`);
+    const replicas = await replicasOf(`source-${i}`);
+    if (!stopped.every((id) => replicas.includes(id))) sources.push(`source-${i}`);
+  }
+  const [deleted = "", purged = ""] = sources;
+  await stop(stopped);
+  const inTransit = await sendFollowUps(client, deleted, "deleted");
+  inTransit.push(...(await sendFollowUps(client, purged, "purged")));
+  await client.deleteQueue(deleted);
+  await client.purgeQueue(purged);
+  // A node checkpoints its groups to free a full segment that has few live bodies.
+  const ids = (await replicasOf(purged)).filter((id) => !stopped.includes(id));
+  const groups = [await cluster.groupOf(purged)];
+  const before = ids.map((id) => manifestsOf(id, groups));
+  await fillSegment(purged);
+  await until(() => ids.every((id, i) => manifestsOf(id, groups) !== before[i]), {
+    what: "a checkpoint of the outboxes",
+  });
+  inTransit.push(...(await sendFollowUps(client, purged, "logged")));
+  await client.deleteQueue(purged);
+  await stop(cluster.running);
+  const notes = { inTransit, nodes: cluster.nodes.length, writtenAtMs: now() };
+  save(DATA_FOLDER, pack(cluster.folder, notes));
+}
+
+/** Makes node 1 archive request ids and counters by skipping time, and compact its first WAL segment by filling it. */
+async function compactAndArchive(): Promise<void> {
+  await stop([1]);
+  now = setClock(cluster.folder, now() + 600_000);
+  cluster.startAll();
+  await client.createQueue("bulk");
+  await fillSegment("bulk");
+  await until(
+    async () => {
+      await client.queue("bulk").send("other");
+      const { topics } = await client.listTopics();
+      if (topics.some(({ isRepartitioning }) => isRepartitioning)) return false;
+      return ["keys-", "bodies-"].every((prefix) => filesNamed(1, prefix).length > 0);
+    },
+    { what: "the archives and a body segment", intervalMsMin: 3_000, timeoutMs: WAIT_MS },
+  );
+}
+
+/** Passes more data through a queue than fits into a WAL segment. */
+async function fillSegment(queueName: string): Promise<void> {
+  const queue = client.queue(queueName);
+  for (let i = 0; i < 17; i++) {
+    await queue.send(BULK_BODY);
+    await queue.tombstone(await queue.receive({ waitMs: 10_000 }));
+  }
+}
+
+function filesNamed(id: number, prefix: string): string[] {
+  const { directory } = cluster.node(id);
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .filter((path) => basename(path).startsWith(prefix))
+    .map((path) => join(directory, path));
+}
+
+/** Returns the contents of a node's checkpoint manifests, which change with every checkpoint. */
+function manifestsOf(id: number, groups: readonly number[] = [0, 1]): string {
+  return groups
+    .flatMap((group) => filesOf(cluster.node(id).directory, "manifest", group))
+    .map((path) => readFileSync(path, "hex"))
+    .join();
+}
+
 /** Sets each replication factor in turn. Lowering it leaves drop records in the WAL. */
 async function placeReplicas(factors: readonly number[]): Promise<void> {
   const admin = createAdminClient({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS });
+  const nodes = cluster.nodes.length;
   for (const replicas of factors) {
     await admin.changePlan?.({ replicas });
     await until(
@@ -71,9 +204,9 @@ async function placeReplicas(factors: readonly number[]): Promise<void> {
         const plan = await admin.getPlan?.();
         const { groups } = await cluster.status(1);
         const placed = groups.filter(
-          (group) => group.id > 0 && group.replicas.length === Math.min(replicas, NODES),
+          (group) => group.id > 0 && group.replicas.length === Math.min(replicas, nodes),
         );
-        return placed.length === NODES && plan?.running.length === 0 && plan.next.length === 0;
+        return placed.length === nodes && plan?.running.length === 0 && plan.next.length === 0;
       },
       { what: `a replication factor of ${replicas}`, timeoutMs: WAIT_MS },
     );
@@ -103,10 +236,7 @@ async function backUp(): Promise<void> {
 async function archiveKey(): Promise<void> {
   await useDeduplicationKey(client, KEY);
   const replicas = await replicasOf("bulk");
-  const hasArchive = (id: number): boolean =>
-    readdirSync(cluster.node(id).directory, { recursive: true, encoding: "utf8" }).some((path) =>
-      basename(path).startsWith("keys-"),
-    );
+  const hasArchive = (id: number): boolean => filesNamed(id, "keys-").length > 0;
   await until(
     async () => {
       // Send rarely, because request ids are random bytes that do not compress in the fixture.
@@ -149,10 +279,7 @@ async function strandDeadLetter(): Promise<string> {
 
 /** Passes bulk data through the queue `failing` until the nodes `ids` have written a new checkpoint of its group. */
 async function forceCheckpoint(group: number, ids: readonly number[]): Promise<void> {
-  const manifestOf = (id: number): string =>
-    filesOf(cluster.node(id).directory, "manifest", group)
-      .map((path) => readFileSync(path, "hex"))
-      .join();
+  const manifestOf = (id: number): string => manifestsOf(id, [group]);
   const before = ids.map(manifestOf);
   const queue = client.queue("failing");
   await until(

@@ -123,6 +123,20 @@ dropSchedules                   6        6           admitted         direct
 claimKey                        6        6           admitted         direct
 limitMemory                     6        6           admitted         direct
 holdGroups                      6        6           admitted         direct
+raiseLevel, to 6                6        6           admitted         direct
+syncQueue, topic                6        6           admitted         direct
+sendJobs, owner                 6        3           STORAGE_FULL     direct
+sendJobs, long delay            6        3           STORAGE_FULL     direct
+extendJobs, same deadline       6        5           admitted         direct
+releaseJobs, postponing         6        5           admitted         direct
+changeMessage, long delay       6        5           admitted         direct
+changeMessage, running          6        5           admitted         direct
+changeMessage, by id            6        5           admitted         direct
+deliver, owner                  6        3           STORAGE_FULL     direct
+deliver, moved slot             6        3           STORAGE_FULL     direct
+deliver, long delay             6        3           STORAGE_FULL     direct
+ship, runs                      6        6           admitted         direct
+settleShipment, 501 items       6        6           admitted         direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

@@ -1,0 +1,35 @@
+/** Defines the messages of the fixtures that are in transit to a Raft group that has no quorum. */
+import assert from "node:assert/strict";
+import type { JobClient } from "@kqueuey/client";
+import { drain, takeOne, textsOf } from "./feature.ts";
+
+/** The queue for which the messages are in transit. */
+export const TARGET_QUEUE = "target";
+/** The topics are spread over the groups, so some messages wait for their topic, and others wait in it as copies. */
+const TOPICS = ["a", "b", "c", "d", "e"];
+
+/** Creates the target queue and subscribes it to the topics. */
+export async function createTarget(client: Required<JobClient>): Promise<void> {
+  await client.createQueue(TARGET_QUEUE);
+  for (const topic of TOPICS) await client.topic(topic).subscribe(TARGET_QUEUE);
+}
+
+/** Sends follow-up messages from `source` to the target, directly and through each topic. Returns their bodies. */
+export async function sendFollowUps(
+  client: JobClient,
+  source: string,
+  body: string,
+): Promise<string[]> {
+  const queue = client.queue(source);
+  await queue.send("job");
+  const publish = TOPICS.map((topic) => ({ topic, message: `${body} through ${topic}` }));
+  const send = [{ queue: TARGET_QUEUE, message: { body, key: body } }];
+  await queue.complete(await takeOne(queue), { send, publish });
+  return [body, ...publish.map(({ message }) => message)];
+}
+
+/** Throws unless each of the messages arrives exactly once. */
+export async function checkArrivals(client: JobClient, bodies: readonly string[]): Promise<void> {
+  const received = await drain(client.queue(TARGET_QUEUE), bodies.length);
+  assert.deepEqual(textsOf(received).toSorted(), bodies.toSorted());
+}
