@@ -15,7 +15,7 @@ import {
 } from "../commands/schedule-commands.ts";
 import type { Core } from "../core.ts";
 import { type QueueId, sequence } from "../ids.ts";
-import type { ScheduleRecord } from "../jobs/records.ts";
+import type { ScheduleProgress, ScheduleRecord } from "../jobs/records.ts";
 import { type Call, finish, finishJob, reject } from "../operations/call.ts";
 import { keyRouteIn, routeOfKey, routeOfSlot } from "../partitions/key-routes.ts";
 import { type Partition, usablePartitions } from "../partitions/partition.ts";
@@ -61,7 +61,7 @@ export function startRun(
   }
   if (!isManual) {
     own.schedules.touch(schedule);
-    schedule.progress = { ...schedule.progress, nextTickMs: tick.nextMs };
+    updateProgress(schedule, { nextTickMs: tick.nextMs });
     resetTimer(own, schedule);
     core.chain.number(tick.nextMs);
   }
@@ -185,28 +185,32 @@ function recordLastMessage(
 ): void {
   const schedule = schedules.get(run.name);
   if (schedule === undefined) return;
-  const time =
-    run.tickMs === 0 ? { manualRunMs: core.wall } : { manualRunMs: 0, lastTickMs: run.tickMs };
+  const isManual = run.tickMs === 0;
   const earlier = uncheckedMessages(schedule, run);
   schedules.touch(schedule);
-  schedule.progress = {
-    ...schedule.progress,
-    ...time,
-    earlier,
+  updateProgress(schedule, {
+    lastTickMs: isManual ? schedule.progress.lastTickMs : run.tickMs,
     lastSequence,
     lastPartition: run.partition,
-  };
+    manualRunMs: isManual ? core.wall : 0,
+    earlier,
+  });
+}
+
+/** Starts from an empty object, because the copies that a leading spread makes do not share a hidden class. */
+function updateProgress(schedule: ScheduleRecord, changes: Partial<ScheduleProgress>): void {
+  schedule.progress = Object.assign({}, schedule.progress, changes);
 }
 
 /** Returns the messages that may still be in the queue although `run` was stored. A manual run checks for none. */
 function uncheckedMessages(schedule: ScheduleRecord, run: Run): readonly PreviousMessage[] {
-  if (definitionOf(schedule.definition).overlap === "allow") return [];
   const unchecked = previousMessages(schedule).filter(
     (one) =>
       !run.previous.some(
         (other) => one.partition === other.partition && one.sequence === other.sequence,
       ),
   );
+  if (unchecked.length === 0 || definitionOf(schedule.definition).overlap === "allow") return [];
   // The first message is that of the last tick, so a full list forgets the oldest manual run instead.
   return unchecked.length < PREVIOUS_MESSAGES_MAX ? unchecked : unchecked.toSpliced(1, 1);
 }

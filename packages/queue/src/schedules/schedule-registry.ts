@@ -94,7 +94,21 @@ export class ScheduleRegistry {
 
   /** Appends a run to the lane of its target, under the next number. */
   addRun(own: QueueSchedules, content: RunContent, target: RunTarget): void {
-    const run = { ...content, ...target, number: this.nextRun };
+    // A spread would give each run a hidden class of its own, which makes every later access slow.
+    const run: Run = {
+      number: this.nextRun,
+      partition: target.partition,
+      group: target.group,
+      isCheck: target.isCheck,
+      id: content.id,
+      name: content.name,
+      tickMs: content.tickMs,
+      missedAtMs: content.missedAtMs,
+      requestId: content.requestId,
+      previous: content.previous,
+      options: content.options,
+      record: content.record,
+    };
     this.nextRun += 1;
     own.runs.add(new RunRecord(run));
     this.#index(own, run);
