@@ -30,6 +30,8 @@ class Harness {
   readonly requests: string[] = [];
   open = 0;
   reserveBytes = 0;
+  /** The number of bodies that each scan of the state machine found. */
+  readonly scans: number[] = [];
   readonly compactor: Compactor;
 
   constructor(segmentBytesMax = 1024 * KIB, minFreeBytes = 0) {
@@ -41,6 +43,7 @@ class Harness {
         visitLiveBodies: (range, visit) => {
           const refs: BodyRef[] = [];
           machine.visitLiveBodies(range, (entry, offset) => refs.unshift({ entry, offset }));
+          this.scans.push(refs.length);
           for (const { entry, offset } of [...refs, ...refs]) visit(entry, offset);
         },
       },
@@ -311,6 +314,42 @@ describe("compaction", () => {
     harness.compact(1);
     // Ten steps of eight chunks, one step to find that none is left, and one to finish.
     expect([harness.steps, harness.compactor.writing]).toEqual([12, undefined]);
+  });
+});
+
+describe("scans of the state machine, whose cost grows with the backlog", () => {
+  test("entries without live bodies need no scan", () => {
+    const harness = new Harness();
+    for (const ref of filled(harness, 10, 50 * KIB)) harness.fixture.kill(ref);
+    harness.compact(1);
+    expect(harness.scans).toEqual([]);
+    expect(harness.fixture.map.ledger.bodyEntries(1)).toBe(0);
+  });
+
+  test("one scan serves many reads, up to a limit on the bodies that it finds", () => {
+    const harness = new Harness();
+    const bodies = Array.from({ length: 1_000 }, (_, at) => body(at, 1));
+    const refs = Array.from({ length: 10 }, (_, at) =>
+      harness.fixture.add(1, at * 100 * KIB, bodies),
+    ).flat();
+    harness.compact(1);
+    expect(harness.fixture.reads).toHaveLength(10);
+    expect(harness.scans).toEqual([9_000, 1_000]);
+    const sample = refs.filter((_, at) => at % 333 === 0);
+    expect(allIntact(harness, sample)).toBe(true);
+  });
+
+  test("bodies that are released after a scan are not copied", () => {
+    const harness = new Harness();
+    const refs = filled(harness, 4, 50 * KIB);
+    harness.begin(1);
+    harness.run(2);
+    expect(harness.scans).toEqual([12]);
+    // These are all bodies of the second entry, and one of the third.
+    const released = refs.slice(3, 7);
+    for (const ref of released) harness.fixture.kill(ref);
+    harness.run();
+    expect(harness.fixture.areIntact(refs)).toEqual(refs.map((ref) => !released.includes(ref)));
   });
 });
 

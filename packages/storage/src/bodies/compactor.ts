@@ -11,7 +11,7 @@
  * The group's store performs the last two steps. It is notified of every move and keeps the source until the next
  * manifest.
  */
-import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
+import { assert, type Crc32, type GroupId, logIndex, must } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import {
@@ -25,6 +25,7 @@ import type { BodyRepairer } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
+import { LiveOffsets } from "./live-offsets.ts";
 import { findRecord, type VerifiedRead } from "./record-finder.ts";
 import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger.ts";
@@ -93,6 +94,7 @@ interface Task {
   readonly chunks: number[];
   /** Entries from the scanned chunks that remain to be copied, the next one first. */
   entries: BodyEntry[];
+  readonly liveOffsets: LiveOffsets;
   readonly done: (failure: StoreFailure | undefined) => void;
   phase: Phase;
   /** Body reads up to this sequence number may need a record that was already released when its entry was copied. */
@@ -134,9 +136,17 @@ export class Compactor {
    */
   begin(segment: SegmentRef, done: (failure: StoreFailure | undefined) => void): void {
     assert(this.#task === undefined, "one compaction at a time");
-    const chunks = this.#deps.map.chunkNumbers().reverse();
-    const phase = "collect";
-    this.#task = { segment, chunks, entries: [], done, phase, lastRead: 0, repaired: new Set() };
+    const { map, live } = this.#deps;
+    this.#task = {
+      segment,
+      chunks: map.chunkNumbers().reverse(),
+      entries: [],
+      liveOffsets: new LiveOffsets(map, live),
+      done,
+      phase: "collect",
+      lastRead: 0,
+      repaired: new Set(),
+    };
   }
 
   /** Performs one step and returns the number of bytes that it processes. */
@@ -202,7 +212,7 @@ export class Compactor {
     const last = must(run.at(-1), "a run has an entry");
     const position = first.location.position;
     const length = last.location.position + last.location.length - position;
-    const offsets = this.#liveOffsets(run);
+    const offsets = task.liveOffsets.find(run, task.entries);
     task.lastRead = this.#deps.lastRead();
     this.#busy = true;
     this.#deps.source.read({ segment: task.segment, position, length }, (read) => {
@@ -266,23 +276,6 @@ export class Compactor {
     }
     task.entries = task.entries.slice(run.length);
     return run;
-  }
-
-  /** Returns the offsets of the live bodies for each entry of the run. */
-  #liveOffsets(run: readonly BodyEntry[]): Map<number, number[]> {
-    const wanted = new Map<number, number[]>();
-    for (const entry of run) wanted.set(entry.index, []);
-    let from = Number.MAX_SAFE_INTEGER;
-    let upTo = 0;
-    for (const index of wanted.keys()) {
-      from = Math.min(from, index);
-      upTo = Math.max(upTo, index);
-    }
-    const range = { from: logIndex(from), upTo: logIndex(upTo) };
-    this.#deps.live.visitLiveBodies(range, (entry: LogIndex, offset: number) => {
-      wanted.get(entry)?.push(offset);
-    });
-    return wanted;
   }
 
   /** Queues the live records of one entry as a block. */
