@@ -1,7 +1,7 @@
 /**
- * Tells compaction which bodies of an entry are live. Only the state machine knows their offsets, and it scans its whole
- * index to find them, which takes milliseconds with a large backlog. One scan therefore also covers the entries that
- * will be copied next.
+ * Tells compaction which bodies of an entry are live. Only the state machine knows their offsets, and it scans its
+ * whole index to find them, which takes milliseconds with a large backlog. One scan therefore also covers the entries
+ * that will be copied next.
  *
  * A released body never becomes live again, so the result of an earlier scan cannot omit a live body. The scan is
  * repeated for an entry whose live count has changed, so that released bodies are not copied.
