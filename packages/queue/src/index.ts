@@ -109,6 +109,7 @@ export {
   encodeReceive,
   encodeRelease,
   encodeReserveQueue,
+  encodeRetryMarker,
   encodeSend,
   encodeSendFifo,
   encodeSendGrouped,
@@ -296,6 +297,7 @@ export {
   JOBS_LEVEL,
   LEASE_MS_MAX,
   LEVEL_MAX,
+  LEVEL_MIN,
   MOVE_RATE_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
@@ -396,6 +398,7 @@ export {
   encodeForgetSubscriptions,
   encodePutSubscription,
   encodeRemoveSubscription,
+  encodeTopicBarrier,
 } from "./subscriptions/subscription-commands.ts";
 export type { SubscriptionLimit } from "./subscriptions/subscription-table.ts";
 export type {

@@ -19,6 +19,7 @@ it("the limits equal those of every released version", () => {
     BODY_RECORD_BYTES_MAX: 4 * MIB,
     LEASE_MS_MAX: 12 * HOUR,
     FAILURE_BYTES_MAX: 256,
+    LEVEL_MIN: 6,
     LEVEL_MAX: 6,
     JOBS_LEVEL: 5,
     UNIFORM_LEVEL: 6,

@@ -24,6 +24,8 @@ export const BODY_RECORD_BYTES_MAX: number = 4 * 1024 * 1024;
 export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
+/** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */
+export const LEVEL_MIN = 6;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
 export const LEVEL_MAX = 6;
 /** The feature level from which messages live in data groups. */

@@ -249,6 +249,14 @@ export function encodeRaiseLevel(
   end(writer, start);
 }
 
+/**
+ * Appends a retry marker, a command that only records the request id `hash`. It is stored as a `raiseLevel` to a level
+ * that every serving group already has.
+ */
+export function encodeRetryMarker(writer: ByteWriter, hash: Uint8Array): void {
+  encodeRaiseLevel(writer, { requestId: { kind: "hash", hash }, level: 2 });
+}
+
 /** Appends a `setLayout`. It needs no request id, because its version makes it idempotent. */
 export function encodeSetLayout(writer: ByteWriter, { version, bytes }: StoredLayout): void {
   const start = begin(writer, COMMAND.setLayout, NO_REQUEST_ID, 0);

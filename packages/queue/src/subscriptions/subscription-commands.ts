@@ -50,6 +50,14 @@ export function encodeRemoveSubscription(
   end(writer, start);
 }
 
+/**
+ * Appends a topic barrier, a command that changes nothing but whose reply waits until the topic's data groups have all
+ * earlier changes. It is stored as a `removeSubscription` of the id 0, which no subscription has.
+ */
+export function encodeTopicBarrier(writer: ByteWriter, topic: QueueId): void {
+  encodeRemoveSubscription(writer, { requestId: NO_REQUEST_ID, queueId: topic, subscription: 0 });
+}
+
 /** Appends a `deleteTopic`, which is idempotent. */
 export function encodeDeleteTopic(writer: ByteWriter, command: QueueCommand): void {
   end(writer, begin(writer, COMMAND.deleteTopic, command.requestId, command.queueId));
