@@ -121,6 +121,7 @@ export {
 } from "./commands/command-encoders.ts";
 export {
   type CommandSpec,
+  commandLevel,
   commandSpec,
   commandVersion,
   requiredLevel,

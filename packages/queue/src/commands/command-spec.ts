@@ -52,6 +52,14 @@ export function requiredLevel(spec: CommandSpec, command: Uint8Array, group: Gro
   return Math.max(1, version - 1);
 }
 
+/**
+ * Returns the feature level from which a leader may propose a validated command. Level 1 has entry versions 1 and 2,
+ * and each later level adds one version.
+ */
+export function commandLevel(spec: CommandSpec, command: Uint8Array): number {
+  return Math.max(1, versionOf(spec, command) - 1);
+}
+
 /** Returns true if a validated command needs disk space for message bodies. */
 export function storesBodies({ bodies }: CommandSpec, command: Uint8Array): boolean {
   if (bodies === "none") return false;
