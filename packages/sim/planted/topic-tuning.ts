@@ -1,5 +1,5 @@
 /** Builds the small plans that reach the rare situations of topics, for planted bugs and for tests. */
-import { FAN_OUT_STEPS, type Fault } from "../src/nemesis/fault.ts";
+import { FAN_OUT_STEPS, type Fault } from "../src/faults/fault.ts";
 import type { Plan } from "../src/plan.ts";
 import {
   type QueueChange,

@@ -3,7 +3,7 @@
  * with one kind of fault at a steady pace. They change only the plan, so the unmodified code runs the same trials.
  */
 import { TRUE_CLOCK } from "../src/cluster/clocks.ts";
-import type { Fault } from "../src/nemesis/fault.ts";
+import type { Fault } from "../src/faults/fault.ts";
 import type { Plan } from "../src/plan.ts";
 import {
   type FairPlan,

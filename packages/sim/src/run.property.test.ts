@@ -6,10 +6,10 @@ import { SITUATION_PLANS } from "../planted/topic-tuning.ts";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
-import { sizedJobPlanOf, sizedPlanOf } from "./campaign/sizes.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
 import { type Plan, planOf } from "./plan.ts";
+import { sizedJobPlanOf, sizedPlanOf } from "./plans/seed-plan.ts";
 
 /**
  * The seeds are fixed, so that a failure is caused by a code change and not by chance. `npm run sim` uses fresh seeds.

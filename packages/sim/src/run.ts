@@ -7,10 +7,10 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Violation } from "./checkers/checker.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
-import { GroupAudits } from "./groups/group-audits.ts";
-import { groupConfigOf } from "./groups/node-config.ts";
-import { whyUnsettled } from "./groups/settled-layout.ts";
-import type { Fault } from "./nemesis/fault.ts";
+import { groupConfigOf } from "./cluster/node-config.ts";
+import { whyUnsettled } from "./cluster/settled-layout.ts";
+import type { Fault } from "./faults/fault.ts";
+import { GroupAudits } from "./group-audits.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import type { Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";

@@ -1,5 +1,5 @@
 /** Planted bugs in clusters with data groups: placement, transfers between groups, metadata and backups. */
-import type { Fault } from "../../src/nemesis/fault.ts";
+import type { Fault } from "../../src/faults/fault.ts";
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {

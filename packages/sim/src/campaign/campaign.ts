@@ -3,10 +3,11 @@
  * failures as they occur, and at the end shrinks the first failure of each kind to a minimal plan.
  */
 
-import { withDataGroups } from "../groups/group-plan.ts";
-import { withPartitions } from "../groups/partition-plan.ts";
 import type { Plan } from "../plan.ts";
 import { planOf, withPooling } from "../plan.ts";
+import { withDataGroups } from "../plans/group-plan.ts";
+import { withPartitions } from "../plans/partition-plan.ts";
+import { sizedPlanOf } from "../plans/seed-plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
 import { hasJobsByDefault, nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
@@ -15,7 +16,6 @@ import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
 import { type Shrunk, shrinkFailure } from "./shrink-failure.ts";
-import { sizedPlanOf } from "./sizes.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
 /** A plan to run, with its display name and its replay command. */

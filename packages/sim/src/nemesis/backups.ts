@@ -3,8 +3,8 @@ import { type GroupId, must } from "@kqueuey/base";
 import type { Instant, NodeEngine } from "@kqueuey/replica";
 import type { Snapshot } from "../cluster/backup.ts";
 import { GROUP, type TakenBackup } from "../cluster/cluster.ts";
+import type { Backup } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { Backup } from "./fault.ts";
 
 /** Captures all groups, which briefly holds their writes. Returns false if the fault was skipped. */
 export function takeBackup(context: NemesisContext, fault: Backup): boolean {

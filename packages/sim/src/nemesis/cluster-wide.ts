@@ -2,9 +2,9 @@
  * Injects faults that affect all nodes at once. They destroy no durable data, so they are exempt from the fault budget.
  */
 import type { Chance } from "../disk/disk-faults.ts";
+import type { FullDisks, Outage, SlowDisks } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
 import { fill } from "./disks.ts";
-import type { FullDisks, Outage, SlowDisks } from "./fault.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 const ALWAYS: Chance = { of: 1, outOf: 1 };

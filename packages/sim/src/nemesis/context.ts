@@ -6,8 +6,8 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
+import type { Victim } from "../faults/fault.ts";
 import { Budget, type VoterSet } from "./budget.ts";
-import type { Victim } from "./fault.ts";
 
 /** Gives fault injectors access to the cluster, victim selection and healing. */
 export class NemesisContext {

@@ -7,7 +7,7 @@ import { Prng } from "@kqueuey/base";
 import { decodeHeader, groupBytes, HEADER_BYTES } from "@kqueuey/storage";
 import { crc32 } from "../digests.ts";
 import type { SimulatedDisk } from "../disk/disk.ts";
-import type { Corruption, FileKind } from "./fault.ts";
+import type { Corruption, FileKind } from "../faults/fault.ts";
 
 /** A file range that holds data. */
 interface Target {

@@ -2,8 +2,8 @@
 import { type GroupId, type NodeId, nodeId } from "@kqueuey/base";
 import type { Membership } from "@kqueuey/raft";
 import type { DiskImage } from "../disk/disk.ts";
+import type { Fault, OldDisk, RollingDiskReplacement } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { Fault, OldDisk, RollingDiskReplacement } from "./fault.ts";
 import type { RecoveryTracker } from "./recovery-tracker.ts";
 
 /** How long a node is down while its disk is replaced, in ms. */

@@ -5,8 +5,6 @@
 import { ByteReader, ByteWriter, type NodeId } from "@kqueuey/base";
 import { crc32 } from "../digests.ts";
 import type { Chance } from "../disk/disk-faults.ts";
-import type { NemesisContext } from "./context.ts";
-import { corruptDisk } from "./corruption.ts";
 import type {
   Corruption,
   DiskErrors,
@@ -16,7 +14,9 @@ import type {
   SlowDisk,
   SlowReads,
   Wipe,
-} from "./fault.ts";
+} from "../faults/fault.ts";
+import type { NemesisContext } from "./context.ts";
+import { corruptDisk } from "./corruption.ts";
 import type { RecoveryTracker } from "./recovery-tracker.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };

@@ -1,8 +1,8 @@
 /** Injects the faults that concern one Raft group. Each injector returns false if the fault was skipped. */
 import { type GroupId, must, type NodeId } from "@kqueuey/base";
 import { GROUP } from "../cluster/cluster.ts";
+import type { AdmissionCrash, CutGroup, FounderCrash, LateCommands } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { AdmissionCrash, CutGroup, FounderCrash, LateCommands } from "./fault.ts";
 import { crash } from "./processes.ts";
 
 /** How often a fault checks for the situation that it waits for, in ms. */

@@ -7,9 +7,9 @@ import { ByteWriter, type NodeId } from "@kqueuey/base";
 import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
 import { LEAVING } from "@kqueuey/replica";
 import { GROUP } from "../cluster/cluster.ts";
+import type { Join, Leave, Upgrade } from "../faults/fault.ts";
 import { createSetting } from "../workload/create-setting.ts";
 import type { NemesisContext } from "./context.ts";
-import type { Join, Leave, Upgrade } from "./fault.ts";
 
 const POLL_INTERVAL_MS = 50;
 /** How long a node is down during an upgrade, in ms. */

@@ -4,7 +4,6 @@
  * skipped.
  */
 import { type NodeId, Prng } from "@kqueuey/base";
-import type { NemesisContext } from "./context.ts";
 import type {
   BreakConnections,
   Bridge,
@@ -14,7 +13,8 @@ import type {
   Isolate,
   SlowLink,
   Split,
-} from "./fault.ts";
+} from "../faults/fault.ts";
+import type { NemesisContext } from "./context.ts";
 
 /** Cuts a node's incoming links, outgoing links or both. */
 export function isolate(context: NemesisContext, fault: Isolate): boolean {

@@ -1,8 +1,8 @@
 /** Simulates an operator who transfers leadership and changes the membership while other faults are active. */
 import type { NodeId } from "@kqueuey/base";
 import type { MemberChange, Membership, Raft } from "@kqueuey/raft";
+import type { MembershipFault, Transfer } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { MembershipFault, Transfer } from "./fault.ts";
 
 /** How often the operator checks whether all nodes are voters again, in ms. */
 const POLL_INTERVAL_MS = 150;

@@ -7,6 +7,7 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
+import type { CutGroup, Fault, GroupFault } from "../faults/fault.ts";
 import { describeFault, FAULT_PREFIX } from "../report/timeline.ts";
 import { takeBackup } from "./backups.ts";
 import { fullDisks, outage, slowDisks } from "./cluster-wide.ts";
@@ -22,7 +23,6 @@ import {
   slowReads,
   wipe,
 } from "./disks.ts";
-import type { CutGroup, Fault, GroupFault } from "./fault.ts";
 import { crashAfterAdmission, crashFounder, cutGroup, delayCommands } from "./group-faults.ts";
 import { GroupOperator } from "./group-operator.ts";
 import {

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { CrashKind } from "../disk/disk.ts";
+import type { Crash, Pause, PowerCut, RollingRestart, Stall } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { Crash, Pause, PowerCut, RollingRestart, Stall } from "./fault.ts";
 
 /** The time that a node gets for a graceful shutdown, in ms. */
 const GRACE_MS = 300;

@@ -3,8 +3,8 @@
  * durable data, so they are exempt from the fault budget.
  */
 import type { NodeId } from "@kqueuey/base";
+import type { StartupCrashes } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { StartupCrashes } from "./fault.ts";
 
 /** How often to check whether the process has crashed, which also bounds its downtime, in ms. */
 const POLL_INTERVAL_MS = 40;

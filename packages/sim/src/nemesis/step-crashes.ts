@@ -2,8 +2,8 @@
 import { type GroupId, groupId } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import { readEntry } from "../auditor/entry-reader.ts";
+import type { StepCrash } from "../faults/fault.ts";
 import type { NemesisContext } from "./context.ts";
-import type { StepCrash } from "./fault.ts";
 import { crash } from "./processes.ts";
 
 /** How long the crashed node stays down, in ms. */

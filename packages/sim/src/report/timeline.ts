@@ -2,7 +2,7 @@
  * Formats a trace for reading, with the virtual time in seconds, the node and the event. Faults and violations are
  * marked in the margin.
  */
-import type { Fault } from "../nemesis/fault.ts";
+import type { Fault } from "../faults/fault.ts";
 
 /** The prefix of a violation in a trace. */
 export const VIOLATION_PREFIX: string = "violated: ";

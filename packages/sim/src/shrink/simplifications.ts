@@ -5,7 +5,7 @@
 
 import { TRUE_CLOCK } from "../cluster/clocks.ts";
 import { HEALTHY_NETWORK } from "../cluster/network.ts";
-import type { Fault, Victim } from "../nemesis/fault.ts";
+import type { Fault, Victim } from "../faults/fault.ts";
 import type { Plan } from "../plan.ts";
 import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workload/plan.ts";
 import type { TopicsPlan } from "../workload/topics/topic-plan.ts";

@@ -4,8 +4,8 @@
  */
 import { assert, must } from "@kqueuey/base";
 import { SimCluster } from "../cluster/cluster.ts";
-import { groupConfigOf } from "../groups/node-config.ts";
-import { whyUnsettled } from "../groups/settled-layout.ts";
+import { groupConfigOf } from "../cluster/node-config.ts";
+import { whyUnsettled } from "../cluster/settled-layout.ts";
 import type { GroupsPlan } from "../plan.ts";
 import { SteadyLoad } from "./steady-load.ts";
 

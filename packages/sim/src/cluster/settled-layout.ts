@@ -1,7 +1,7 @@
 /** The state that a cluster with data groups must reach after its faults have healed. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { GroupPlacement, Layout } from "@kqueuey/replica";
-import { GROUP, type SimCluster } from "../cluster/cluster.ts";
+import { GROUP, type SimCluster } from "./cluster.ts";
 
 /** Returns what keeps the layout or a group from being settled, or undefined if all of them are. */
 export function whyUnsettled(cluster: SimCluster): string | undefined {

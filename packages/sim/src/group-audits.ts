@@ -4,25 +4,25 @@
  */
 
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { Auditor } from "../auditor/auditor.ts";
-import { CalmPeriods } from "../checkers/calm-periods.ts";
-import type { Checker, Violation } from "../checkers/checker.ts";
+import { Auditor } from "./auditor/auditor.ts";
+import { CalmPeriods } from "./checkers/calm-periods.ts";
+import type { Checker, Violation } from "./checkers/checker.ts";
 import {
   type CheckerOptions,
   checkersOfGroup,
   crossGroupCheckers,
   historyCheckers,
   partitionCheckers,
-} from "../checkers/index.ts";
-import { JobAudits } from "../checkers/jobs/job-audits.ts";
-import { OverdueSchedules } from "../checkers/jobs/overdue-schedules.ts";
-import { AppliedLog, type GroupAudit, type ObservedGroups } from "../checkers/observed-groups.ts";
-import { LaneProgress } from "../checkers/topics/lane-progress.ts";
-import { TopicAudits } from "../checkers/topics/topic-audits.ts";
-import { GROUP, type SimCluster } from "../cluster/cluster.ts";
-import type { History } from "../history/history.ts";
-import { VIOLATION_PREFIX } from "../report/timeline.ts";
-import { ViolationTracer } from "../report/violation-tracer.ts";
+} from "./checkers/index.ts";
+import { JobAudits } from "./checkers/jobs/job-audits.ts";
+import { OverdueSchedules } from "./checkers/jobs/overdue-schedules.ts";
+import { AppliedLog, type GroupAudit, type ObservedGroups } from "./checkers/observed-groups.ts";
+import { LaneProgress } from "./checkers/topics/lane-progress.ts";
+import { TopicAudits } from "./checkers/topics/topic-audits.ts";
+import { GROUP, type SimCluster } from "./cluster/cluster.ts";
+import type { History } from "./history/history.ts";
+import { VIOLATION_PREFIX } from "./report/timeline.ts";
+import { ViolationTracer } from "./report/violation-tracer.ts";
 
 /** The collaborators of {@link GroupAudits}. They are first called after the cluster has started. */
 export interface GroupAuditsDeps {

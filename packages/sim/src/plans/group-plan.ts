@@ -4,9 +4,9 @@
  * streams, so the ordinary plans do not depend on this file.
  */
 import type { Prng } from "@kqueuey/base";
-import { drawFaults } from "../nemesis/draw.ts";
-import { drawCompoundFaults } from "../nemesis/draw-compound.ts";
-import type { Fault } from "../nemesis/fault.ts";
+import { drawFaults } from "../faults/draw.ts";
+import { drawCompoundFaults } from "../faults/draw-compound.ts";
+import type { Fault } from "../faults/fault.ts";
 import { drawClock, drawMinority, type GroupsPlan, type Plan } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";

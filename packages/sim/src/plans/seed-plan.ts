@@ -4,12 +4,12 @@
  * or busy runs cover bugs that need time or volume.
  */
 
-import { withDataGroups } from "../groups/group-plan.ts";
-import { withPartitions } from "../groups/partition-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
+import { withDataGroups } from "./group-plan.ts";
+import { withPartitions } from "./partition-plan.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** The maximum send rate of a run that is not busy, in messages per second. */
