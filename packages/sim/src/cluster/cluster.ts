@@ -8,7 +8,6 @@ import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
 import { FEATURES, FEATURES_WITHOUT_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
-import type { Checker, NodeView } from "../checkers/checker.ts";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
@@ -17,6 +16,7 @@ import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
 import { type EngineEndpoint, NodeProcess } from "./node-process.ts";
+import type { NodeView, Observer } from "./observer.ts";
 import { OverwritingPool } from "./overwriting-pool.ts";
 
 /** The configuration of a simulated cluster. */
@@ -46,7 +46,7 @@ export interface ClusterOptions {
   /** One per node. The default is `TRUE_CLOCK`. */
   readonly clocks?: readonly ClockPlan[];
   /** The checkers that are notified of the events of group 0. */
-  readonly observers?: readonly Checker[];
+  readonly observers?: readonly Observer[];
   /** If set, the nodes support data groups. */
   readonly groups?: DataGroupOptions;
 }
@@ -56,7 +56,7 @@ export interface DataGroupOptions {
   /** Returns the settings that a node needs for data groups, such as its zone. */
   configOf(id: NodeId): Partial<NodeConfig>;
   /** Creates the checkers of a data group. It is called once for each group. */
-  observersOf(group: GroupId): readonly Checker[];
+  observersOf(group: GroupId): readonly Observer[];
 }
 
 /** Raft group 0, which holds the metadata. In a cluster without data groups it also holds all messages. */
@@ -108,10 +108,10 @@ export class SimCluster {
   /** One line per event, for reading and for comparing runs. */
   readonly trace: string[] = [];
   readonly #options: ClusterOptions;
-  readonly #observers: readonly Checker[];
+  readonly #observers: readonly Observer[];
   /** The observers that implement `stepped` and `applied`, respectively. Most implement neither. */
-  readonly #steppers: readonly Checker[];
-  readonly #appliers: readonly Checker[];
+  readonly #steppers: readonly Observer[];
+  readonly #appliers: readonly Observer[];
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();

@@ -6,18 +6,18 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { Checker, NodeView, ObservedReplica } from "../checkers/checker.ts";
+import type { NodeView, ObservedReplica, Observer } from "./observer.ts";
 
 /** Notifies the checkers of one data group. */
 export class DataGroupObservers {
   readonly group: GroupId;
-  readonly #all: readonly Checker[];
-  readonly #steppers: readonly Checker[];
-  readonly #appliers: readonly Checker[];
+  readonly #all: readonly Observer[];
+  readonly #steppers: readonly Observer[];
+  readonly #appliers: readonly Observer[];
   /** The latest replica on each node, which may have ended since. */
   readonly #views = new Map<NodeId, NodeView>();
 
-  constructor(group: GroupId, observers: readonly Checker[]) {
+  constructor(group: GroupId, observers: readonly Observer[]) {
     this.group = group;
     this.#all = observers;
     this.#steppers = observers.filter((each) => each.stepped !== undefined);
