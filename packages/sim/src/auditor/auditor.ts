@@ -126,11 +126,11 @@ export class Auditor {
   readonly #requests = new RequestTable();
   /** A manual run counts as executed when its queue's result is in the log. */
   readonly schedules: ScheduleRules = new ScheduleRules((command, outcome, index) => {
-    const { requestKey, counted, kind, queueId } = command;
+    const { requestKey, kind, queueId } = command;
     if (requestKey === undefined) return;
     this.#recordExecution(callerKeyOf(requestKey, 0), { index, outcome, replayed: false });
-    if (this.#requests.find(requestKey, counted) === undefined)
-      this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
+    if (this.#requests.find(requestKey) === undefined)
+      this.#requests.remember(requestKey, { kind, queueId, outcome });
   });
   readonly #offeredTo: ScheduleRules["offeredTo"];
   readonly #byName = new Map<string, Queue[]>();
@@ -222,26 +222,21 @@ export class Auditor {
   }
 
   #execute(command: AuditedCommand, at: Moment): void {
-    const { requestKey, counted, kind, queueId } = command;
+    const { requestKey, kind, queueId } = command;
     if (requestKey === undefined) {
       this.#dispatch(command, at);
       return;
     }
     const parent = this.allQueues.get(queueId)?.publicId ?? queueId;
     const callerKey = callerKeyOf(requestKey, queueId - parent);
-    const previous = this.#requests.find(requestKey, counted);
-    if (previous === "expired") {
-      const outcome = rejected("session-expired");
-      this.#recordExecution(callerKey, { index: at.index, outcome, replayed: true });
-      return;
-    }
+    const previous = this.#requests.find(requestKey);
     if (previous === undefined) {
       const outcome = this.#dispatch(command, at);
       if (kind === "setQueue" && outcome.kind === "done")
         this.catalogue.recordTexts(queueId, command.texts, at.index);
       const isRetryable =
         outcome.kind === "rejected" || (outcome.kind === "granted" && outcome.grants.length === 0);
-      if (!isRetryable) this.#requests.remember(requestKey, counted, { kind, queueId, outcome });
+      if (!isRetryable) this.#requests.remember(requestKey, { kind, queueId, outcome });
       this.#recordExecution(callerKey, { index: at.index, outcome, replayed: false });
       return;
     }
@@ -298,9 +293,6 @@ export class Auditor {
       }
       case "raiseLevel":
         return done(this.#raiseLevel(command.level));
-      case "openSession":
-        this.#requests.openSession();
-        return done(true);
       case "createQueue":
         return this.#create(command);
       case "deleteQueue":

@@ -4,7 +4,7 @@
  */
 
 import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
-import { countedKeyOf, requestKeyOf } from "../workload/request-ids.ts";
+import { requestKeyOf } from "../workload/request-ids.ts";
 import {
   type AttributeChanges,
   longMs,
@@ -64,14 +64,6 @@ interface Common {
   readonly queueId: number;
   /** Undefined if the command has no request id. */
   readonly requestKey: string | undefined;
-  /** Set if the request belongs to a session. */
-  readonly counted: Counted | undefined;
-}
-
-/** A request's session and its sequence number within that session, starting at 1. */
-export interface Counted {
-  readonly session: number;
-  readonly count: number;
 }
 
 /** A command that starts or cancels a move task of the queue. */
@@ -146,7 +138,7 @@ export type AuditedCommand =
         /** `intervalMs` is the minimum time since the last purge that specified an interval; 0 means no minimum. */
         | { readonly kind: "purgeQueue"; readonly intervalMs: number }
         | { readonly kind: PlainKind }
-        | { readonly kind: "initCluster" | "openSession" }
+        | { readonly kind: "initCluster" }
         | { readonly kind: "raiseLevel"; readonly level: number }
       ));
 
@@ -196,9 +188,9 @@ function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | str
   const length = reader.u32();
   const end = reader.position + length;
   const tag = reader.u8();
-  const id = readRequestId(tag, reader);
-  const { requestKey, counted } = id;
-  const common = { requestKey, counted, queueId: reader.u48() };
+  if (tag > 1) return `unknown request id tag ${tag}`;
+  const requestKey = tag === 0 ? undefined : requestKeyOf(reader.raw(KEY_BYTES));
+  const common = { requestKey, queueId: reader.u48() };
   const { position } = reader;
   const fieldsEnd = Math.max(position, Math.min(end, data.length));
   const fields = new ByteReader(data, position, fieldsEnd);
@@ -208,78 +200,49 @@ function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | str
   return command;
 }
 
-function readRequestId(tag: number, reader: ByteReader): Omit<Common, "queueId"> {
-  if (tag === 0) return { requestKey: undefined, counted: undefined };
-  if (tag === 1) return { requestKey: requestKeyOf(reader.raw(16)), counted: undefined };
-  const session = reader.u53();
-  const count = reader.u53();
-  return { requestKey: countedKeyOf(session, count), counted: { session, count } };
-}
-
 function readFields(
   kind: number,
   common: Common,
   data: Uint8Array,
   reader: ByteReader,
 ): AuditedCommand | string {
-  const { requestKey, counted, queueId } = common;
+  const { requestKey, queueId } = common;
   switch (kind) {
     case 1:
     case 22: {
       const messages = readMessages(data, reader, kind === 22);
       const name = kind === 22 ? "sendGrouped" : "send";
-      return { requestKey, counted, queueId, kind: name, messages };
+      return { requestKey, queueId, kind: name, messages };
     }
     case 2:
-      return { requestKey, counted, queueId, ...readReceive(reader) };
+      return { requestKey, queueId, ...readReceive(reader) };
     case 3:
-      return { requestKey, counted, queueId, kind: "tombstone", leases: readLeases(reader, false) };
+      return { requestKey, queueId, kind: "tombstone", leases: readLeases(reader, false) };
     case 4:
-      return { requestKey, counted, queueId, kind: "extend", leases: readLeases(reader, true) };
+      return { requestKey, queueId, kind: "extend", leases: readLeases(reader, true) };
     case 5:
-      return { requestKey, counted, queueId, kind: "release", leases: readLeases(reader, true) };
+      return { requestKey, queueId, kind: "release", leases: readLeases(reader, true) };
     case 6:
-      return {
-        requestKey,
-        counted,
-        queueId,
-        kind: "undelivered",
-        leases: readLeases(reader, false),
-      };
+      return { requestKey, queueId, kind: "undelivered", leases: readLeases(reader, false) };
     case 7: {
       reader.skip(4);
       const name = reader.text();
-      return {
-        requestKey,
-        counted,
-        queueId,
-        kind: "createQueue",
-        name,
-        attributes: readAttributes(reader),
-      };
+      return { requestKey, queueId, kind: "createQueue", name, attributes: readAttributes(reader) };
     }
     case 8:
     case 10:
       return readChange(kind, common, reader);
     case 11:
-      return { requestKey, counted, queueId, kind: "reserveQueue", ...readReservation(reader) };
-    case 15:
-      return { requestKey, counted, queueId, kind: "openSession" };
+      return { requestKey, queueId, kind: "reserveQueue", ...readReservation(reader) };
     case 16:
-      return { requestKey, counted, queueId, kind: "initCluster" };
+      return { requestKey, queueId, kind: "initCluster" };
     case 21:
-      return {
-        requestKey,
-        counted,
-        queueId,
-        kind: "sendFifo",
-        messages: readGrouped(data, reader),
-      };
+      return { requestKey, queueId, kind: "sendFifo", messages: readGrouped(data, reader) };
     case 19:
     case 20:
       return readMove(kind, common, reader);
     case 23:
-      return { requestKey, counted, queueId, kind: "fail", leases: readFailures(reader) };
+      return { requestKey, queueId, kind: "fail", leases: readFailures(reader) };
     default:
       return readOther(kind, common, data, reader);
   }
@@ -312,10 +275,10 @@ function readOther(
 
 /** Decodes a queue update (kind 8) or a purge (kind 10), each with an optional precondition. */
 function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCommand {
-  const { requestKey, counted, queueId } = common;
+  const { requestKey, queueId } = common;
   if (kind === 10) {
     const intervalMs = reader.remaining > 0 ? reader.u32() : 0;
-    return { requestKey, counted, queueId, kind: "purgeQueue", intervalMs };
+    return { requestKey, queueId, kind: "purgeQueue", intervalMs };
   }
   const attributes = readAttributes(reader);
   const texts = readTexts(reader);
@@ -323,7 +286,7 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
   readTexts(reader);
   const expected = reader.remaining > 0 ? readTexts(reader) : new Map();
   const isPaused = reader.remaining > 0 ? reader.u8() === 1 : undefined;
-  return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected, isPaused };
+  return { requestKey, queueId, kind: "setQueue", attributes, texts, expected, isPaused };
 }
 
 function readReservation(reader: ByteReader): Reservation {
@@ -341,32 +304,23 @@ function readReservation(reader: ByteReader): Reservation {
 }
 
 function readPlain(kind: number, common: Common, reader: ByteReader): AuditedCommand | string {
-  const { requestKey, counted, queueId } = common;
+  const { requestKey, queueId } = common;
   if (kind === 24) {
-    return { requestKey, counted, queueId, kind: "raiseLevel", level: reader.u8() };
+    return { requestKey, queueId, kind: "raiseLevel", level: reader.u8() };
   }
   const plain = PLAIN.get(kind);
   if (plain === undefined) return `unknown command kind ${kind}`;
-  return { requestKey, counted, queueId, kind: plain };
+  return { requestKey, queueId, kind: plain };
 }
 
 function readMove(kind: number, common: Common, reader: ByteReader): MoveCommand {
-  const { requestKey, counted, queueId } = common;
+  const { requestKey, queueId } = common;
   const taskId = toHex(reader.raw(TASK_ID_BYTES));
-  if (kind === 20) return { requestKey, counted, queueId, kind: "cancelMove", taskId };
+  if (kind === 20) return { requestKey, queueId, kind: "cancelMove", taskId };
   const destination = reader.u48();
   const perSecond = reader.u32();
   const shares = reader.remaining > 0 ? reader.u16() : 1;
-  return {
-    requestKey,
-    counted,
-    queueId,
-    kind: "startMove",
-    taskId,
-    destination,
-    perSecond,
-    shares,
-  };
+  return { requestKey, queueId, kind: "startMove", taskId, destination, perSecond, shares };
 }
 
 const PLAIN: ReadonlyMap<number, PlainKind> = new Map([

@@ -3,7 +3,8 @@
  * how soon a receive finds a message hold only in such periods. A change of leader interrupts them just briefly.
  */
 import type { GroupId } from "@kqueuey/base";
-import type { Checker, NodeView, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 
 /** A period of true time. */

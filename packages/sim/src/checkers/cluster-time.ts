@@ -7,7 +7,8 @@
 import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** The maximum difference between the clock rates of two machines. */

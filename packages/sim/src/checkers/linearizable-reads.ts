@@ -8,6 +8,7 @@ import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Attributes, Queue } from "../auditor/model.ts";
 import { namesTopic } from "../auditor/topics/topic-commands.ts";
+import type { NodeView } from "../cluster/observer.ts";
 import type {
   AttributeValues,
   ClientResponse,
@@ -15,7 +16,7 @@ import type {
   FairnessCounts,
 } from "../history/event.ts";
 import type { Call } from "../history/history.ts";
-import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
+import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** Compares each read with the states of the model during the call. */

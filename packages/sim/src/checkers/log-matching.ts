@@ -9,7 +9,8 @@ import { equalBytes, type NodeId } from "@kqueuey/base";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
-import type { Checker, NodeView, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** Compares every applied entry with the first one applied at its index. */

@@ -7,9 +7,10 @@
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Message } from "../auditor/model.ts";
+import type { NodeView } from "../cluster/observer.ts";
 import type { MessageId } from "../history/event.ts";
 import { messagesOf, repeats, type SendRecord } from "../history/messages.ts";
-import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
+import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** After these fates, another record has the same id. */

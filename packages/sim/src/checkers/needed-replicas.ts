@@ -4,7 +4,8 @@
  * without any fault, so the fault budget would not cover the next failure.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import type { Checker, NodeView, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { ViolationList } from "./violation-list.ts";
 

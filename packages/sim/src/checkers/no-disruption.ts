@@ -4,7 +4,8 @@
  * violation is a node that campaigns in term after term while no other node enters any of those terms.
  */
 import type { NodeId } from "@kqueuey/base";
-import type { Checker, NodeView, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /**

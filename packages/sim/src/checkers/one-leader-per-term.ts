@@ -1,6 +1,7 @@
 /** Checks Election Safety (Raft paper, figure 3): each term has at most one leader. */
 import type { NodeId } from "@kqueuey/base";
-import type { Checker, NodeView, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** Records the leader of each term. */

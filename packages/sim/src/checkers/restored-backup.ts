@@ -12,9 +12,9 @@ import { LEAVING } from "@kqueuey/replica";
 import type { Message } from "../auditor/model.ts";
 import type { Backup } from "../cluster/backup.ts";
 import { GROUP, SimCluster, type TakenBackup } from "../cluster/cluster.ts";
+import { groupConfigOf } from "../cluster/node-config.ts";
 import { restore } from "../cluster/restore-node.ts";
-import { groupConfigOf } from "../groups/node-config.ts";
-import { whyUnsettled } from "../groups/settled-layout.ts";
+import { whyUnsettled } from "../cluster/settled-layout.ts";
 import type { MessageId } from "../history/event.ts";
 import { deleteSteps } from "../workload/commands.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
@@ -26,7 +26,7 @@ import { liftMaximumLengths, RestoredCopies } from "./topics/restored-copies.ts"
 import { ViolationList } from "./violation-list.ts";
 
 const NODE_COUNTS = [1, 3, 3, 4, 5];
-const GROUPS = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 500, startsAtLevel2: false };
+const GROUPS = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 500 };
 const SETTLE_LIMIT_MS = 60_000;
 const POLL_INTERVAL_MS = 50;
 /** Messages with a shorter retention may expire in the restored cluster. */

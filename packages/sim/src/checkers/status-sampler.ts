@@ -5,7 +5,8 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Entry, RaftStatus } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
-import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
+import type { Checker, RunEnd, Violation } from "./checker.ts";
 
 /** One sample of a node's Raft status. */
 export interface StatusSample {

@@ -91,9 +91,7 @@ export type Operation =
       readonly messageId: MessageId;
       readonly waitMs: number;
     }
-  | { readonly kind: "list"; readonly prefix: string }
-  /** Opens a session. The client's later requests are numbered, and are deduplicated however late they are retried. */
-  | { readonly kind: "open-session" };
+  | { readonly kind: "list"; readonly prefix: string };
 
 /** A message as a consumer received it. */
 export interface GrantedMessage {

@@ -17,7 +17,6 @@ import {
   encodeFail,
   encodeForgetQueue,
   encodeMarkDeleting,
-  encodeOpenSession,
   encodePartitionQueue,
   encodePurgeQueue,
   encodeReceive,
@@ -448,15 +447,6 @@ export function listRequest(prefix: string): Request {
   return {
     operation: { kind: "list", prefix },
     request: { kind: "list", prefix, after: "", limit: 1_000 },
-  };
-}
-
-/** Builds the opening of a session, in which the client numbers its requests. */
-export function sessionRequest(id: NamedRequestId): Request {
-  return {
-    operation: { kind: "open-session" },
-    request: commandOf((writer) => encodeOpenSession(writer, { requestId: id.id })),
-    requestKey: id.key,
   };
 }
 

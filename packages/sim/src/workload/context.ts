@@ -3,6 +3,7 @@
  * of the run.
  */
 import type { GroupId, Prng } from "@kqueuey/base";
+import { LEVEL_MAX, UNIFORM_LEVEL } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
 import type { CataloguedName, HeldReceipt, KnownQueue, NewQueue, Request } from "./commands.ts";
@@ -55,6 +56,7 @@ export class WorkloadContext {
   busy = 0;
   readonly #random: Prng;
   readonly #deduplicationIds = new Map<string, UsedId[]>();
+  #level = 0;
 
   constructor(parts: {
     readonly cluster: SimCluster;
@@ -66,6 +68,18 @@ export class WorkloadContext {
     this.plan = parts.plan;
     this.driver = parts.driver;
     this.#random = parts.random;
+  }
+
+  /** The highest feature level that a replica of group 0 has been seen with. */
+  get level(): number {
+    for (const { replica } of this.#level < LEVEL_MAX ? this.cluster.views() : [])
+      this.#level = Math.max(this.#level, replica.machine.level);
+    return this.#level;
+  }
+
+  /** True until a run that starts from old data has migrated. Until then, clients send only the older commands. */
+  get writesOldData(): boolean {
+    return this.level < UNIFORM_LEVEL;
   }
 
   /** The plan's queues except its dead-letter queues. */

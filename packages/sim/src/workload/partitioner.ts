@@ -1,10 +1,4 @@
-/**
- * A simulated client that keeps changing the number of partitions of the queues. In a cluster that has been upgraded to
- * data groups, it first raises the feature level once more, and its changes then move the queues out of group 0.
- */
-import { ByteWriter } from "@kqueuey/base";
-import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL } from "@kqueuey/queue";
-import { GROUP } from "../cluster/cluster.ts";
+import { PARTITIONS_LEVEL } from "@kqueuey/queue";
 import { partitionRequest } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { PartitionsPlan } from "./plan.ts";
@@ -36,7 +30,7 @@ export class Partitioner {
     const { random, ids } = this.#client;
     if (!context.isSending) return;
     const candidates = context.drawPartitionCandidates();
-    if (candidates.length === 0 || !this.#ensureLevel()) {
+    if (candidates.length === 0 || context.level < PARTITIONS_LEVEL) {
       context.later(POLL_INTERVAL_MS, () => this.#act());
       return;
     }
@@ -53,18 +47,5 @@ export class Partitioner {
       context.busy -= 1;
       this.run();
     });
-  }
-
-  /** Returns false, and asks the leader to raise the feature level, if the cluster is known to be below it. */
-  #ensureLevel(): boolean {
-    const { cluster } = this.#context;
-    const leader = cluster.leader();
-    const level = cluster.leadingReplica()?.machine.level;
-    if (leader === undefined || level === undefined || level >= PARTITIONS_LEVEL) return true;
-    const writer = new ByteWriter(32);
-    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: PARTITIONS_LEVEL });
-    const request = { kind: "command", command: writer.take() } as const;
-    cluster.engine(leader)?.call(GROUP, request, () => undefined);
-    return false;
   }
 }

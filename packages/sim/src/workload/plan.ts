@@ -123,8 +123,6 @@ export interface WorkloadPlan {
   readonly waitMsMax: number;
   /** The probability, out of 10,000, that an administrator's action is a purge. */
   readonly purge: number;
-  /** The probability, out of 10,000, that a client uses a session. */
-  readonly sessions: number;
   readonly rates: WorkloadRates;
   /** The number of clients that start and cancel move tasks. */
   readonly movers: number;
@@ -155,7 +153,6 @@ export function plainWorkload(visibilityTimeoutMs: number): WorkloadPlan {
     bodyBytesMax: 200,
     waitMsMax: 2_000,
     purge: 0,
-    sessions: 0,
     rates: {
       delayed: 0,
       release: 600,
@@ -188,7 +185,6 @@ export function drawWorkload(random: Prng): WorkloadPlan {
     bodyBytesMax: random.pick([32, 200, 200, 1_000]),
     waitMsMax: random.pick([0, 500, 2_000, 5_000]),
     purge: rate(3, 1_500),
-    sessions: rate(3, 10_000),
     rates: {
       delayed: rate(2, 4_000),
       release: rate(2, 2_000),

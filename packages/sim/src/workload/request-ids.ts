@@ -3,7 +3,7 @@
  * from a log entry to match the entry with a call in the history.
  */
 import { toHex } from "@kqueuey/base";
-import { asKeyHash, type RequestId, type SessionId } from "@kqueuey/queue";
+import { asKeyHash, type RequestId } from "@kqueuey/queue";
 
 /** A request id and the key by which the history and the auditor refer to it. */
 export interface NamedRequestId {
@@ -16,11 +16,6 @@ export function requestKeyOf(hash: Uint8Array): string {
   return toHex(hash);
 }
 
-/** Returns the key of a request in a session. */
-export function countedKeyOf(session: number, count: number): string {
-  return `${session}/${count}`;
-}
-
 /** Turns a request id into that of a send with a deduplication key. */
 export function asKeyId(named: NamedRequestId): NamedRequestId {
   if (named.id.kind !== "hash") return named;
@@ -31,26 +26,14 @@ export function asKeyId(named: NamedRequestId): NamedRequestId {
 /** Generates the request ids of one client. */
 export class RequestIds {
   readonly #seed: number;
-  #session: SessionId | undefined;
   #made = 0;
 
   constructor(seed: number) {
     this.#seed = seed >>> 0;
   }
 
-  /** Numbers all further requests within the session. */
-  countIn(session: SessionId): void {
-    this.#session = session;
-    this.#made = 0;
-  }
-
   next(): NamedRequestId {
     this.#made += 1;
-    const session = this.#session;
-    if (session !== undefined) {
-      const id = { kind: "session", session, sequence: this.#made } as const;
-      return { id, key: countedKeyOf(session, this.#made) };
-    }
     const hash = new Uint8Array(16);
     const view = new DataView(hash.buffer);
     // The first word is evenly distributed, like that of a real hash, because hash tables index by it.

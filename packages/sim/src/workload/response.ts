@@ -84,8 +84,6 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
     case "done":
       return { kind: "done", changed: outcome.changed };
     case "rejected":
-      // The outcome of the request's first execution can no longer be determined.
-      if (outcome.reason === "session-expired") return { kind: "unknown" };
       return { kind: "rejected", reason: outcome.reason };
     case "reserved":
       return { kind: "done", changed: outcome.created };
@@ -95,7 +93,6 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       const ids = outcome.messages.map(({ queueId, sequence }) => messageIdOf(queueId, sequence));
       return { kind: "job", result: outcome.result, messageIds: ids };
     }
-    case "session":
     case "held":
     case "delivered":
       return { kind: "done", changed: true };

@@ -70,7 +70,7 @@ export class Sender {
       );
       const repetition = { afterMs, untilMs: nowMs + keyMs - WINDOW_MARGIN_MS };
       return {
-        request: standardSendRequest(this.#context.cluster, queue, messages, asKeyId(ids.next())),
+        request: standardSendRequest(this.#context, queue, messages, asKeyId(ids.next())),
         repetition,
       };
     }
@@ -93,11 +93,11 @@ export class Sender {
     if (fair !== undefined) {
       const isLoud = this.#isLoud(fair);
       const messages = Array.from(length, () => this.#makeForTenant(fair, isLoud));
-      return standardSendRequest(this.#context.cluster, queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context, queue, messages, this.#client.ids.next());
     }
     if (fifo === undefined) {
       const messages = Array.from(length, () => this.#makeMessage());
-      return standardSendRequest(this.#context.cluster, queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context, queue, messages, this.#client.ids.next());
     }
     const messages = Array.from(length, () => this.#makeGrouped(queue, fifo));
     return sendFifoRequest(queue, messages, this.#client.ids.next());

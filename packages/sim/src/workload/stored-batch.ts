@@ -1,26 +1,20 @@
 /** Encodes the sends of simulated clients as stored batches. */
 import { ByteWriter, must } from "@kqueuey/base";
-import {
-  type BodyRecord,
-  encodeSendBatch,
-  type QueueId,
-  type RequestId,
-  UNIFORM_LEVEL,
-} from "@kqueuey/queue";
-import type { SimCluster } from "../cluster/cluster.ts";
+import { type BodyRecord, encodeSendBatch, type QueueId, type RequestId } from "@kqueuey/queue";
 import { crc32 } from "../digests.ts";
 import type { NewMessage } from "../history/event.ts";
 import { commandOf, type KnownQueue, type Request, recordOf, sendRequest } from "./commands.ts";
+import type { WorkloadContext } from "./context.ts";
 import type { NamedRequestId } from "./request-ids.ts";
 
 const HAS_TRACE = 1;
 
 /**
- * Builds a send to a standard queue. Like the broker, it uses a stored batch once group 0 has feature level 6, unless a
- * message has a delay or a group. Sends of 1, 5 or 9 messages keep ordinary records, so that entries contain both.
+ * Builds a send to a standard queue. Like the broker, it uses a stored batch unless a message has a delay or a group.
+ * Sends of 1, 5 or 9 messages keep ordinary records, so that entries contain both.
  */
 export function standardSendRequest(
-  cluster: SimCluster,
+  { writesOldData }: WorkloadContext,
   queue: KnownQueue,
   messages: readonly (NewMessage & { readonly bytes: number })[],
   id: NamedRequestId,
@@ -29,7 +23,7 @@ export function standardSendRequest(
   const isBatch =
     messages.length % 4 !== 1 &&
     messages.every(({ delayMs, group }) => delayMs === undefined && group === undefined) &&
-    (cluster.leadingReplica()?.machine.level ?? 0) >= UNIFORM_LEVEL;
+    !writesOldData;
   if (!isBatch) return ordinary;
   // Some messages repeat their text in the trace header, which lets the receiver check that it got the right metadata.
   const records = messages.map((message) => ({

@@ -3,7 +3,6 @@
  * releases messages, extends its leases, abandons a batch, or presents invalid receipts.
  */
 import { must } from "@kqueuey/base";
-import { UNIFORM_LEVEL } from "@kqueuey/queue";
 import type { ClientResponse, SettleAction } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
 import type { HeldReceipt, KnownQueue, PresentedLease, ReceiveOptions } from "./commands.ts";
@@ -170,9 +169,7 @@ export class Worker {
 
   #settle(action: SettleAction, queue: KnownQueue, leases: readonly PresentedLease[]): void {
     const context = this.#context;
-    // Like the broker, a worker acknowledges by range once group 0 has feature level 6.
-    const level = context.cluster.leadingReplica()?.machine.level ?? 1;
-    const usesRanges = action === "tombstone" && leases.length > 1 && level >= UNIFORM_LEVEL;
+    const usesRanges = action === "tombstone" && leases.length > 1 && !context.writesOldData;
     const kind = usesRanges ? "tombstoneRanges" : action;
     const request = settleRequest(kind, queue, leases, this.#client.ids.next());
     context.submit(this.#client, request, ({ response }) => {

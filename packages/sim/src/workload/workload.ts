@@ -8,7 +8,6 @@ import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { History } from "../history/history.ts";
 import { Administrator } from "./administrator.ts";
 import { ClientDriver } from "./client-driver.ts";
-import { sessionRequest } from "./commands.ts";
 import { type Client, WorkloadContext } from "./context.ts";
 import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
 import { startJobClients } from "./jobs/job-clients.ts";
@@ -116,23 +115,9 @@ export class Workload {
   #startSendersAndWorkers(): void {
     const context = this.#context;
     const { senders, workers } = context.plan;
-    for (let i = 0; i < senders; i++)
-      this.#senders.push(new Sender(context, this.#newSessionClient()));
-    for (let i = 0; i < workers; i++)
-      this.#workers.push(new Worker(context, this.#newSessionClient()));
+    for (let i = 0; i < senders; i++) this.#senders.push(new Sender(context, this.#newClient()));
+    for (let i = 0; i < workers; i++) this.#workers.push(new Worker(context, this.#newClient()));
     for (const client of [...this.#senders, ...this.#workers]) client.run();
-  }
-
-  /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
-  #newSessionClient(): Client {
-    const client = this.#newClient();
-    const { plan } = this.#context;
-    if (!client.random.chance(plan.sessions, 10_000)) return client;
-    this.#context.submit(client, sessionRequest(client.ids.next()), ({ reply }) => {
-      const outcome = reply?.kind === "outcome" ? reply.outcome : undefined;
-      if (outcome?.kind === "session") client.ids.countIn(outcome.sessionId);
-    });
-    return client;
   }
 
   /** Stops all clients except the workers. */

@@ -40,7 +40,8 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import type { Entry, RaftStatus } from "@kqueuey/raft";
-import type { Checker, NodeView, Violation } from "../../src/checkers/checker.ts";
+import type { Checker, Violation } from "../../src/checkers/checker.ts";
+import type { NodeView } from "../../src/cluster/observer.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
 import type { History } from "../../src/history/history.ts";
 import { requestKeyOf } from "../../src/workload/request-ids.ts";

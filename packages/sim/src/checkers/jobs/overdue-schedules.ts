@@ -4,8 +4,9 @@
  * A pending run does not wait for long either, and neither does a schedule that is far ahead of the leader's clock.
  */
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { NodeView } from "../../cluster/observer.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
-import type { Checker, NodeView, Violation } from "../checker.ts";
+import type { Checker, Violation } from "../checker.ts";
 import type { ObservedGroups } from "../observed-groups.ts";
 import { ViolationList } from "../violation-list.ts";
 

@@ -6,7 +6,8 @@
 import { type GroupId, must } from "@kqueuey/base";
 import type { Copy } from "../../auditor/topics/topic-model.ts";
 import { GROUP } from "../../cluster/cluster.ts";
-import type { Checker, NodeView, Violation } from "../checker.ts";
+import type { NodeView } from "../../cluster/observer.ts";
+import type { Checker, Violation } from "../checker.ts";
 import type { ObservedGroups } from "../observed-groups.ts";
 import { ViolationList } from "../violation-list.ts";
 import { describeCopy, targetAt } from "./topic-facts.ts";

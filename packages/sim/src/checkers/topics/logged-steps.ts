@@ -1,7 +1,7 @@
 /** Lists the publishes and transfers in the logs of all groups, including those that were rejected or repeated. */
 import { type GroupId, groupId } from "@kqueuey/base";
 import { type AuditedCommand, readEntry } from "../../auditor/entry-reader.ts";
-import type { StepCrash } from "../../nemesis/fault.ts";
+import type { StepCrash } from "../../faults/fault.ts";
 import type { TopicFacts } from "./topic-facts.ts";
 
 /** A command in the log of a group, and when it was applied in true time. */

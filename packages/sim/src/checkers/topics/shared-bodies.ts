@@ -4,7 +4,8 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Auditor } from "../../auditor/auditor.ts";
-import type { Checker, NodeView, RunEnd, Violation } from "../checker.ts";
+import type { NodeView } from "../../cluster/observer.ts";
+import type { Checker, RunEnd, Violation } from "../checker.ts";
 import { bodyDifferences } from "../message-fate.ts";
 import { ViolationList } from "../violation-list.ts";
 

@@ -5,7 +5,7 @@
  */
 import type { Cause, Copy } from "../../auditor/topics/topic-model.ts";
 import type { SimCluster } from "../../cluster/cluster.ts";
-import { FAN_OUT_STEPS } from "../../nemesis/fault.ts";
+import { FAN_OUT_STEPS } from "../../faults/fault.ts";
 import { isFollowedByFailover, type LoggedStep, loggedSteps } from "./logged-steps.ts";
 import { hasPartlyReleasedBody, type Observation } from "./situation-probe.ts";
 import type { TopicFacts } from "./topic-facts.ts";

@@ -25,10 +25,9 @@ export function nodesWithJobs(seed: number): number {
 
 /** Adds the job workload, and thins out the ordinary one so that the run costs about as much as before. */
 export function withJobs(plan: Plan): Plan {
-  const { workload, groups } = plan;
+  const { workload } = plan;
   return {
     ...plan,
-    ...(groups !== undefined && { groups: { ...groups, startsAtLevel2: false } }),
     workload: {
       ...workload,
       senders: 1,

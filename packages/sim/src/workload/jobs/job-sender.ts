@@ -92,7 +92,7 @@ export class JobSender {
       ...(group !== undefined && { group }),
       ...(delayMs !== undefined && { delayMs }),
     }));
-    return standardSendRequest(this.#context.cluster, queue, messages, id);
+    return standardSendRequest(this.#context, queue, messages, id);
   }
 
   #awaitResult(queue: KnownQueue, messageId: MessageId, pausesMs: readonly number[]): void {

@@ -3,7 +3,7 @@
  * its own, and faults that are aimed at it. They are drawn from their own random streams.
  */
 import type { Prng } from "@kqueuey/base";
-import { FAN_OUT_STEPS, type Fault } from "../../nemesis/fault.ts";
+import { FAN_OUT_STEPS, type Fault } from "../../faults/fault.ts";
 import type { Plan } from "../../plan.ts";
 import { stream } from "../../random-streams.ts";
 import {
@@ -19,8 +19,6 @@ const FIRST_SEED_WITH_TOPICS = 10_000;
 /** An entry may take half a segment, and one shipment can carry the backlogs of all lanes. */
 const WAL_SEGMENT_BYTES_MIN = 256 * 1024;
 const ORDINARY_PAUSE_MS_MIN = 600;
-/** Topics can be created only after an upgrade from level 2, which takes a few seconds. */
-const UPGRADE_MS = 2_000;
 
 /** Whether a seed with data groups and without job control has topics by default, which is true of two in five. */
 export function hasTopicsByDefault(seed: number): boolean {
@@ -34,14 +32,12 @@ export function nodesWithTopics(seed: number): number {
 
 /** Adds the topic workload, and thins out the ordinary one so that the run costs about as much as before. */
 export function withTopics(plan: Plan): Plan {
-  const { workload, seed, sizes } = plan;
-  const faultyMs = plan.faultyMs + (plan.groups?.startsAtLevel2 === true ? UPGRADE_MS : 0);
+  const { workload, seed, sizes, faultyMs } = plan;
   const aimed = drawAimedFaults(stream(seed, "topic faults"), faultyMs);
   const { partitions } = workload;
   return {
     ...plan,
     sizes: { ...sizes, walSegmentBytes: Math.max(sizes.walSegmentBytes, WAL_SEGMENT_BYTES_MIN) },
-    faultyMs,
     faults: [...plan.faults, ...aimed].sort((a, b) => a.atMs - b.atMs),
     workload: {
       ...workload,

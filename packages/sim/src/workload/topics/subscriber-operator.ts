@@ -1,5 +1,5 @@
 /** A simulated client that creates the subscribed queues, and then deletes, recreates, purges and changes them. */
-import { DEFAULT_ATTRIBUTES, type QueueAttributes, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "@kqueuey/queue";
 import { POLICY_ATTRIBUTE } from "../../cluster/topic-ports.ts";
 import {
   deleteSteps,
@@ -79,7 +79,7 @@ export class SubscriberOperator {
 
   #create(planned: SubscriberPlan, position: number, done: () => void): void {
     const context = this.#context;
-    const attributes = attributesOf(planned, context.catalogue.level);
+    const attributes = attributesOf(planned, context.writesOldData);
     const queue = { name: planned.name, attributes, candidates: context.candidatesAt(position) };
     createQueue({ submit: context.call.bind(context) }, this.#client, queue, done);
   }
@@ -100,8 +100,8 @@ export function repartition(
   return partitionRequest(queue, change, ids.next());
 }
 
-/** A queue that is created before the cluster's upgrade has no maximum length. */
-function attributesOf(planned: SubscriberPlan, level: number): QueueAttributes {
+/** A queue that is created before the migration has no maximum length. */
+function attributesOf(planned: SubscriberPlan, isOldData: boolean): QueueAttributes {
   const { isFifo, isSmall, delayMs, maxMessages } = planned;
   return {
     ...DEFAULT_ATTRIBUTES,
@@ -109,6 +109,6 @@ function attributesOf(planned: SubscriberPlan, level: number): QueueAttributes {
     delayMs,
     ...(isSmall && { maximumMessageBytes: SMALL_MESSAGE_BYTES_MAX }),
     ...(isFifo && { fifo: { deduplicationScope: "queue", contentBasedDeduplication: false } }),
-    ...(maxMessages > 0 && level >= UNIFORM_LEVEL && { jobs: { maxMessages } }),
+    ...(maxMessages > 0 && !isOldData && { jobs: { maxMessages } }),
   };
 }

@@ -1,17 +1,10 @@
 /** Creates the clients of the topic workload, which has its own queues and its own history. */
 import { assert, type Prng } from "@kqueuey/base";
-import {
-  encodeRaiseLevel,
-  isTopicName,
-  NO_REQUEST_ID,
-  type Partition,
-  type QueueMachine,
-  UNIFORM_LEVEL,
-} from "@kqueuey/queue";
-import { GROUP, type SimCluster } from "../../cluster/cluster.ts";
+import { isTopicName, type Partition, type QueueMachine } from "@kqueuey/queue";
+import type { SimCluster } from "../../cluster/cluster.ts";
 import { History } from "../../history/history.ts";
 import { ClientDriver } from "../client-driver.ts";
-import { commandOf, setRequest } from "../commands.ts";
+import { setRequest } from "../commands.ts";
 import type { Client } from "../context.ts";
 import { type PartitionsPlan, plainWorkload } from "../plan.ts";
 import { RequestIds } from "../request-ids.ts";
@@ -23,7 +16,7 @@ import { TopicOperator } from "./topic-operator.ts";
 import { SUBSCRIBER_PREFIX, type TopicsPlan } from "./topic-plan.ts";
 
 const CREATION_LIMIT_MS = 120_000;
-const UPGRADE_POLL_MS = 50;
+const MIGRATION_POLL_MS = 50;
 /** A long backlog passes slowly through a short queue, so maximum lengths end after this much draining. */
 const LIFT_AFTER_MS = 1_500;
 
@@ -60,17 +53,16 @@ export class TopicWorkload {
     );
   }
 
-  /** Creates the queues, and the topics unless the cluster has to be upgraded first. */
+  /** Creates the queues, and the topics unless the cluster has to migrate first. */
   createQueues(): void {
     this.#complete((done) => this.#subscriberOperator.setUp(done));
-    if (this.#context.catalogue.level >= UNIFORM_LEVEL)
-      this.#complete((done) => this.#topicOperator.setUp(done));
+    if (this.#canHaveTopics) this.#complete((done) => this.#topicOperator.setUp(done));
   }
 
   start(): void {
     this.#context.isSending = true;
     this.#context.isWellBehaved = false;
-    this.#startWhenUpgraded();
+    this.#startWhenMigrated();
   }
 
   stopSending(): void {
@@ -135,22 +127,19 @@ export class TopicWorkload {
     return [`topic clients idle: ${this.quiet}`, ...inGroups, ...partitions].join(", ");
   }
 
-  /** The clients start as soon as group 0 has feature level 6, which the data groups may still lack. */
-  #startWhenUpgraded(): void {
-    const { cluster, catalogue, isSending } = this.#context;
-    if (!isSending) return;
-    if (catalogue.level >= UNIFORM_LEVEL) {
-      const operators = [this.#topicOperator, this.#subscriberOperator];
-      for (const client of [...operators, ...this.#publishers, ...this.#consumers]) client.run();
+  /** A cluster that starts from old data must first migrate, and then may have to found its data groups. */
+  get #canHaveTopics(): boolean {
+    return !this.#context.writesOldData && this.#context.cluster.activeGroups.length > 1;
+  }
+
+  #startWhenMigrated(): void {
+    if (!this.#context.isSending) return;
+    if (!this.#canHaveTopics) {
+      this.#context.later(MIGRATION_POLL_MS, () => this.#startWhenMigrated());
       return;
     }
-    const leader = cluster.leader();
-    if (leader !== undefined && cluster.activeGroups.length > 1) {
-      const raise = { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL };
-      const request = commandOf((writer) => encodeRaiseLevel(writer, raise));
-      cluster.engine(leader)?.call(GROUP, request, () => undefined);
-    }
-    this.#context.later(UPGRADE_POLL_MS, () => this.#startWhenUpgraded());
+    const operators = [this.#topicOperator, this.#subscriberOperator];
+    for (const client of [...operators, ...this.#publishers, ...this.#consumers]) client.run();
   }
 
   #complete(action: Action): void {
