@@ -4,11 +4,8 @@
  * and client responses with this model.
  */
 
-import { must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { FairnessCounts } from "../history/event.ts";
-import { labelOf } from "../workload/context.ts";
-import type { AttributeChanges } from "./attribute-reader.ts";
 import { AuditedCatalogue } from "./catalogue.ts";
 import {
   type AuditedCommand,
@@ -20,15 +17,13 @@ import {
 } from "./entry-reader.ts";
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
-import type { Definition, SyncQueue } from "./group-commands.ts";
-import { NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
 import { NO_OPTIONS } from "./jobs/job-commands.ts";
 import { JobOperations } from "./jobs/job-operations.ts";
 import { LimitRules } from "./jobs/limit-rules.ts";
-import { reviewGroups, wakeGroups } from "./jobs/limits.ts";
 import { ScheduleRules } from "./jobs/schedule-rules.ts";
-import type { Moment } from "./model.ts";
-import { Fifo, type Grant, Queue, type Task } from "./model.ts";
+import { LeaseRules } from "./lease-rules.ts";
+import { LocalQueues } from "./local-queues.ts";
+import type { Grant, Moment, Queue, Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
@@ -71,22 +66,9 @@ export interface Execution {
   readonly replayed: boolean;
 }
 
-const DEFAULTS: ReadonlyMap<string, number> = new Map([
-  ["visibilityTimeoutMs", 30_000],
-  ["delayMs", 0],
-  ["retentionMs", 345_600_000],
-  ["maximumMessageBytes", 1_048_576],
-  ["receiveWaitMs", 0],
-]);
 const GROUPS_LEVEL = 3;
 const PARTITIONS_LEVEL = 4;
 const UNIFORM_LEVEL = 6;
-const NO_CHANGES: AttributeChanges = {
-  numbers: new Map(),
-  deadLetter: "keep",
-  deduplicationScope: undefined,
-  fairness: undefined,
-};
 
 /** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
@@ -112,12 +94,11 @@ export class Auditor {
   readonly topics: TopicRules = new TopicRules(this.rules);
   readonly #transfers = new Transfers(this.rules, this.moves, this.topics);
   readonly #fifoRules = new FifoRules(this.rules);
+  readonly #leaseRules = new LeaseRules(this.rules);
   readonly #jobOperations = new JobOperations(this.rules);
   readonly #limitRules = new LimitRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
-  /** Every queue and partition that ever existed in this group, including deleted ones, by id. */
-  readonly allQueues: Map<number, Queue> = new Map();
   /** The occurrences of each caller's request id in log order: the execution, then its replays. */
   readonly executions: Map<string, Execution[]> = new Map();
   /** Descriptions of entries that could not be decoded. Such an entry must never be in the log. */
@@ -133,12 +114,10 @@ export class Auditor {
       this.#requests.remember(requestKey, { kind, queueId, outcome });
   });
   readonly #offeredTo: ScheduleRules["offeredTo"];
-  readonly #byName = new Map<string, Queue[]>();
-  /** How many queues have been created under each name so far. */
-  readonly #generations = new Map<string, number>();
-  /** The label of each queue by id. Group 0 assigns the labels, and the data groups share its map. */
-  readonly #labels: Map<number, string>;
-  readonly #remote = new RemoteQueues(this.catalogue, (id, name) => this.#assignLabel(id, name));
+  readonly #local: LocalQueues;
+  readonly #remote = new RemoteQueues(this.catalogue, (id, name) =>
+    this.#local.assignLabel(id, name),
+  );
   readonly subscriptions: Subscriptions = this.#remote.subscriptions;
   #isInitialised = false;
   #level = 1;
@@ -150,7 +129,13 @@ export class Auditor {
     this.rules.hasDataGroups = group !== 0;
     this.rules.topicIds = (metadata ?? this).rules.topicIds;
     this.#offeredTo = (metadata ?? this).schedules.offeredTo;
-    this.#labels = metadata === undefined ? new Map() : metadata.#labels;
+    const ofMetadata = metadata === undefined ? undefined : metadata.#local;
+    this.#local = new LocalQueues(this.rules, this.moves, this.topics, ofMetadata);
+  }
+
+  /** Every queue and partition that ever existed in this group, including deleted ones, by id. */
+  get allQueues(): ReadonlyMap<number, Queue> {
+    return this.#local.all;
   }
 
   /** The highest index audited. */
@@ -169,7 +154,7 @@ export class Auditor {
 
   /** Returns the queue with the label that clients use, or those of its partitions that were ever in this group. */
   queuesNamed(name: string): readonly Queue[] {
-    return this.#byName.get(name) ?? [];
+    return this.#local.named(name);
   }
 
   /** Finds a grant. The partitions of a queue have separate ranges of fencing tokens. */
@@ -261,9 +246,10 @@ export class Auditor {
       case "partitionQueue":
         return this.#remote.partition(command, this.rules.queues.get(command.queueId));
       case "retirePartition":
-        return this.#delete(command.queueId, "retired", at);
+        return this.#local.delete(command.queueId, "retired", at);
       case "syncQueue":
-        return this.#sync(command, at);
+        if (command.wanted?.partition !== undefined) this.#raiseLevel(PARTITIONS_LEVEL);
+        return this.#local.sync(command, at);
       case "schedule":
         return this.schedules.execute(command, at.index, this.rules.wallMs);
       case "transfer":
@@ -294,9 +280,9 @@ export class Auditor {
       case "raiseLevel":
         return done(this.#raiseLevel(command.level));
       case "createQueue":
-        return this.#create(command);
+        return this.#local.create(command);
       case "deleteQueue":
-        return this.#delete(command.queueId, "deleted", at);
+        return this.#local.delete(command.queueId, "deleted", at);
       case "send":
       case "sendGrouped":
       case "sendFifo":
@@ -373,7 +359,7 @@ export class Auditor {
         const { kind, leases } = command;
         return {
           kind: "settled",
-          results: leases.map((each) => rules.settle(queue, kind, each, at)),
+          results: leases.map((each) => this.#leaseRules.settle(queue, kind, each, at)),
         };
       }
       case "setQueue":
@@ -381,7 +367,7 @@ export class Auditor {
         const rejection = rejectionOfChange(queue, command, at);
         if (rejection !== undefined) return rejected(rejection);
         if (command.kind === "purgeQueue") return done(rules.purge(queue, "purged", at));
-        this.#update(queue, command.attributes, at);
+        this.#local.update(queue, command.attributes, at);
         return done(true);
       }
       case "startMove":
@@ -422,106 +408,4 @@ export class Auditor {
       : this.rules.receive(queue, options, at);
     return { kind: "granted", grants };
   }
-
-  #update(queue: Queue, changes: AttributeChanges, at: Moment): void {
-    const delayBefore = queue.number("delayMs");
-    queue.attributes = changed(queue.attributes, changes);
-    queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, at.now);
-    queue.jobs.isUsed ||= changes.jobs !== undefined;
-    if (this.rules.isUniform) reviewGroups(queue, at);
-    else wakeGroups(queue, Number.POSITIVE_INFINITY);
-    this.rules.touched.add(queue);
-    if (queue.fifo !== undefined) {
-      this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
-    }
-  }
-
-  /** Brings a queue or partition to a version from group 0. An older version changes nothing. */
-  #sync(command: SyncQueue & { readonly queueId: number }, at: Moment): AuditedOutcome {
-    const { queueId: id, version, wanted } = command;
-    const partition = wanted?.partition;
-    if (partition !== undefined) this.#raiseLevel(PARTITIONS_LEVEL);
-    if (this.rules.deleted.has(id) || this.allQueues.get(id)?.isDeleted === true)
-      return wanted === undefined ? done(false) : rejected("queue-deleted");
-    const known = this.rules.queues.get(id);
-    if (version <= (known?.synced?.version ?? 0)) return done(false);
-    if (wanted === undefined) {
-      this.#delete(id, "deleted", at);
-      this.rules.deleted.add(id);
-      return done(true);
-    }
-    const { attributes, purges } = wanted;
-    const queue = known ?? this.#addQueue(id, attributes, partition);
-    if (purges > (queue.synced?.purges ?? purges)) this.rules.purge(queue, "purged", at);
-    // A version lists all job attributes that are turned on, and not only those that have changed.
-    queue.attributes = { ...queue.attributes, jobs: NO_JOB_ATTRIBUTES };
-    this.#update(queue, attributes, at);
-    queue.synced = { version, purges };
-    if (wanted.isTopic) this.topics.sync(queue, version, wanted.texts);
-    queue.isPaused = wanted.isPaused;
-    if (partition?.isSealed === true) queue.sealedAt ||= at.index;
-    queue.keepsGroups ||= partition?.keepsGroups === true;
-    return done(true);
-  }
-
-  #create(command: Extract<AuditedCommand, { readonly kind: "createQueue" }>): AuditedOutcome {
-    const { queueId: id } = command;
-    if (this.rules.queues.has(id)) return done(false);
-    if (this.rules.deleted.has(id)) return rejected("queue-deleted");
-    this.#assignLabel(id, command.name);
-    this.#addQueue(id, command.attributes);
-    return done(true);
-  }
-
-  #assignLabel(id: number, name: string): void {
-    const generation = (this.#generations.get(name) ?? 0) + 1;
-    this.#generations.set(name, generation);
-    this.#labels.set(id, labelOf({ name, generation }));
-  }
-
-  #addQueue(id: number, attributes: AttributeChanges, partition?: Definition["partition"]): Queue {
-    const initial = changed(
-      { numbers: DEFAULTS, deadLetter: undefined, fairness: undefined, jobs: NO_JOB_ATTRIBUTES },
-      NO_CHANGES,
-    );
-    const { deduplicationScope: scope } = attributes;
-    const fifo = scope === undefined ? undefined : new Fifo(scope);
-    const { parent = id, firstNumber = 1 } = partition ?? {};
-    const name = must(this.#labels.get(parent), "a queue that group 0 has created");
-    const queue = new Queue(id, name, changed(initial, attributes), fifo);
-    this.rules.queues.set(id, queue);
-    queue.publicId = parent;
-    queue.jobs.isUsed = attributes.jobs !== undefined;
-    queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, 0);
-    queue.firstNumber = firstNumber;
-    queue.nextSequence = firstNumber;
-    this.allQueues.set(id, queue);
-    this.#byName.set(name, [...this.queuesNamed(name), queue]);
-    this.rules.touched.add(queue);
-    return queue;
-  }
-
-  #delete(id: number, fate: "deleted" | "retired", at: Moment): AuditedOutcome {
-    const queue = this.rules.queues.get(id);
-    if (queue === undefined) return done(false);
-    this.rules.purge(queue, fate, at);
-    this.topics.remove(id, at);
-    queue.isDeleted = true;
-    this.moves.forget(queue);
-    this.rules.queues.delete(id);
-    if (fate === "deleted") this.rules.deleted.add(id);
-    return done(true);
-  }
-}
-
-function changed(before: Queue["attributes"], changes: AttributeChanges): Queue["attributes"] {
-  const deadLetter =
-    changes.deadLetter === "keep"
-      ? before.deadLetter
-      : changes.deadLetter === "none"
-        ? undefined
-        : changes.deadLetter;
-  const fairness = changes.fairness ?? before.fairness;
-  const numbers = new Map([...before.numbers, ...changes.numbers]);
-  return { numbers, deadLetter, fairness, jobs: { ...before.jobs, ...changes.jobs } };
 }

@@ -1,12 +1,12 @@
 /**
- * The reference implementation of a queue: sending, receiving, acknowledging and other lease operations, dead-lettering
- * and expiry. It is written for clarity, with plain objects in maps, and shares no code with the real state machine.
+ * The reference implementation of a queue: sending, receiving, dead-lettering and expiry. It is written for clarity,
+ * with plain objects in maps, and shares no code with the real state machine.
  */
 import { assert, Heap } from "@kqueuey/base";
-import type { MessageId, MessageStatus, Settled } from "../history/event.ts";
+import type { MessageId, MessageStatus } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { DeadLetterPolicy } from "./attribute-reader.ts";
-import type { AuditedLease, AuditedSend, SettleKind } from "./entry-reader.ts";
+import type { AuditedSend } from "./entry-reader.ts";
 import { jobFor } from "./jobs/job-model.ts";
 import { JobRules, storeResult } from "./jobs/job-rules.ts";
 import { resumeJob, suspendedJob } from "./jobs/moved-jobs.ts";
@@ -20,12 +20,9 @@ import {
   type Message,
   type Moment,
   type Queue,
-  reviveLease,
   setState,
 } from "./model.ts";
 
-/** Longest time from a grant to the end of its lease. */
-const LEASE_TOTAL_MS_MAX = 43_200_000;
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
 
@@ -247,91 +244,9 @@ export class Rules {
     return grants;
   }
 
-  settle(queue: Queue, kind: SettleKind, lease: AuditedLease, at: Moment): Settled {
-    const message = queue.live.get(lease.sequence);
-    if (message === undefined || message.state === "outbox") return "gone";
-    if (message.token === 0 || message.token !== lease.token) return "stale";
-    this.touched.add(queue);
-    switch (kind) {
-      case "tombstone":
-        // In a FIFO queue the group may have advanced since the lease expired.
-        if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
-        this.remove(message, message.job?.isCancelled ? "cancelled" : "tombstoned", at);
-        return "ok";
-      case "undelivered":
-        if (message.isRegranted) return "stale";
-        return this.#undo(message, at);
-      case "extend":
-      case "release":
-        if (isExpired(message, at))
-          return lease.revives ? this.#revive(message, lease.ms, at) : "not-in-flight";
-        if (kind === "release") message.failure = "";
-        return kind === "extend" && lease.ms > 0
-          ? this.#extend(message, lease.ms, at)
-          : this.#release(message, lease.ms, at);
-      case "fail":
-        if (isExpired(message, at)) return "not-in-flight";
-        return this.#fail(message, lease, at);
-    }
-  }
-
-  #extend(message: Message, ms: number, at: Moment): Settled {
-    const { grant } = message;
-    assert(grant !== undefined, "a leased message must have a grant");
-    if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
-    grant.deadlines.push(at.now + ms);
-    this.hold(message, "leased", at.now + ms);
-    return message.job?.isCancelled ? "cancelled" : "ok";
-  }
-
-  /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
-  #revive(message: Message, ms: number, at: Moment): Settled {
-    const isWaiting = message.queue.fifo === undefined && message.state !== "delayed";
-    if (!isWaiting) return "not-in-flight";
-    if (ms === 0) return "ok";
-    const settled = this.#extend(message, ms, at);
-    if (settled === "ok") reviveLease(message);
-    return settled;
-  }
-
-  #fail(message: Message, { failure = "", isDeadLetter, ms }: AuditedLease, at: Moment): Settled {
-    message.failure = failure;
-    if (isDeadLetter !== true || this.#policyOf(message.queue) === undefined) {
-      return this.#release(message, ms, at);
-    }
-    endLease(message, "released", at.now);
-    this.deadLetter(message, at);
-    return "ok";
-  }
-
-  #release(message: Message, ms: number, at: Moment): Settled {
-    endLease(message, "released", at.now);
-    if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
-    else if (this.jobs.dropIfObsolete(message, at)) return "ok";
-    else if (ms > 0) this.hold(message, "delayed", at.now + ms);
-    else setState(message, "ready");
-    return "ok";
-  }
-
-  /** Undoes the grant as if it had never been made. */
-  #undo(message: Message, at: Moment): Settled {
-    message.count -= 1;
-    message.token = 0;
-    if (message.state === "delayed") {
-      endLease(message, "undelivered", at.now);
-      return "ok";
-    }
-    // A message whose lease has expired leaves the ready state first, so that its group moves to the back of the FIFO
-    // rotation.
-    if (message.state === "ready") setState(message, "gone");
-    else endLease(message, "undelivered", at.now);
-    this.requeue(message, at);
-    return "ok";
-  }
-
   /** Makes a message whose lease has ended ready again, unless it has no further attempt. */
   requeue(message: Message, at: Moment): void {
-    if (this.#deadLettersImmediately(message)) this.deadLetter(message, at);
+    if (this.deadLettersImmediately(message)) this.deadLetter(message, at);
     else if (!this.jobs.dropIfObsolete(message, at)) setState(message, "ready");
   }
 
@@ -373,7 +288,7 @@ export class Rules {
    * Whether a message that has used up its receives is dead-lettered now. In a FIFO queue, that happens only when a
    * receive finds the message at the head of its group.
    */
-  #deadLettersImmediately(message: Message): boolean {
+  deadLettersImmediately(message: Message): boolean {
     return message.queue.fifo === undefined && this.isExhausted(message);
   }
 
@@ -537,11 +452,6 @@ export class Rules {
 /** Whether both queues are FIFO or both are standard. Messages move only between queues of the same type. */
 export function isSameKind(one: Queue, other: Queue): boolean {
   return (one.fifo === undefined) === (other.fifo === undefined);
-}
-
-/** Whether the message is no longer leased, or its lease has expired. */
-export function isExpired(message: Message, at: Moment): boolean {
-  return message.state !== "leased" || message.visibleAt <= at.now;
 }
 
 /** Returns the first message that is still ready and of the given class, dropping stale heap items before it. */

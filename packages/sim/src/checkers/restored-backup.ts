@@ -16,7 +16,7 @@ import { groupConfigOf } from "../cluster/node-config.ts";
 import { restore } from "../cluster/restore-node.ts";
 import { whyUnsettled } from "../cluster/settled-layout.ts";
 import type { MessageId } from "../history/event.ts";
-import { deleteSteps } from "../workload/commands.ts";
+import { deleteSteps } from "../workload/admin-requests.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import { RequestIds } from "../workload/request-ids.ts";
 import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";

@@ -1,14 +1,14 @@
 /** A simulated client that changes attributes, purges queues, and creates and deletes temporary queues. */
 import type { QueueAttributeChanges } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import type { CataloguedName, KnownQueue } from "./commands.ts";
 import {
   deleteSteps,
   describeRequest,
   purgeRequest,
   replaceTextRequest,
   setRequest,
-} from "./commands.ts";
+} from "./admin-requests.ts";
+import type { CataloguedName, KnownQueue } from "./commands.ts";
 import { type Client, labelOf, type WorkloadContext } from "./context.ts";
 import { createQueue, kindOf } from "./create-queue.ts";
 import { drawFair, drawFairness } from "./fair-plan.ts";

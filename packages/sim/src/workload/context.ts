@@ -5,8 +5,9 @@
 import type { GroupId, Prng } from "@kqueuey/base";
 import { LEVEL_MAX, UNIFORM_LEVEL } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
+import type { NewQueue } from "./admin-requests.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
-import type { CataloguedName, HeldReceipt, KnownQueue, NewQueue, Request } from "./commands.ts";
+import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
 import type { FifoPlan, WorkloadPlan } from "./plan.ts";
 import type { RequestIds } from "./request-ids.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
-import { confirmStep, createStep, type NewQueue, reserveStep } from "./commands.ts";
+import { confirmStep, createStep, type NewQueue, reserveStep } from "./admin-requests.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { QueuePlan } from "./plan.ts";
 

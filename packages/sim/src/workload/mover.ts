@@ -3,8 +3,9 @@
  * queues.
  */
 import { TASK_ID_BYTES, usablePartitions } from "@kqueuey/queue";
+import { cancelMoveRequest, findRequest, startMoveRequest } from "./admin-requests.ts";
 import type { KnownQueue, Request } from "./commands.ts";
-import { cancelMoveRequest, findRequest, partitionOf, startMoveRequest } from "./commands.ts";
+import { partitionOf } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 
 /** Rates in messages per second. 0 means that no rate is specified. */

@@ -1,5 +1,5 @@
 import { PARTITIONS_LEVEL } from "@kqueuey/queue";
-import { partitionRequest } from "./commands.ts";
+import { partitionRequest } from "./admin-requests.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { PartitionsPlan } from "./plan.ts";
 

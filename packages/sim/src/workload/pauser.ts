@@ -3,7 +3,8 @@
  * outcome of each call, so that no queue is left paused when the workload drains.
  */
 import { GROUP } from "../cluster/cluster.ts";
-import { type KnownQueue, pauseRequest } from "./commands.ts";
+import { pauseRequest } from "./admin-requests.ts";
+import type { KnownQueue } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 
 /** Pauses one queue at a time until the workload stops sending. */

@@ -1,5 +1,5 @@
 /** A simulated client that reads queue counters, attributes and names. */
-import { describeRequest, findRequest, listRequest } from "./commands.ts";
+import { describeRequest, findRequest, listRequest } from "./admin-requests.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 
 /** Performs random reads until the workload stops sending. */

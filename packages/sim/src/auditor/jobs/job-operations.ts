@@ -2,10 +2,11 @@
 
 import type { MessageId, Settled } from "../../history/event.ts";
 import { MOVED } from "../fifo-rules.ts";
+import { isExpired, LeaseRules } from "../lease-rules.ts";
 import type { Moment } from "../model.ts";
 import { endLease, isRedelivered, type Message, type Queue } from "../model.ts";
 import { type AuditedOutcome, done, jobOutcome, rejected } from "../outcome.ts";
-import { isExpired, type Rules } from "../rules.ts";
+import type { Rules } from "../rules.ts";
 import type { Completion, JobCommand, JobLease, JobSend, MessageChange } from "./job-commands.ts";
 import { PLAIN_JOB } from "./job-model.ts";
 import {
@@ -24,10 +25,12 @@ import { storeRuns } from "./run-rules.ts";
 export class JobOperations {
   readonly #rules: Rules;
   readonly #store: JobStore;
+  readonly #leases: LeaseRules;
 
   constructor(rules: Rules) {
     this.#rules = rules;
     this.#store = new JobStore(rules);
+    this.#leases = new LeaseRules(rules);
   }
 
   execute(queue: Queue, command: JobCommand, at: Moment): AuditedOutcome {
@@ -85,7 +88,7 @@ export class JobOperations {
     const result =
       ms === undefined
         ? stateOfLease(queue, lease, at)
-        : this.#rules.settle(queue, "extend", { ms, revives: false, ...lease }, at);
+        : this.#leases.settle(queue, "extend", { ms, revives: false, ...lease }, at);
     const message = queue.live.get(lease.sequence);
     if (result === "ok" && message?.state === "leased" && progress !== "")
       message.job = { ...(message.job ?? PLAIN_JOB), progress };

@@ -9,7 +9,7 @@ import type { Queue } from "../../auditor/model.ts";
 import type { Copy } from "../../auditor/topics/topic-model.ts";
 import { GROUP, type SimCluster } from "../../cluster/cluster.ts";
 import type { MessageId } from "../../history/event.ts";
-import { setRequest } from "../../workload/commands.ts";
+import { setRequest } from "../../workload/admin-requests.ts";
 import type { RequestIds } from "../../workload/request-ids.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import { SMALL_MESSAGE_BYTES_MAX, SUBSCRIBER_PREFIX } from "../../workload/topics/topic-plan.ts";

@@ -6,14 +6,11 @@
 import { TASK_ID_BYTES } from "@kqueuey/queue";
 import {
   cancelMoveRequest,
-  destinationOf,
-  type KnownQueue,
-  partitionOf,
   purgeRequest,
-  type Request,
   setRequest,
   startMoveRequest,
-} from "../commands.ts";
+} from "../admin-requests.ts";
+import { destinationOf, type KnownQueue, partitionOf, type Request } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { drawSettings } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";

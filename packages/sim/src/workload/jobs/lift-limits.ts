@@ -3,7 +3,7 @@
  * schedules catch up with hundreds of ticks, and a low rate would not let them out within the time limit of a run.
  */
 import { hasLimits } from "@kqueuey/queue";
-import { setRequest } from "../commands.ts";
+import { setRequest } from "../admin-requests.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 
 const LIFT_AFTER_MS = 1_500;

@@ -3,12 +3,11 @@ import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "@kqueuey/queue";
 import { POLICY_ATTRIBUTE } from "../../cluster/topic-ports.ts";
 import {
   deleteSteps,
-  type KnownQueue,
   partitionRequest,
   purgeRequest,
-  type Request,
   replaceTextRequest,
-} from "../commands.ts";
+} from "../admin-requests.ts";
+import type { KnownQueue, Request } from "../commands.ts";
 import type { Client } from "../context.ts";
 import { createQueue } from "../create-queue.ts";
 import { type Action, inSequence, type TopicContext } from "./topic-context.ts";

@@ -14,7 +14,8 @@ import {
   type TopicEntry,
 } from "@kqueuey/queue";
 import { CATEGORIES } from "../../cluster/topic-ports.ts";
-import { commandOf, createStep, type Request, reserveStep } from "../commands.ts";
+import { createStep, reserveStep } from "../admin-requests.ts";
+import { commandOf, type Request } from "../commands.ts";
 import type { Client } from "../context.ts";
 import { repartition } from "./subscriber-operator.ts";
 import { type Action, inSequence, type TopicContext } from "./topic-context.ts";

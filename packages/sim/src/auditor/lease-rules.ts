@@ -1,0 +1,106 @@
+/** The reference implementation of what a worker can do with a lease: acknowledge, extend, release, fail or undo it. */
+
+import { assert } from "@kqueuey/base";
+import type { Settled } from "../history/event.ts";
+import type { AuditedLease, SettleKind } from "./entry-reader.ts";
+import { endLease, type Message, type Moment, type Queue, reviveLease, setState } from "./model.ts";
+import type { Rules } from "./rules.ts";
+
+/** Longest time from a grant to the end of its lease. */
+const LEASE_TOTAL_MS_MAX = 43_200_000;
+
+/** Executes the commands that present receipts. */
+export class LeaseRules {
+  readonly #rules: Rules;
+
+  constructor(rules: Rules) {
+    this.#rules = rules;
+  }
+
+  settle(queue: Queue, kind: SettleKind, lease: AuditedLease, at: Moment): Settled {
+    const message = queue.live.get(lease.sequence);
+    if (message === undefined || message.state === "outbox") return "gone";
+    if (message.token === 0 || message.token !== lease.token) return "stale";
+    this.#rules.touched.add(queue);
+    switch (kind) {
+      case "tombstone":
+        // In a FIFO queue the group may have advanced since the lease expired.
+        if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
+        this.#rules.remove(message, message.job?.isCancelled ? "cancelled" : "tombstoned", at);
+        return "ok";
+      case "undelivered":
+        if (message.isRegranted) return "stale";
+        return this.#undo(message, at);
+      case "extend":
+      case "release":
+        if (isExpired(message, at))
+          return lease.revives ? this.#revive(message, lease.ms, at) : "not-in-flight";
+        if (kind === "release") message.failure = "";
+        return kind === "extend" && lease.ms > 0
+          ? this.#extend(message, lease.ms, at)
+          : this.#release(message, lease.ms, at);
+      case "fail":
+        if (isExpired(message, at)) return "not-in-flight";
+        return this.#fail(message, lease, at);
+    }
+  }
+
+  #extend(message: Message, ms: number, at: Moment): Settled {
+    const { grant } = message;
+    assert(grant !== undefined, "a leased message must have a grant");
+    if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
+    grant.deadlines.push(at.now + ms);
+    this.#rules.hold(message, "leased", at.now + ms);
+    return message.job?.isCancelled ? "cancelled" : "ok";
+  }
+
+  /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
+  #revive(message: Message, ms: number, at: Moment): Settled {
+    const isWaiting = message.queue.fifo === undefined && message.state !== "delayed";
+    if (!isWaiting) return "not-in-flight";
+    if (ms === 0) return "ok";
+    const settled = this.#extend(message, ms, at);
+    if (settled === "ok") reviveLease(message);
+    return settled;
+  }
+
+  #fail(message: Message, { failure = "", isDeadLetter, ms }: AuditedLease, at: Moment): Settled {
+    message.failure = failure;
+    if (isDeadLetter !== true || !this.#rules.hasDeadLetterQueue(message.queue)) {
+      return this.#release(message, ms, at);
+    }
+    endLease(message, "released", at.now);
+    this.#rules.deadLetter(message, at);
+    return "ok";
+  }
+
+  #release(message: Message, ms: number, at: Moment): Settled {
+    endLease(message, "released", at.now);
+    if (this.#rules.deadLettersImmediately(message)) this.#rules.deadLetter(message, at);
+    else if (this.#rules.jobs.dropIfObsolete(message, at)) return "ok";
+    else if (ms > 0) this.#rules.hold(message, "delayed", at.now + ms);
+    else setState(message, "ready");
+    return "ok";
+  }
+
+  /** Undoes the grant as if it had never been made. */
+  #undo(message: Message, at: Moment): Settled {
+    message.count -= 1;
+    message.token = 0;
+    if (message.state === "delayed") {
+      endLease(message, "undelivered", at.now);
+      return "ok";
+    }
+    // A message whose lease has expired leaves the ready state first, so that its group moves to the back of the FIFO
+    // rotation.
+    if (message.state === "ready") setState(message, "gone");
+    else endLease(message, "undelivered", at.now);
+    this.#rules.requeue(message, at);
+    return "ok";
+  }
+}
+
+/** Whether the message is no longer leased, or its lease has expired. */
+export function isExpired(message: Message, at: Moment): boolean {
+  return message.state !== "leased" || message.visibleAt <= at.now;
+}
