@@ -11,54 +11,24 @@
  * - pass each entry's `readMatchVector` result (the members' match indexes, as the leader recorded them) to Raft.
  */
 
-export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
 export {
   isManagedQueue,
   MANAGED_QUEUE_ID,
   managedQueueAttributes,
-} from "./catalogue/managed-queues.ts";
-export { SETTING_PREFIX } from "./catalogue/setting-prefix.ts";
+} from "./apply/catalogue/managed-queues.ts";
+export { RESTRICTIONS, type Restriction } from "./apply/limits/delivery-limits.ts";
+export type { RoomRequest } from "./apply/moves/destination-room.ts";
+export { type GroupHold, type GroupSelection, isSeal } from "./apply/partitions/group-holds.ts";
+export { type DrainWindows, MOVED_SEQUENCE } from "./apply/partitions/sealed.ts";
+export { followUpTargets } from "./apply/topics/publish-follow-up.ts";
+export { encodeConfirmSync, encodeSyncQueue } from "./format/catalogue/sync-commands.ts";
 export {
-  PAUSE_SETTING_PREFIX,
-  SETTING_TEXT,
-  type SettingPage,
-  type SettingView,
-} from "./catalogue/settings-view.ts";
-export { displayName, isTopicName, storedTopicName, topicNameOf } from "./catalogue/topic-names.ts";
-export type {
-  DeadLetter,
-  FifoAttributes,
-  QueueAttributeChanges,
-  QueueAttributes,
-  TextChanges,
-  Texts,
-} from "./commands/attributes.ts";
-export {
-  changeTexts,
-  DEFAULT_ATTRIBUTES,
-  decodeAllAttributes,
-  encodeAttributes,
-} from "./commands/attributes.ts";
-export {
-  BatchRecord,
-  batchRowCount,
-  expandRecords,
-  messagesInRecord,
-} from "./commands/batch-record.ts";
-export type { BodyAttribute, BodyRecord, PackableRecord } from "./commands/body-record.ts";
-export {
-  BODY_RECORD_PREFIX_BYTES,
-  bodyRecordLength,
-  decodeBodyRecord,
-  encodeBodyRecord,
-  isIntactBodyRecord,
-  PLAIN_SENDER_START,
-  readBodyRecord,
-  readPackableRecord,
-  storedEnvelopeBytes,
-  withCopyOptions,
-} from "./commands/body-record.ts";
-export { CLUSTER_SECRET_BYTES } from "./commands/cluster-secret.ts";
+  attemptOfEndHold,
+  endHoldCommand,
+  holdCommand,
+  readHold,
+} from "./format/cluster/freeze-commands.ts";
+export { encodeRecoverGroup } from "./format/cluster/recover-command.ts";
 export type {
   CancelMoveCommand,
   CommandKind,
@@ -82,7 +52,7 @@ export type {
   StartMoveCommand,
   StoredLayout,
   TimedLeasesCommand,
-} from "./commands/command.ts";
+} from "./format/commands/command.ts";
 export {
   attemptKeyBytes,
   COMMAND,
@@ -90,7 +60,7 @@ export {
   NO_REQUEST_ID,
   requestIdBytes,
   WORKER_BYTES_MAX,
-} from "./commands/command.ts";
+} from "./format/commands/command.ts";
 export {
   encodeCancelMove,
   encodeConfirmQueue,
@@ -118,45 +88,7 @@ export {
   encodeStartMove,
   encodeTombstone,
   encodeUndelivered,
-} from "./commands/command-encoders.ts";
-export {
-  type CommandSpec,
-  commandLevel,
-  commandSpec,
-  commandVersion,
-  requiredLevel,
-  storesBodies,
-} from "./commands/command-spec.ts";
-export type { ValidateResult } from "./commands/command-validation.ts";
-export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
-export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
-export {
-  ENTRY_BYTES_FULL,
-  EntryBuilder,
-  readEntryHeader,
-  readMatchVector,
-} from "./commands/entry.ts";
-export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
-export {
-  attemptOfEndHold,
-  endHoldCommand,
-  holdCommand,
-  readHold,
-} from "./commands/hold-commands.ts";
-export { encodeHoldGroups } from "./commands/hold-groups-command.ts";
-export {
-  changeJobAttributes,
-  decodeJobAttributes,
-  encodeJobAttributes,
-  type GroupOverride,
-  hasGroupLimits,
-  hasLimits,
-  hasLongRatePeriod,
-  type JobAttributes,
-  type Limit,
-  type Rate,
-  type RetryPolicy,
-} from "./commands/job-attributes.ts";
+} from "./format/commands/command-encoders.ts";
 export {
   encodeChangeMessage,
   encodeComplete,
@@ -165,16 +97,7 @@ export {
   encodeSendJobs,
   type JobMessage,
   KEEP_DEADLINE,
-} from "./commands/job-commands.ts";
-export { encodeLimitMemory, type MemoryLimit } from "./commands/limit-memory-command.ts";
-export {
-  MESSAGE_ID_BYTES,
-  messageId,
-  messageIdRun,
-  writeMessageId,
-} from "./commands/message-id.ts";
-export { messageIdBytes } from "./commands/message-id-inverse.ts";
-export { type JobOptions, PRIORITIES, type Priority } from "./commands/message-options.ts";
+} from "./format/commands/job-commands.ts";
 export type {
   CatalogueState,
   DoneOutcome,
@@ -191,99 +114,65 @@ export type {
   SessionOutcome,
   SettledOutcome,
   StoredMessage,
-} from "./commands/outcome.ts";
-export { JOB_RESULTS, SETTLED } from "./commands/outcome.ts";
-export type {
-  Base64Url,
-  Grant,
-  Mac,
-  Receipt,
-  ReceiptDecode,
-  ReceiptRunDecode,
-} from "./commands/receipt.ts";
-export {
-  decodeReceipt,
-  decodeReceiptRun,
-  encodeGrantReceipts,
-  grantMac,
-  packReceipts,
-  RECEIPT_PART_BYTES,
-} from "./commands/receipt.ts";
-export { encodeRecoverGroup } from "./commands/recover-command.ts";
-export {
-  decodeScheduleDefinition,
-  encodeChangeSchedule,
-  encodeFireSchedule,
-  encodePutSchedule,
-  MISSED_AFTER_MS,
-  NEVER,
-  type ScheduleDefinition,
-  scheduleNameOf,
-} from "./commands/schedule-commands.ts";
+} from "./format/commands/outcome.ts";
+export { JOB_RESULTS, SETTLED } from "./format/commands/outcome.ts";
 export {
   BATCH_ROW_BYTES,
   batchRecordOffset,
   encodeSendBatch,
   extractMessages,
-} from "./commands/stored-batch.ts";
-export { REDRIVEN_SUBSCRIPTIONS_MAX } from "./commands/subscribed-queues.ts";
-export { encodeConfirmSync, encodeSyncQueue } from "./commands/sync-commands.ts";
-export { encodePackedTombstoneRanges, encodeTombstoneRanges } from "./commands/tombstone-ranges.ts";
-export type { DeliveredMessage } from "./commands/transfer-commands.ts";
+} from "./format/commands/stored-batch.ts";
+export { REDRIVEN_SUBSCRIPTIONS_MAX } from "./format/commands/subscribed-queues.ts";
 export {
-  DELIVERY,
-  encodeDeliver,
-  encodeRecall,
-  encodeReportRoom,
-  encodeSettleShipment,
-  encodeShip,
-  type LaneRun,
-  type OutboxItem,
-  slotToJoin,
-} from "./commands/transfer-commands.ts";
-export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
-export { KEY_WINDOW_MS } from "./dedup/dedup-key-archive.ts";
-export { KEY_BYTES } from "./dedup/key-index.ts";
-export { decodeOriginals, encodeOriginals } from "./dedup/originals.ts";
-export { decodeReplacements, isReplacement } from "./dedup/replacements.ts";
-export { RETRY_WINDOW_MS } from "./dedup/request-archive.ts";
+  encodePackedTombstoneRanges,
+  encodeTombstoneRanges,
+} from "./format/commands/tombstone-ranges.ts";
+export { decodeOriginals, encodeOriginals } from "./format/dedup/originals.ts";
+export { decodeReplacements, isReplacement } from "./format/dedup/replacements.ts";
 export {
   asBatchHash,
   asKeyHash,
   isBatchHash,
   isKeyHash,
   withContent,
-} from "./dedup/request-hash.ts";
+} from "./format/dedup/request-hash.ts";
+export {
+  type CommandSpec,
+  commandLevel,
+  commandSpec,
+  commandVersion,
+  requiredLevel,
+  storesBodies,
+} from "./format/entries/command-spec.ts";
+export type { ValidateResult } from "./format/entries/command-validation.ts";
+export { countUndelayedMessages, validateCommand } from "./format/entries/command-validation.ts";
+export type { EntryHeader, EntryStamp, Match, MatchVector } from "./format/entries/entry.ts";
+export {
+  ENTRY_BYTES_FULL,
+  EntryBuilder,
+  readEntryHeader,
+  readMatchVector,
+} from "./format/entries/entry.ts";
+export { bodyRecordCrc, bodyRecordsOf } from "./format/entries/entry-records.ts";
 export {
   isFifoTopic,
   measureEnvelope,
   sequenceNumberOf,
   subscriptionUuid,
-} from "./envelopes/envelope.ts";
-export { type EnvelopeOrigin, shownRecord, withEnvelope } from "./envelopes/shown-record.ts";
-export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./fates.ts";
-export { readExcerpt, writeExcerpt } from "./history/excerpt.ts";
+} from "./format/envelopes/envelope.ts";
+export { type EnvelopeOrigin, shownRecord, withEnvelope } from "./format/envelopes/shown-record.ts";
+export { readExcerpt, writeExcerpt } from "./format/history/excerpt.ts";
 export {
   encodeStoreExcerpts,
   encodeStoreTraces,
   STACK_BYTES_MAX,
-} from "./history/history-commands.ts";
-export { FINISH_OUTCOMES, type FinishOutcome } from "./history/history-record.ts";
-export type { FinishedPage, FinishedQuery, PendingBodies } from "./history/history-view.ts";
-export { withoutWorker, workerOfReceive } from "./history/receive-worker.ts";
-export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
-export { fencingToken, ID_END, queueId, sequence, sessionId } from "./ids.ts";
-export { RESTRICTIONS, type Restriction } from "./jobs/delivery-limits.ts";
-export type { Attempt } from "./jobs/job.ts";
-export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./jobs/job-events.ts";
-export type { JobMemory } from "./jobs/job-memory.ts";
-export {
-  type JobCounts,
-  NO_JOB_COUNTS,
-  RESULT_STATUSES,
-  type ResultView,
-  type ScheduleView,
-} from "./jobs/job-view.ts";
+} from "./format/history/history-commands.ts";
+export { FINISH_OUTCOMES, type FinishOutcome } from "./format/history/history-record.ts";
+export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.ts";
+export type { FencingToken, QueueId, Sequence, SessionId } from "./format/ids.ts";
+export { fencingToken, ID_END, queueId, sequence, sessionId } from "./format/ids.ts";
+export { encodeHoldGroups } from "./format/limits/hold-groups-command.ts";
+export { encodeLimitMemory, type MemoryLimit } from "./format/limits/limit-memory-command.ts";
 export {
   BODY_RECORD_BYTES_MAX,
   CLUSTER_TIME_END,
@@ -310,52 +199,52 @@ export {
   SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
   UNIFORM_LEVEL,
-} from "./limits.ts";
-export { QueueMachine } from "./machine.ts";
-export type { RoomRequest } from "./moves/destination-room.ts";
+} from "./format/limits.ts";
 export {
-  MOVE_FAILURES,
-  MOVE_STATUSES,
-  type MoveFailure,
-  type MoveStatus,
-  TASK_ID_BYTES,
-} from "./moves/move-tasks.ts";
-export type { MoveTaskView } from "./moves/move-view.ts";
-export type { QueueExpiries } from "./operations/expiry-view.ts";
-export type { ExplainView } from "./operations/explain-view.ts";
-export type { GrantOfRequest } from "./operations/grant-view.ts";
-export { earliestDeadline, endsAnyLease, leasesOf } from "./operations/grant-view.ts";
-export type { Backlog, QueueLoad, QueueStats } from "./operations/load-view.ts";
+  BatchRecord,
+  batchRowCount,
+  expandRecords,
+  messagesInRecord,
+} from "./format/messages/batch-record.ts";
+export type { BodyAttribute, BodyRecord, PackableRecord } from "./format/messages/body-record.ts";
+export {
+  BODY_RECORD_PREFIX_BYTES,
+  bodyRecordLength,
+  decodeBodyRecord,
+  encodeBodyRecord,
+  isIntactBodyRecord,
+  PLAIN_SENDER_START,
+  readBodyRecord,
+  readPackableRecord,
+  storedEnvelopeBytes,
+  withCopyOptions,
+} from "./format/messages/body-record.ts";
+export { CLUSTER_SECRET_BYTES } from "./format/messages/cluster-secret.ts";
+export type { Attempt } from "./format/messages/job-record.ts";
+export {
+  MESSAGE_ID_BYTES,
+  messageId,
+  messageIdRun,
+  writeMessageId,
+} from "./format/messages/message-id.ts";
+export { messageIdBytes } from "./format/messages/message-id-inverse.ts";
+export { type JobOptions, PRIORITIES, type Priority } from "./format/messages/message-options.ts";
 export type {
-  JobView,
-  MessageState,
-  MessageView,
-  PeekOrder,
-  PeekView,
-} from "./operations/peek-view.ts";
-export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
-export type { QueueView } from "./operations/queue-view.ts";
-export { type GroupBacklog, LISTED_GROUPS_MAX } from "./order/group-view.ts";
-export type { MemoryView } from "./pages/memory.ts";
+  Base64Url,
+  Grant,
+  Mac,
+  Receipt,
+  ReceiptDecode,
+  ReceiptRunDecode,
+} from "./format/messages/receipt.ts";
 export {
-  changedSlotOf,
-  commandForPartition,
-  hashAtPartition,
-  queueIdOf,
-  requestIdAtPartition,
-  type SendPart,
-  sendForPartition,
-  splitSend,
-} from "./partitions/addressing.ts";
-export { type GroupHold, type GroupSelection, isSeal } from "./partitions/group-holds.ts";
-export {
-  claimedFingerprint,
-  type KeyClaim,
-  keyClaimOf,
-  keyReleaseOf,
-  REVOCATIONS_MAX,
-} from "./partitions/key-claim.ts";
-export { keyRouteIn, routeOfKey, routeOfSequence, routeOfSlot } from "./partitions/key-routes.ts";
+  decodeReceipt,
+  decodeReceiptRun,
+  encodeGrantReceipts,
+  grantMac,
+  packReceipts,
+  RECEIPT_PART_BYTES,
+} from "./format/messages/receipt.ts";
 export {
   decodePartitions,
   encodePartitions,
@@ -365,34 +254,101 @@ export {
   type PartitionStage,
   partitionsOnRoute,
   usablePartitions,
-} from "./partitions/partition.ts";
+} from "./format/partitions/partition.ts";
 export {
   type DrainStep,
   encodeAdvancePartition,
   encodePartitionQueue,
-} from "./partitions/partition-commands.ts";
-export { type DrainWindows, MOVED_SEQUENCE } from "./partitions/sealed.ts";
-export { encodeAdoptSchedules, encodeDropSchedules } from "./schedules/handover-commands.ts";
-export { encodeSettleRuns, encodeStoreRuns, SKIPPED_SEQUENCE } from "./schedules/run-commands.ts";
-export type { RunLane } from "./schedules/schedule-registry.ts";
-export { newerEntry, newerUnit } from "./snapshot/newer-format.ts";
+} from "./format/partitions/partition-commands.ts";
+export type {
+  DeadLetter,
+  FifoAttributes,
+  QueueAttributeChanges,
+  QueueAttributes,
+  TextChanges,
+  Texts,
+} from "./format/queues/attributes.ts";
 export {
-  hasQueueCounts,
-  type QueueCounts,
-  readQueueCounts,
-} from "./snapshot/queue-counts.ts";
-export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";
+  changeTexts,
+  DEFAULT_ATTRIBUTES,
+  decodeAllAttributes,
+  encodeAttributes,
+} from "./format/queues/attributes.ts";
+export {
+  changeJobAttributes,
+  decodeJobAttributes,
+  encodeJobAttributes,
+  type GroupOverride,
+  hasGroupLimits,
+  hasLimits,
+  hasLongRatePeriod,
+  type JobAttributes,
+  type Limit,
+  type Rate,
+  type RetryPolicy,
+} from "./format/queues/job-attributes.ts";
+export { SETTING_PREFIX } from "./format/queues/setting-prefix.ts";
+export {
+  displayName,
+  isTopicName,
+  storedTopicName,
+  topicNameOf,
+} from "./format/queues/topic-names.ts";
+export {
+  changedSlotOf,
+  commandForPartition,
+  hashAtPartition,
+  queueIdOf,
+  requestIdAtPartition,
+  type SendPart,
+  sendForPartition,
+  splitSend,
+} from "./format/routing/addressing.ts";
+export {
+  claimedFingerprint,
+  type KeyClaim,
+  keyClaimOf,
+  keyReleaseOf,
+  REVOCATIONS_MAX,
+} from "./format/routing/key-claim.ts";
+export {
+  keyRouteIn,
+  routeOfKey,
+  routeOfSequence,
+  routeOfSlot,
+} from "./format/routing/key-routes.ts";
+export { encodeAdoptSchedules, encodeDropSchedules } from "./format/schedules/handover-commands.ts";
+export {
+  encodeSettleRuns,
+  encodeStoreRuns,
+  SKIPPED_SEQUENCE,
+} from "./format/schedules/run-commands.ts";
+export {
+  decodeScheduleDefinition,
+  encodeChangeSchedule,
+  encodeFireSchedule,
+  encodePutSchedule,
+  MISSED_AFTER_MS,
+  NEVER,
+  type ScheduleDefinition,
+  scheduleNameOf,
+} from "./format/schedules/schedule-commands.ts";
 export {
   addCounterRows,
   COUNTER_ROW_FIELDS,
   type CounterRow,
   TOPIC_ROW,
-} from "./subscriptions/count-archive.ts";
+} from "./format/topics/count-archive.ts";
+export {
+  encodeDiscardCopies,
+  encodePublish,
+  type PublishCommand,
+} from "./format/topics/publish-commands.ts";
 export {
   SUBSCRIPTION_LIMITS,
   type Subscription,
   type SubscriptionSettings,
-} from "./subscriptions/subscription.ts";
+} from "./format/topics/subscription.ts";
 export {
   encodeArchiveCounts,
   encodeDeleteTopic,
@@ -400,33 +356,94 @@ export {
   encodePutSubscription,
   encodeRemoveSubscription,
   encodeTopicBarrier,
-} from "./subscriptions/subscription-commands.ts";
-export type { SubscriptionLimit } from "./subscriptions/subscription-table.ts";
+} from "./format/topics/subscription-commands.ts";
+export { countDeliveredCopies, countPublishedCopies } from "./format/transfers/copy-counts.ts";
+export { encodeKeyedFollowUp, isKeyedFollowUp } from "./format/transfers/keyed-follow-up.ts";
+export type { DeliveredMessage } from "./format/transfers/transfer-commands.ts";
+export {
+  DELIVERY,
+  encodeDeliver,
+  encodeRecall,
+  encodeReportRoom,
+  encodeSettleShipment,
+  encodeShip,
+  type LaneRun,
+  type OutboxItem,
+  slotToJoin,
+} from "./format/transfers/transfer-commands.ts";
+export { QueueMachine } from "./machine.ts";
+export type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
+export type { SubscriptionLimit } from "./state/catalogue/subscription-table.ts";
+export type { ArchivedGeneration } from "./state/dedup/archived-period.ts";
+export { KEY_WINDOW_MS } from "./state/dedup/dedup-key-archive.ts";
+export { KEY_BYTES } from "./state/dedup/key-index.ts";
+export { RETRY_WINDOW_MS } from "./state/dedup/request-archive.ts";
+export {
+  MOVE_FAILURES,
+  MOVE_STATUSES,
+  type MoveFailure,
+  type MoveStatus,
+  TASK_ID_BYTES,
+} from "./state/moves/move-tasks.ts";
+export type { RunLane } from "./state/schedules/schedule-registry.ts";
+export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
+export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./state/statistics/job-events.ts";
+export type { UndeliverableCopies } from "./state/topics/undeliverable-tally.ts";
+export type { CheckpointPart, CheckpointUnit } from "./state/units/units.ts";
+export {
+  PAUSE_SETTING_PREFIX,
+  SETTING_TEXT,
+  type SettingPage,
+  type SettingView,
+} from "./views/catalogue/settings-view.ts";
+export { newerEntry, newerUnit } from "./views/checkpoints/newer-format.ts";
+export {
+  hasQueueCounts,
+  type QueueCounts,
+  readQueueCounts,
+} from "./views/checkpoints/queue-counts.ts";
+export {
+  type JobCounts,
+  NO_JOB_COUNTS,
+  RESULT_STATUSES,
+  type ResultView,
+  type ScheduleView,
+} from "./views/job-view.ts";
+export type { ExplainView } from "./views/messages/explain-view.ts";
+export type { GrantOfRequest } from "./views/messages/grant-view.ts";
+export { earliestDeadline, endsAnyLease, leasesOf } from "./views/messages/grant-view.ts";
+export type { FinishedPage, FinishedQuery, PendingBodies } from "./views/messages/history-view.ts";
+export type {
+  JobView,
+  MessageState,
+  MessageView,
+  PeekOrder,
+  PeekView,
+} from "./views/messages/peek-view.ts";
+export { MESSAGE_STATES, PEEK_ORDERS } from "./views/messages/peek-view.ts";
+export type { QueueExpiries } from "./views/queues/expiry-view.ts";
+export { type GroupBacklog, LISTED_GROUPS_MAX } from "./views/queues/group-view.ts";
+export type { JobMemory } from "./views/queues/job-memory.ts";
+export type { Backlog, QueueLoad, QueueStats } from "./views/queues/load-view.ts";
+export type { MemoryView } from "./views/queues/memory.ts";
+export type { QueueView } from "./views/queues/queue-view.ts";
 export type {
   SubscriptionLane,
   TopicEntry,
-} from "./subscriptions/subscriptions-view.ts";
-export { countDeliveredCopies, countPublishedCopies } from "./topics/copy-counts.ts";
-export {
-  encodeDiscardCopies,
-  encodePublish,
-  type PublishCommand,
-} from "./topics/publish-commands.ts";
-export { followUpTargets } from "./topics/publish-follow-up.ts";
-export type { CopyCounts } from "./topics/topic-view.ts";
-export type { UndeliverableCopies } from "./topics/undeliverable-tally.ts";
-export { encodeKeyedFollowUp, isKeyedFollowUp } from "./transfer/keyed-follow-up.ts";
-export type { LaneCursor } from "./transfer/lane-cursor.ts";
+} from "./views/topics/subscriptions-view.ts";
+export type { CopyCounts } from "./views/topics/topic-view.ts";
+export type { LaneCursor } from "./views/transfers/lane-cursor.ts";
+export type { MoveTaskView } from "./views/transfers/move-view.ts";
 export type {
   Lane,
   OutboxMessage,
   QueueWhereabouts,
   TransferTarget,
   TransferView,
-} from "./transfer/transfer-view.ts";
+} from "./views/transfers/transfer-view.ts";
 export {
   addInTransit,
   type InTransit,
   type LaneScope,
   type LaneTail,
-} from "./transfer/transit-view.ts";
+} from "./views/transfers/transit-view.ts";

@@ -19,7 +19,7 @@ import {
   send,
 } from "../test/fixtures.ts";
 import { itemsOf, recall } from "../test/transfer-commands.ts";
-import { fencingToken, queueId, sequence } from "./ids.ts";
+import { fencingToken, queueId, sequence } from "./format/ids.ts";
 import { QueueMachine } from "./machine.ts";
 
 const MISSING_QUEUE = queueId(99);

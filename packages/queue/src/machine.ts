@@ -8,45 +8,49 @@
 
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
-import type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
-import { findQueueMismatch } from "./catalogue/queue-mismatch.ts";
-import { RemoteQueuesView } from "./catalogue/remote-view.ts";
+import { Call } from "./apply/call.ts";
+import { completeRestore, endAllLeases, lineageOf } from "./apply/cluster/after-restore.ts";
+import { replayOutcome } from "./apply/dedup/replay.ts";
+import { applyCommands } from "./apply/entries/apply-commands.ts";
+import {
+  isHousekeepingPending,
+  runHousekeeping,
+  sweepPurgedPages,
+} from "./apply/entries/housekeeping.ts";
+import { queueAllowance } from "./apply/limits/delivery-limits.ts";
+import type { EndedHold } from "./format/cluster/freeze-commands.ts";
+import type { StoredLayout } from "./format/commands/command.ts";
+import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./format/commands/command.ts";
+import type { GrantedOutcome, Outcome, OutcomeSink } from "./format/commands/outcome.ts";
+import type { MatchVector } from "./format/entries/entry.ts";
+import { isKnownVersion, readEntryHeader, readMatchVector } from "./format/entries/entry.ts";
+import type { FencingToken, QueueId, Sequence } from "./format/ids.ts";
+import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./format/limits.ts";
+import type { Detail } from "./format/messages/job-record.ts";
+import type { QueueAttributes } from "./format/queues/attributes.ts";
+import type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
+import { Core, type MachineTuning, STEP } from "./state/core.ts";
+import type { ArchivedGeneration } from "./state/dedup/archived-period.ts";
+import { KEY_WORDS, type Key, readKey } from "./state/dedup/key-index.ts";
+import type { CheckpointPart } from "./state/units/units.ts";
+import { findQueueMismatch } from "./views/catalogue/queue-mismatch.ts";
+import { RemoteQueuesView } from "./views/catalogue/remote-view.ts";
 import {
   findSetting,
   listSettings,
   type SettingPage,
   type SettingView,
-} from "./catalogue/settings-view.ts";
-import type { QueueAttributes } from "./commands/attributes.ts";
-import type { StoredLayout } from "./commands/command.ts";
-import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
-import type { MatchVector } from "./commands/entry.ts";
-import { isKnownVersion, readEntryHeader, readMatchVector } from "./commands/entry.ts";
-import type { EndedHold } from "./commands/hold-commands.ts";
-import type { GrantedOutcome, Outcome, OutcomeSink } from "./commands/outcome.ts";
-import { Core, type MachineTuning, STEP } from "./core.ts";
-import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
-import { KEY_WORDS, type Key, readKey } from "./dedup/key-index.ts";
-import { replayOutcome } from "./dedup/replay.ts";
-import { HistoryView } from "./history/history-view.ts";
-import type { FencingToken, QueueId, Sequence } from "./ids.ts";
-import { findViolation } from "./invariants.ts";
-import { queueAllowance } from "./jobs/delivery-limits.ts";
-import type { Detail } from "./jobs/job.ts";
-import { JobsView } from "./jobs/job-view.ts";
-import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
-import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
-import { completeRestore, endAllLeases, lineageOf } from "./operations/after-restore.ts";
-import { applyCommands } from "./operations/apply-commands.ts";
-import { Call } from "./operations/call.ts";
-import { type QueueExpiries, viewExpiries } from "./operations/expiry-view.ts";
-import { type ExplainView, explain } from "./operations/explain-view.ts";
-import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
-import {
-  isHousekeepingPending,
-  runHousekeeping,
-  sweepPurgedPages,
-} from "./operations/housekeeping.ts";
+} from "./views/catalogue/settings-view.ts";
+import { CheckpointLoader, HeaderUnit } from "./views/checkpoints/checkpoint-loader.ts";
+import { findViolation } from "./views/invariants/invariants.ts";
+import { JobsView } from "./views/job-view.ts";
+import { type ExplainView, explain } from "./views/messages/explain-view.ts";
+import { type GrantOfRequest, grantedAt, grantOfRequest } from "./views/messages/grant-view.ts";
+import { HistoryView } from "./views/messages/history-view.ts";
+import { forEachLiveBody, visitLiveBodies } from "./views/messages/live-bodies.ts";
+import { type PeekOptions, type PeekView, peek } from "./views/messages/peek-view.ts";
+import { type QueueExpiries, viewExpiries } from "./views/queues/expiry-view.ts";
+import { MessageGroupsView } from "./views/queues/group-view.ts";
 import {
   type Backlog,
   type LoadRange,
@@ -54,19 +58,15 @@ import {
   viewBacklog,
   viewLoads,
   viewStats,
-} from "./operations/load-view.ts";
-import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
-import { type QueueView, viewQueue } from "./operations/queue-view.ts";
-import { MessageGroupsView } from "./order/group-view.ts";
-import { forEachLiveBody, visitLiveBodies } from "./pages/live-bodies.ts";
-import { type MemoryView, measureMemory } from "./pages/memory.ts";
-import { PartitionView } from "./partitions/partition-view.ts";
-import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
-import type { CheckpointPart } from "./snapshot/units.ts";
-import { SubscriptionsView } from "./subscriptions/subscriptions-view.ts";
-import { TopicsView } from "./topics/topic-view.ts";
-import { TransferView } from "./transfer/transfer-view.ts";
-import { TransitView } from "./transfer/transit-view.ts";
+} from "./views/queues/load-view.ts";
+import { type MemoryView, measureMemory } from "./views/queues/memory.ts";
+import { PartitionView } from "./views/queues/partition-view.ts";
+import { type QueueView, viewQueue } from "./views/queues/queue-view.ts";
+import { SubscriptionsView } from "./views/topics/subscriptions-view.ts";
+import { TopicsView } from "./views/topics/topic-view.ts";
+import { type MoveTaskView, viewTasks } from "./views/transfers/move-view.ts";
+import { TransferView } from "./views/transfers/transfer-view.ts";
+import { TransitView } from "./views/transfers/transit-view.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;

@@ -6,10 +6,10 @@
 import { crc32 } from "node:zlib";
 import { assert, groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { encodeLimitMemory } from "../src/commands/limit-memory-command.ts";
+import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
+import { GROUP_STEPS_MAX } from "../src/format/limits.ts";
+import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
 import { encodeReportRoom, type QueueAttributeChanges, queueId } from "../src/index.ts";
-import { PLAIN_JOB } from "../src/jobs/job.ts";
-import { GROUP_STEPS_MAX } from "../src/limits.ts";
 import { parseTable } from "./command-forms.ts";
 import { keyOf } from "./commands.ts";
 import { checkpoint, Driver, entryOf, restore, type UnitStore } from "./driver.ts";

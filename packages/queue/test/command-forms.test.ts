@@ -5,9 +5,8 @@
 import { crc32 } from "node:zlib";
 import { assert, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { isKnownVersion } from "../src/commands/entry.ts";
-import { replayOutcome } from "../src/dedup/replay.ts";
-import { unlessSafeToRepeat } from "../src/dedup/request-archive.ts";
+import { replayOutcome } from "../src/apply/dedup/replay.ts";
+import { isKnownVersion } from "../src/format/entries/entry.ts";
 import {
   bodyRecordsOf,
   COMMAND,
@@ -17,6 +16,7 @@ import {
   QueueMachine,
   validateCommand,
 } from "../src/index.ts";
+import { unlessSafeToRepeat } from "../src/state/dedup/request-archive.ts";
 import { COMMAND_FORMS, parseTable } from "./command-forms.ts";
 import { encodeCommand } from "./commands.ts";
 

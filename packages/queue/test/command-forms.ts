@@ -4,10 +4,11 @@
  */
 
 import { groupId, logIndex } from "@kqueuey/base";
-import { KEEP_DEADLINE } from "../src/commands/job-commands.ts";
-import { encodeLimitMemory } from "../src/commands/limit-memory-command.ts";
-import type { SyncQueueCommand } from "../src/commands/sync-commands.ts";
-import { encodeReportRoom, encodeShip } from "../src/commands/transfer-commands.ts";
+import type { SyncQueueCommand } from "../src/format/catalogue/sync-commands.ts";
+import { KEEP_DEADLINE } from "../src/format/commands/job-commands.ts";
+import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
+import { jobFor, PLAIN_JOB } from "../src/format/messages/job-record.ts";
+import { encodeReportRoom, encodeShip } from "../src/format/transfers/transfer-commands.ts";
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
@@ -28,7 +29,6 @@ import {
   type ReserveQueueCommand,
   type SetQueueCommand,
 } from "../src/index.ts";
-import { jobFor, PLAIN_JOB } from "../src/jobs/job.ts";
 import { encodeCommand as command, keyOf } from "./commands.ts";
 import {
   advancePartition,

@@ -1,6 +1,6 @@
 /** Test support: describes queue commands as plain values and encodes them. */
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
-import { encodeSendBatch } from "../src/commands/stored-batch.ts";
+import { encodeSendBatch } from "../src/format/commands/stored-batch.ts";
 import {
   DEFAULT_ATTRIBUTES,
   encodeBodyRecord,

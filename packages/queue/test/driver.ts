@@ -4,8 +4,6 @@
 
 import type { GroupId, LogIndex } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
-import type { MachineTuning } from "../src/core.ts";
-import { Core } from "../src/core.ts";
 import {
   EntryBuilder,
   type MatchVector,
@@ -15,8 +13,10 @@ import {
   queueId,
   validateCommand,
 } from "../src/index.ts";
-import { decodeQueue } from "../src/queue.ts";
-import { UNIT_KIND, unitKey } from "../src/snapshot/units.ts";
+import type { MachineTuning } from "../src/state/core.ts";
+import { Core } from "../src/state/core.ts";
+import { decodeQueue } from "../src/state/queue.ts";
+import { UNIT_KIND, unitKey } from "../src/state/units/units.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
 
 /** An outcome with plain arrays instead of typed arrays, for printing and comparing. */

@@ -1,7 +1,7 @@
 /** Tests fair queues: the order of delivery, the cost of a receive, and the cleanup of groups. */
 import { describe, expect, it, vi } from "vitest";
 import { queueId, readEntryHeader } from "../src/index.ts";
-import { PagePool } from "../src/pages/page-pool.ts";
+import { PagePool } from "../src/state/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, encodeEntry, resumed } from "./driver.ts";
 

@@ -1,18 +1,18 @@
 /** One encoded sample of each command that only clusters with data groups use. */
 import { ByteWriter, groupId, logIndex } from "@kqueuey/base";
-import type { QueueDefinition } from "../src/catalogue/remote-queue.ts";
-import { DEFAULT_ATTRIBUTES } from "../src/commands/attributes.ts";
-import { NO_REQUEST_ID } from "../src/commands/command.ts";
-import { encodeSetLayout } from "../src/commands/command-encoders.ts";
-import { endHoldCommand, holdCommand } from "../src/commands/hold-commands.ts";
-import { encodeRecoverGroup } from "../src/commands/recover-command.ts";
-import { encodeConfirmSync, encodeSyncQueue } from "../src/commands/sync-commands.ts";
-import { queueId } from "../src/ids.ts";
+import type { QueueDefinition } from "../src/format/catalogue/remote-queue.ts";
+import { encodeConfirmSync, encodeSyncQueue } from "../src/format/catalogue/sync-commands.ts";
+import { endHoldCommand, holdCommand } from "../src/format/cluster/freeze-commands.ts";
+import { encodeRecoverGroup } from "../src/format/cluster/recover-command.ts";
+import { NO_REQUEST_ID } from "../src/format/commands/command.ts";
+import { encodeSetLayout } from "../src/format/commands/command-encoders.ts";
+import { queueId } from "../src/format/ids.ts";
 import {
   type DrainStep,
   encodeAdvancePartition,
   encodePartitionQueue,
-} from "../src/partitions/partition-commands.ts";
+} from "../src/format/partitions/partition-commands.ts";
+import { DEFAULT_ATTRIBUTES } from "../src/format/queues/attributes.ts";
 import { encodeCommand } from "./commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 

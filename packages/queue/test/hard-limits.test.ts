@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { UNIFORM_LEVEL } from "../src/index.ts";
 import { JobDriver } from "./job-driver.ts";
 
-vi.mock("../src/limits.ts", async (importOriginal) => ({
+vi.mock("../src/format/limits.ts", async (importOriginal) => ({
   ...(await importOriginal<object>()),
   SLOTS_MAX: 1,
   OUTBOX_FOLLOW_UPS_MAX: 2,

@@ -2,8 +2,8 @@
 import { crc32 } from "node:zlib";
 import { ByteWriter, encodeUtf8, logIndex, must, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { encodePlainRecord, plainRecordHead } from "../src/commands/body-record.ts";
-import { HISTORY_BYTES_MAX } from "../src/history/recording.ts";
+import { HISTORY_BYTES_MAX } from "../src/apply/history/recording.ts";
+import { encodePlainRecord, plainRecordHead } from "../src/format/messages/body-record.ts";
 import {
   attemptKeyBytes,
   encodeReceive,

@@ -1,7 +1,8 @@
 /** Tests that purges, deletions and full targets have the same results for a target in another Raft group. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import type { MessageOptions } from "../src/commands/message-options.ts";
+import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
+import type { MessageOptions } from "../src/format/messages/message-options.ts";
 import {
   DELIVERY,
   encodeReportRoom,
@@ -10,8 +11,7 @@ import {
   queueId,
   UNIFORM_LEVEL,
 } from "../src/index.ts";
-import { PLAIN_JOB } from "../src/jobs/job.ts";
-import { ROOMS_MAX } from "../src/moves/move-tasks.ts";
+import { ROOMS_MAX } from "../src/state/moves/move-tasks.ts";
 import { keyOf } from "./commands.ts";
 import {
   checkpoint,

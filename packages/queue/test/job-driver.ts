@@ -1,7 +1,7 @@
 /** Test support: encodes the commands of job control from plain values, and applies them one entry at a time. */
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
-import type { JobRelease, MessageChange } from "../src/commands/job-commands.ts";
-import type { ScheduleChange, Tick } from "../src/commands/schedule-commands.ts";
+import type { JobRelease, MessageChange } from "../src/format/commands/job-commands.ts";
+import type { ScheduleChange, Tick } from "../src/format/schedules/schedule-commands.ts";
 import {
   encodeChangeMessage,
   encodeChangeSchedule,

@@ -1,8 +1,8 @@
 /** Tests the job features that concern single messages: cancellation, slots, retries, expiry, length and results. */
 import { decodeUtf8, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
+import { ATTEMPT_HISTORIES_MAX, HOUSEKEEPING_STEPS_MAX } from "../src/format/limits.ts";
 import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
-import { ATTEMPT_HISTORIES_MAX, HOUSEKEEPING_STEPS_MAX } from "../src/limits.ts";
 import { Driver, resumed } from "./driver.ts";
 import { HOUR, leasesOf, send } from "./fixtures.ts";
 import { deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";

@@ -1,7 +1,7 @@
 /** Tests that an entry handles a bounded number of limited message groups, and that replicas agree on which ones. */
 import { describe, expect, it } from "vitest";
+import { GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { type JobAttributes, type Limit, queueId } from "../src/index.ts";
-import { GROUP_STEPS_MAX } from "../src/limits.ts";
 import { keyOf, type TestCommand } from "./commands.ts";
 import { type PlainOutcome, resumed } from "./driver.ts";
 import { atOnce, FIFO_QUEUE, JobDriver, perSecond } from "./job-driver.ts";

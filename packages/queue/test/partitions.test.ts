@@ -1,11 +1,11 @@
 /** Tests how group 0 and the data groups take a queue through a change of its partitions, across checkpoints. */
 import { clusterTime, groupId, logIndex, must, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { commandVersion } from "../src/commands/command-spec.ts";
-import { EntryBuilder } from "../src/commands/entry.ts";
-import type { Outcome } from "../src/commands/outcome.ts";
-import { encodeSyncQueue } from "../src/commands/sync-commands.ts";
-import { queueId } from "../src/ids.ts";
+import { encodeSyncQueue } from "../src/format/catalogue/sync-commands.ts";
+import type { Outcome } from "../src/format/commands/outcome.ts";
+import { commandVersion } from "../src/format/entries/command-spec.ts";
+import { EntryBuilder } from "../src/format/entries/entry.ts";
+import { queueId } from "../src/format/ids.ts";
 import { QueueMachine } from "../src/machine.ts";
 import { encodeCommand } from "./commands.ts";
 import { advancePartition, confirmSync, encoded, partitionQueue } from "./group-commands.ts";

@@ -1,9 +1,9 @@
 /** Tests the commands that the machine rejects because of a limit, a missing queue or the wrong Raft group. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it, vi } from "vitest";
-import { DELIVERY } from "../src/commands/transfer-commands.ts";
+import { DELIVERY } from "../src/format/transfers/transfer-commands.ts";
 import { queueId } from "../src/index.ts";
-import { GroupTable } from "../src/order/group-table.ts";
+import { GroupTable } from "../src/state/order/group-table.ts";
 import type { TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { filled, send } from "./fixtures.ts";

@@ -1,10 +1,10 @@
 /** Tests which earlier requests a machine recognises, and for how long. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { RequestLedger } from "../src/dedup/request-ledger.ts";
+import { SESSIONS_MAX } from "../src/format/limits.ts";
 import { QueueMachine, queueId } from "../src/index.ts";
-import { SESSIONS_MAX } from "../src/limits.ts";
-import { UnitTracker } from "../src/snapshot/units.ts";
+import { RequestLedger } from "../src/state/dedup/request-ledger.ts";
+import { UnitTracker } from "../src/state/units/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { FIFO, filled, PLAIN, populatedDriver, send } from "./fixtures.ts";

@@ -1,7 +1,7 @@
 /** Tests which results are evicted when the queues of a Raft group have filled the memory for results. */
 import { expect, test } from "vitest";
+import { RESULT_BYTES_MAX, RESULTS_BYTES_MAX } from "../src/format/limits.ts";
 import { queueId } from "../src/index.ts";
-import { RESULT_BYTES_MAX, RESULTS_BYTES_MAX } from "../src/limits.ts";
 import { HOUR } from "./fixtures.ts";
 import { JobDriver } from "./job-driver.ts";
 

@@ -5,7 +5,7 @@
 import { groupId, Prng } from "@kqueuey/base";
 import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
-import { TimingWheel } from "../src/order/timing-wheel.ts";
+import { TimingWheel } from "../src/state/order/timing-wheel.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { checkpoint, Driver, observableState, restored, type UnitStore } from "./driver.ts";
 import { filled, HOUR, leasesIn, leasesOf } from "./fixtures.ts";

@@ -2,9 +2,9 @@
 import { groupId, logIndex } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
-import { Page } from "../src/pages/page.ts";
-import { PageList } from "../src/pages/page-list.ts";
-import { PagePool } from "../src/pages/page-pool.ts";
+import { Page } from "../src/state/pages/page.ts";
+import { PageList } from "../src/state/pages/page-list.ts";
+import { PagePool } from "../src/state/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, resumed } from "./driver.ts";
 import { filled, HOUR, leasesOf, send } from "./fixtures.ts";

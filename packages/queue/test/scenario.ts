@@ -4,7 +4,7 @@
  */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
-import type { OutboxItem } from "../src/commands/transfer-commands.ts";
+import type { OutboxItem } from "../src/format/transfers/transfer-commands.ts";
 import { DEAD_LETTER_NOW, type QueueAttributeChanges, queueId } from "../src/index.ts";
 import { failureOf, type TestCommand, type TestLease, type TestRequest } from "./commands.ts";
 import { type PlainOutcome, WALL_AHEAD_MS } from "./driver.ts";

@@ -1,17 +1,17 @@
 /** Encodes the commands of the schedule registry for tests. They all concern queue 1. */
 import { ByteWriter, groupId } from "@kqueuey/base";
-import { queueId } from "../src/ids.ts";
+import { queueId } from "../src/format/ids.ts";
 import {
   encodeAdoptSchedules,
   encodeDropSchedules,
   type LocalSchedule,
-} from "../src/schedules/handover-commands.ts";
+} from "../src/format/schedules/handover-commands.ts";
 import {
   encodeSettleRuns,
   encodeStoreRuns,
   type RunOffer,
   type RunResult,
-} from "../src/schedules/run-commands.ts";
+} from "../src/format/schedules/run-commands.ts";
 
 function written(encode: (writer: ByteWriter) => void): Uint8Array {
   const writer = new ByteWriter();

@@ -1,8 +1,8 @@
 /** Tests that one queue takes neither all the steps of an entry nor all the room for schedules. */
 import { afterEach, expect, test, vi } from "vitest";
+import { SCHEDULES_BYTES_MAX } from "../src/format/limits.ts";
 import { queueId } from "../src/index.ts";
-import { SCHEDULES_BYTES_MAX } from "../src/limits.ts";
-import { ScheduleRegistry } from "../src/schedules/schedule-registry.ts";
+import { ScheduleRegistry } from "../src/state/schedules/schedule-registry.ts";
 import { Driver, entryOf, resumed } from "./driver.ts";
 import { HOUR, send } from "./fixtures.ts";
 import { encodeJobCommand, FIFO_QUEUE, JobDriver } from "./job-driver.ts";

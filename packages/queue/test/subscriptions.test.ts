@@ -12,8 +12,8 @@ import {
   queueId,
   SUBSCRIPTION_LIMITS,
 } from "../src/index.ts";
-import { UnitTracker } from "../src/snapshot/units.ts";
-import { SubscriptionTable } from "../src/subscriptions/subscription-table.ts";
+import { SubscriptionTable } from "../src/state/catalogue/subscription-table.ts";
+import { UnitTracker } from "../src/state/units/units.ts";
 import { encodeCommand } from "./commands.ts";
 import {
   archiveCounts,

@@ -4,7 +4,7 @@
  */
 import { must } from "@kqueuey/base";
 import { expect } from "vitest";
-import { bodyRecordLength } from "../src/commands/body-record.ts";
+import { bodyRecordLength } from "../src/format/messages/body-record.ts";
 import { type CopyCounts, encodeDeliver, type OutboxMessage } from "../src/index.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
 import {

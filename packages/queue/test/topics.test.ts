@@ -1,6 +1,7 @@
 /** Publishes, the lanes of subscriptions, and the delivery of copies. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { sendForPartition, splitSend } from "../src/format/routing/addressing.ts";
 import {
   bodyRecordsOf,
   commandVersion,
@@ -12,7 +13,6 @@ import {
   queueId,
   validateCommand,
 } from "../src/index.ts";
-import { sendForPartition, splitSend } from "../src/partitions/addressing.ts";
 import { encodeCommand } from "./commands.ts";
 import { applyEntry, entryOf } from "./driver.ts";
 import { encoded, syncQueue } from "./group-commands.ts";

@@ -8,7 +8,7 @@ import {
   encodeShip,
   type OutboxItem,
   type RecallCommand,
-} from "../src/commands/transfer-commands.ts";
+} from "../src/format/transfers/transfer-commands.ts";
 
 /** A delivered message, with a body size and a group name in place of its record and group key. */
 export type TestMessage = Omit<Envelope, "groupKey"> & {

@@ -2,9 +2,10 @@
  * The reference model of the state machine, written with plain arrays and loops. The machine must produce the same
  * outcomes. The model has only messages and rules: no pages, timing wheel, bitmaps or encodings.
  */
+
+import { sizeClassOf, sizeOfClass } from "../../src/format/messages/size-class.ts";
 import type { QueueAttributes } from "../../src/index.ts";
 import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../../src/index.ts";
-import { sizeClassOf, sizeOfClass } from "../../src/pages/size-class.ts";
 import { failureOf, recordBytes, type TestCommand } from "../commands.ts";
 import type { PlainOutcome } from "../driver.ts";
 import type { TestMessage } from "../transfer-commands.ts";

@@ -5,15 +5,15 @@
 import { groupId, must } from "@kqueuey/base";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeSyncQueue } from "../../src/commands/sync-commands.ts";
-import { queueId } from "../../src/ids.ts";
-import { routeOfKey } from "../../src/partitions/key-routes.ts";
+import { MOVED_SEQUENCE } from "../../src/apply/partitions/sealed.ts";
+import { encodeSyncQueue } from "../../src/format/catalogue/sync-commands.ts";
+import { queueId } from "../../src/format/ids.ts";
 import {
   type Partition,
   partitionsOnRoute,
   usablePartitions,
-} from "../../src/partitions/partition.ts";
-import { MOVED_SEQUENCE } from "../../src/partitions/sealed.ts";
+} from "../../src/format/partitions/partition.ts";
+import { routeOfKey } from "../../src/format/routing/key-routes.ts";
 import { encodeCommand, keyOf, type TestCommand } from "../commands.ts";
 import {
   checkpoint,

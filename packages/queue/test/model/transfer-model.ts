@@ -1,5 +1,5 @@
 /** The part of the reference model that transfers dead letters between Raft groups. */
-import type { OutboxItem } from "../../src/commands/transfer-commands.ts";
+import type { OutboxItem } from "../../src/format/transfers/transfer-commands.ts";
 import type { PlainOutcome } from "../driver.ts";
 import type { TestMessage, TransferCommand } from "../transfer-commands.ts";
 import { type Message, type ModelQueue, remove, updateRound } from "./queue-model.ts";

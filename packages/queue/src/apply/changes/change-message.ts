@@ -1,0 +1,126 @@
+/** Applies `changeMessage`, which cancels, reschedules or retries one message. */
+
+import { type MessageChange, readChangeMessage } from "../../format/commands/job-commands.ts";
+import type { JobResult } from "../../format/commands/outcome.ts";
+import { UNIFORM_LEVEL } from "../../format/limits.ts";
+import { PLAIN_JOB } from "../../format/messages/job-record.ts";
+import type { Core } from "../../state/core.ts";
+import { STATE } from "../../state/pages/page.ts";
+import type { QueueState } from "../../state/queue.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import { type Call, finishJob, queueOf, reject } from "../call.ts";
+import { originFor } from "../dead-letters/dead-letter.ts";
+import { recordCancellation } from "../dedup/cancelled-keys.ts";
+import { outlivesRetention } from "../leases/retry.ts";
+import { cancelLease } from "../messages/cancelled-lease.ts";
+import {
+  hasExpired,
+  isSuccessor,
+  type Located,
+  locate,
+  startTimeToLive,
+} from "../messages/job-index.ts";
+import { restartRetention } from "../messages/retention.ts";
+import { detach, putDue } from "../messages/state-transitions.ts";
+import { canTakeFrom, moveAsNew } from "../moves/move.ts";
+import { putOutbox } from "../outbox/outbox.ts";
+import { raiseLevel, restartRetryWindow } from "../partitions/sealed.ts";
+import { removeWaiting } from "../sends/store-message.ts";
+
+/** Applies `changeMessage`. */
+export function applyChangeMessage(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  const wanted = readChangeMessage(call.reader());
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (wanted.origin !== undefined || wanted.includesRunning) raiseLevel(core, UNIFORM_LEVEL);
+  const result = change(core, queue, wanted);
+  const isSealed = queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL;
+  const hasLeft =
+    typeof wanted.message === "string" && queue.jobs?.slots.has(wanted.message) !== true;
+  if (result === "gone" && isSealed && hasLeft) reject(core, call, "moved");
+  else finishJob(core, call, result);
+}
+
+function change(
+  core: Core,
+  queue: QueueState,
+  { action, message, delayMs, origin, retainsFromDue, includesRunning }: MessageChange,
+): JobResult {
+  const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
+  const found = sequence === undefined ? undefined : locate(queue, sequence);
+  const state = found?.page.state(found.slot) ?? STATE.dead;
+  if (found === undefined || state === STATE.dead) return "gone";
+  const actual = origin && originFor(found.page, found.slot);
+  if (actual?.queue !== origin?.queue || actual?.sequence !== origin?.sequence) return "gone";
+  if (state === STATE.leased && !includesRunning) return "in-flight";
+  if (state === STATE.outbox) return "moving";
+  core.touch(queue);
+  restartRetryWindow(core, queue);
+  core.chain.number(found.page.firstSequence + found.slot);
+  switch (action) {
+    case "cancel":
+      if (includesRunning) cancelRunning(core, found, message);
+      if (state === STATE.leased) return "cancelled";
+      countEvent(queue, "cancelled");
+      recordCancellation(core, found);
+      removeWaiting(core, found);
+      return "cancelled";
+    case "reschedule":
+      return reschedule(core, found, core.now + (delayMs ?? 0), retainsFromDue);
+    case "retry":
+      return retry(core, found);
+  }
+}
+
+/** Cancels the named message, or the first message of the named slot, if it is in flight. */
+function cancelRunning(core: Core, found: Located, named: MessageChange["message"]): void {
+  const { queue } = found.page;
+  const first =
+    typeof named === "string" ? locate(queue, queue.jobs?.slots.get(named)?.[0] ?? 0) : found;
+  if (first?.page.state(first.slot) === STATE.leased) cancelLease(core, first);
+}
+
+function reschedule(
+  core: Core,
+  message: Located,
+  dueAt: number,
+  retainsFromDue = false,
+): JobResult {
+  const { page, slot } = message;
+  // Many messages can expire at once, and this one may be waiting for its turn to be removed.
+  if (hasExpired(core, page, slot)) return "gone";
+  if (!retainsFromDue && dueAt > core.now && outlivesRetention(page, slot, dueAt))
+    return "too-late";
+  core.touch(page);
+  core.chain.number(dueAt);
+  if (retainsFromDue) restartRetention(core, message, dueAt);
+  if (isSuccessor(page, slot)) {
+    page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), dueAt });
+    return "rescheduled";
+  }
+  detach(core, page, slot);
+  if (page.receivesHere(slot) === 0) startTimeToLive(core, message, dueAt);
+  putDue(core, page, slot, dueAt);
+  return "rescheduled";
+}
+
+/** Returns a dead letter to its source. Unlike a move task, it may exceed the source's maximum length. */
+function retry(core: Core, message: Located): JobResult {
+  const { page, slot } = message;
+  const source = page.sourceQueue(slot);
+  if (source === 0) return "not-dead-letter";
+  const here = core.queues.get(source);
+  const target = here?.sealedAtMs === undefined ? here : undefined;
+  if (
+    target === undefined
+      ? core.deletedQueues.some((id) => id === source)
+      : !canTakeFrom(target, page.queue)
+  )
+    return "source-gone";
+  core.touch(page);
+  detach(core, page, slot);
+  if (target === undefined) putOutbox(core, message, source, "retry");
+  else moveAsNew(core, message, target);
+  return "retried";
+}

@@ -1,0 +1,43 @@
+/** Tests that the state machine accepts the end of a hold only if nothing was logged during the hold. */
+import { clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import { endHoldCommand, holdCommand } from "../../format/cluster/freeze-commands.ts";
+import type { Outcome } from "../../format/commands/outcome.ts";
+import { EntryBuilder } from "../../format/entries/entry.ts";
+import { QueueMachine } from "../../machine.ts";
+
+const ATTEMPT = 77;
+const HOLD = holdCommand(ATTEMPT, 250);
+const END = endHoldCommand(ATTEMPT, logIndex(1));
+const OTHER = holdCommand(1, 250);
+
+/** Applies one entry for each list of commands, and returns the machine and all outcomes. */
+function applied(...entries: readonly (readonly Uint8Array[])[]) {
+  const machine = new QueueMachine({ group: groupId(1) });
+  const outcomes: Outcome[] = [];
+  for (const [at, commands] of entries.entries()) {
+    const builder = new EntryBuilder();
+    for (const command of commands) builder.append(command, 1);
+    const data = builder.finish({ clusterTimeMs: clusterTime(at), wallTimeMs: wallTime(at) });
+    machine.apply(logIndex(at + 1), data, { outcome: (_, outcome) => outcomes.push(outcome) });
+  }
+  return { machine, outcomes };
+}
+
+describe("the hold of a backup", () => {
+  test("an end that directly follows its hold marks the entry for the snapshot", () => {
+    const { machine, outcomes } = applied([HOLD], [END]);
+    expect(outcomes).toMatchObject([{ kind: "held", index: 1 }, { kind: "done" }]);
+    expect(machine.endedHold).toEqual({ attempt: ATTEMPT, index: 2 });
+  });
+
+  test.each([
+    ["another entry", [[HOLD], [], [END]]],
+    ["a late duplicate of the hold", [[HOLD], [HOLD], [END]]],
+    ["another command in the end's entry", [[HOLD], [OTHER, END]]],
+  ])("an end is rejected after %s", (_, entries) => {
+    const { machine, outcomes } = applied(...entries);
+    expect(outcomes.at(-1)).toEqual({ kind: "rejected", reason: "not-as-expected" });
+    expect(machine.endedHold).toBeUndefined();
+  });
+});

@@ -1,0 +1,25 @@
+/**
+ * The two commands with which a backup captures all Raft groups at one instant. Neither changes a queue: they only
+ * prove that the group committed nothing between them. See docs/internals/groups/backup.md.
+ */
+import type { LogIndex } from "@kqueuey/base";
+import type { Core } from "../../state/core.ts";
+import { type Call, finish, reject } from "../call.ts";
+
+/** Applies `hold`, whose outcome tells the caller where in the log it is. */
+export function applyHold(call: Call): void {
+  if (call.needsOutcome) call.outcome = { kind: "held", index: call.index as LogIndex };
+}
+
+/** Applies `endHold`, which is accepted only as the sole command of the entry that directly follows its hold. */
+export function applyEndHold(core: Core, call: Call): void {
+  const attempt = call.u48();
+  const holdIndex = call.u48();
+  const followsHold = call.index === holdIndex + 1 && call.isOnlyCommand;
+  if (!followsHold) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  core.endedHold = { attempt, index: call.index };
+  finish(call, true);
+}

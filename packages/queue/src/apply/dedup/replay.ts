@@ -1,0 +1,151 @@
+/**
+ * Makes retries idempotent: rebuilds the outcome of a retried command from its retry record, the encoded outcome that
+ * the first execution stored under the request id (see request-ledger.ts).
+ */
+import type { GroupId } from "@kqueuey/base";
+import { ByteReader } from "@kqueuey/base";
+import type { CommandKind } from "../../format/commands/command.ts";
+import {
+  type GrantedOutcome,
+  JOB_RESULTS,
+  type JobOutcome,
+  type Outcome,
+  type ReservedOutcome,
+  type StoredMessage,
+} from "../../format/commands/outcome.ts";
+import { decodeOriginals } from "../../format/dedup/originals.ts";
+import { decodeReplacements, HAS_REPLACEMENTS } from "../../format/dedup/replacements.ts";
+import { type CommandSpec, specOfKind } from "../../format/entries/command-spec.ts";
+import type { QueueId, Sequence, SessionId } from "../../format/ids.ts";
+import type { Core } from "../../state/core.ts";
+import { STEP } from "../../state/core.ts";
+import { TASK_ID_BYTES } from "../../state/moves/move-tasks.ts";
+import { STATE } from "../../state/pages/page.ts";
+import { type Call, reject } from "../call.ts";
+import { hasToken } from "../receives/granting.ts";
+import { grantedOutcome } from "../receives/receive.ts";
+
+/**
+ * Gives the call the outcome of its first execution. A retried receive gets only those of its messages whose leases are
+ * still in force.
+ */
+export function replay(core: Core, call: Call, record: Uint8Array): void {
+  const reader = new ByteReader(record);
+  if (!matchesCall(reader, call.spec, call.queueId)) {
+    reject(core, call, "request-id-reused");
+    return;
+  }
+  core.chain.mix(STEP.replay);
+  if (!call.needsOutcome) return;
+  if (call.spec.replay === "granted") replayReceive(core, call, reader);
+  else call.outcome = outcomeOf(call.spec, call.queueId as QueueId, reader);
+}
+
+/** Rebuilds the outcome of any command except a receive, without applying an entry. */
+export function replayOutcome(
+  call: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
+  record: Uint8Array,
+): Exclude<Outcome, GrantedOutcome> {
+  const reader = new ByteReader(record);
+  const spec = specOfKind(call.kind);
+  if (!matchesCall(reader, spec, call.queueId))
+    return { kind: "rejected", reason: "request-id-reused" };
+  return outcomeOf(spec, call.queueId as QueueId, reader);
+}
+
+function matchesCall(reader: ByteReader, spec: CommandSpec, queueId: QueueId | 0): boolean {
+  return reader.u8() === spec.recordedKind && reader.u48() === queueId;
+}
+
+function outcomeOf(
+  spec: CommandSpec,
+  queueId: QueueId,
+  reader: ByteReader,
+): Exclude<Outcome, GrantedOutcome> {
+  switch (spec.replay) {
+    case "sent": {
+      const firstSequence = reader.u48() as Sequence;
+      const word = reader.u16();
+      const count = word % HAS_REPLACEMENTS;
+      const replaced = word === count ? {} : { replacements: decodeReplacements(reader, count) };
+      const sent = { kind: "sent", queueId, firstSequence, count, ...replaced } as const;
+      const each = reader.remaining > 0 ? { sequences: readSequences(reader, sent.count) } : {};
+      const ids = reader.remaining > 0 ? { originals: decodeOriginals(reader) } : {};
+      return { ...sent, ...each, ...ids, replayed: true };
+    }
+    case "settled": {
+      const count = reader.u16();
+      const results = reader.u8() === 1 ? new Uint8Array(count) : reader.raw(count).slice();
+      return { kind: "settled", queueId, results, replayed: true };
+    }
+    case "job":
+      return readJobOutcome(reader);
+    case "reserved":
+      return readReserved(reader);
+    case "session":
+      return { kind: "session", sessionId: reader.u48() as SessionId, replayed: true };
+    case "move": {
+      const taskId = reader.raw(TASK_ID_BYTES).slice();
+      return { kind: "move", taskId, moved: reader.u48(), replayed: true };
+    }
+    // Only `replayReceive` can rebuild a grant. If a command stores no retry record, this one belongs to another.
+    case "granted":
+    case "none":
+      return { kind: "rejected", reason: "request-id-reused" };
+    case "done":
+      return { kind: "done", changed: reader.u8() === 1, replayed: true };
+  }
+}
+
+/** The states of a catalogue entry, in the order in which retry records number them. */
+export const STATES = ["reserved", "active", "deleting"] as const;
+
+function readReserved(reader: ByteReader): ReservedOutcome {
+  return {
+    kind: "reserved",
+    queueId: reader.u48() as QueueId,
+    group: reader.u16() as GroupId,
+    placement: reader.u32(),
+    state: STATES[reader.u8()] ?? "reserved",
+    created: reader.u8() === 1,
+    replayed: true,
+  };
+}
+
+function readJobOutcome(reader: ByteReader): JobOutcome {
+  const result = JOB_RESULTS[reader.u8()] ?? "gone";
+  const messages: StoredMessage[] = [];
+  while (reader.remaining > 0 && reader.ok)
+    messages.push({ queueId: reader.u48() as QueueId, sequence: reader.u48() as Sequence });
+  return { kind: "job", result, messages, replayed: true };
+}
+
+function readSequences(reader: ByteReader, count: number): Float64Array {
+  return Float64Array.from({ length: count }, () => reader.u48());
+}
+
+function replayReceive(core: Core, call: Call, reader: ByteReader): void {
+  const queue = core.queues.get(call.queueId);
+  if (queue === undefined) {
+    // Only a replica with a waiting caller gets here, so it must not call `reject`, which would change the chain hash.
+    call.outcome = { kind: "rejected", reason: "queue-not-found" };
+    return;
+  }
+  const grantFirst = reader.u48();
+  const grantCount = reader.u16();
+  const leaseMs = reader.u32();
+  let token = grantFirst;
+  while (reader.remaining > 0) {
+    const first = reader.u48();
+    const end = first + reader.u16();
+    for (let sequence = first; sequence < end; sequence++, token++) {
+      const page = queue.find(sequence);
+      if (page === undefined) continue;
+      const slot = sequence - page.firstSequence;
+      if (page.state(slot) !== STATE.leased || !hasToken(page, slot, token)) continue;
+      call.leased.add(page, slot);
+    }
+  }
+  const grant = { grantFirst, grantCount, leaseMs, replayed: true };
+  call.outcome = grantedOutcome(core, call, queue, grant);
+}

@@ -1,0 +1,139 @@
+/** Routes each command kind to the function that applies it. */
+
+import type { CommandKind } from "../../format/commands/command.ts";
+import { applyClaimKey } from "../../format/routing/key-claim.ts";
+import type { Core } from "../../state/core.ts";
+import { applyLimitMemory } from "../../views/queues/job-memory.ts";
+import type { Call } from "../call.ts";
+import { applyAdvancePartition, applyPartitionQueue } from "../catalogue/generations.ts";
+import { applyConfirmSync, applyToRemoteQueue } from "../catalogue/remote-admin.ts";
+import {
+  applyArchiveCounts,
+  applyDeleteTopic,
+  applyForgetSubscriptions,
+  applyPutSubscription,
+  applyRemoveSubscription,
+} from "../catalogue/topic-admin.ts";
+import { applyChangeMessage } from "../changes/change-message.ts";
+import { applyEndHold, applyHold } from "../cluster/freeze.ts";
+import { applySetLayout } from "../cluster/layout.ts";
+import { applyRecoverGroup } from "../cluster/recover-group.ts";
+import { applyComplete } from "../follow-ups/complete.ts";
+import { applyStoreExcerpts } from "../history/recording.ts";
+import { applySettle } from "../leases/settle.ts";
+import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../leases/settle-jobs.ts";
+import { applyTombstone } from "../leases/tombstone.ts";
+import { applyReportRoom } from "../moves/destination-room.ts";
+import { applyCancelMove, applyStartMove } from "../moves/move.ts";
+import { applyHoldGroups } from "../partitions/group-holds.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
+import {
+  applyCatalogueStep,
+  applyCreate,
+  applyDelete,
+  applyInit,
+  applyOpenSession,
+  applyPurge,
+  applyRaiseLevel,
+  applyReserve,
+  applySet,
+} from "../queues/queues.ts";
+import { applySyncQueue } from "../queues/sync-queue.ts";
+import { applyReceive } from "../receives/receive.ts";
+import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.ts";
+import { applySettleRuns } from "../schedules/runs.ts";
+import {
+  applyChangeSchedule,
+  applyFireSchedule,
+  applyPutSchedule,
+} from "../schedules/schedules.ts";
+import { applyStoreRuns } from "../schedules/store-runs.ts";
+import { applySend } from "../sends/send.ts";
+import { applySendFifo } from "../sends/send-fifo.ts";
+import { applySendJobs } from "../sends/send-jobs.ts";
+import { applyDiscardCopies } from "../topics/copy-lanes.ts";
+import { applyPublish } from "../topics/publish.ts";
+import { applyRecall, applySettleShipment, applyShip } from "../transfers/source.ts";
+import { applyDeliver } from "../transfers/target.ts";
+
+type Apply = (core: Core, call: Call) => void;
+
+const APPLY: Readonly<Record<CommandKind, Apply>> = {
+  send: applySend,
+  sendBatch: applySend,
+  sendGrouped: applySend,
+  sendFifo: applySendFifo,
+  receive: applyReceive,
+  tombstone: applyTombstone,
+  tombstoneRanges: applyTombstone,
+  extend: (core, call) => applySettle(core, call, "extend"),
+  release: (core, call) => applySettle(core, call, "release"),
+  undelivered: (core, call) => applySettle(core, call, "undelivered"),
+  fail: (core, call) => applySettle(core, call, "fail"),
+  startMove: applyStartMove,
+  cancelMove: applyCancelMove,
+  reserveQueue: applyReserve,
+  createQueue: remoteOrLocal(applyCreate),
+  setQueue: remoteOrLocal(applySet),
+  purgeQueue: remoteOrLocal(applyPurge),
+  confirmQueue: remoteOrLocal(applyCatalogueStep),
+  markDeleting: remoteOrLocal(applyCatalogueStep),
+  deleteQueue: remoteOrLocal(applyDelete),
+  forgetQueue: remoteOrLocal(applyCatalogueStep),
+  syncQueue: applySyncQueue,
+  confirmSync: applyConfirmSync,
+  partitionQueue: applyPartitionQueue,
+  advancePartition: applyAdvancePartition,
+  openSession: applyOpenSession,
+  initCluster: applyInit,
+  raiseLevel: applyRaiseLevel,
+  setLayout: applySetLayout,
+  hold: (_core, call) => applyHold(call),
+  endHold: applyEndHold,
+  recoverGroup: applyRecoverGroup,
+  ship: applyShip,
+  deliver: applyDeliver,
+  settleShipment: applySettleShipment,
+  recall: applyRecall,
+  reportRoom: applyReportRoom,
+  sendJobs: applySendJobs,
+  sendFifoJobs: applySendJobs,
+  extendJobs: applyExtendJobs,
+  releaseJobs: applyReleaseJobs,
+  complete: applyComplete,
+  changeMessage: applyChangeMessage,
+  claimKey: applyClaimKey,
+  limitMemory: applyLimitMemory,
+  holdGroups: applyHoldGroups,
+  putSchedule: applyPutSchedule,
+  changeSchedule: applyChangeSchedule,
+  fireSchedule: applyFireSchedule,
+  storeRuns: applyStoreRuns,
+  settleRuns: applySettleRuns,
+  adoptSchedules: applyAdoptSchedules,
+  dropSchedules: applyDropSchedules,
+  putSubscription: applyPutSubscription,
+  removeSubscription: applyRemoveSubscription,
+  archiveCounts: applyArchiveCounts,
+  deleteTopic: applyDeleteTopic,
+  forgetSubscriptions: applyForgetSubscriptions,
+  publish: applyPublish,
+  publishFifo: applyPublish,
+  discardCopies: applyDiscardCopies,
+  storeExcerpts: applyStoreExcerpts,
+  storeTraces: applyStoreTraces,
+};
+
+/** Executes the validated command at which `call` is positioned. */
+export function dispatch(core: Core, call: Call): void {
+  const { kind, raisesLevel } = call.spec;
+  raiseLevel(core, raisesLevel);
+  APPLY[kind](core, call);
+}
+
+/** Applies an administrative command with `applyLocally`, unless the queue's messages are in another Raft group. */
+function remoteOrLocal(applyLocally: Apply): Apply {
+  return (core, call) => {
+    if (!applyToRemoteQueue(core, call)) applyLocally(core, call);
+  };
+}

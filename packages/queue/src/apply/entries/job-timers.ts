@@ -1,0 +1,64 @@
+/** Runs the timers of job control at the start of an entry, queue by queue in the order of their ids. */
+import { must } from "@kqueuey/base";
+import type { Core } from "../../state/core.ts";
+import { STATE } from "../../state/pages/page.ts";
+import type { QueueState } from "../../state/queue.ts";
+import type { QueueJobs } from "../../state/queue-jobs.ts";
+import { expireMessage } from "../dead-letters/dead-letter.ts";
+import { reviewDueGroups, wakeGroups } from "../limits/parking.ts";
+import { dropResult, locate, updateExpiryTimer } from "../messages/job-index.ts";
+import { detach } from "../messages/state-transitions.ts";
+
+/** Performs up to `steps` of the transitions that are due, and returns the remaining steps. */
+export function runJobTimers(core: Core, steps: number): number {
+  const { timers } = core.jobs;
+  if (timers.dueAt > core.now) return steps;
+  let left = steps;
+  // A timer that is set meanwhile lowers the bound again.
+  timers.dueAt = Number.POSITIVE_INFINITY;
+  for (const id of core.queueOrder) {
+    const queue = core.queues.get(id);
+    const jobs = queue?.jobs;
+    if (queue === undefined || jobs === undefined) continue;
+    reviewDueGroups(core, queue);
+    if (jobs.dueAt <= core.now) {
+      // These timers can differ between replicas, so they must not use up steps.
+      wakeGroups(core, queue, core.now);
+      left = dropRecords(core, jobs, expireMessages(core, queue, jobs, left));
+    }
+    timers.dueAt = Math.min(timers.dueAt, jobs.dueAt);
+  }
+  return left;
+}
+
+function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: number): number {
+  const { expiries } = jobs;
+  let left = steps;
+  while (left > 0 && expiries.dueAt <= core.now) {
+    const timer = must(expiries.first, "a timer that is due");
+    const { page, slot } = must(locate(queue, timer.key + timer.first), "the message of a timer");
+    page.jobs?.stopTimer(slot);
+    updateExpiryTimer(jobs, page);
+    // A running handler may finish, and the message expires if it does not. A replica that has loaded a checkpoint
+    // since has this timer again, so it must not use up a step.
+    if (page.state(slot) === STATE.leased) continue;
+    left -= 1;
+    core.touch(queue);
+    core.touch(page);
+    detach(core, page, slot);
+    expireMessage(core, page, slot);
+  }
+  return left;
+}
+
+function dropRecords(core: Core, jobs: QueueJobs, steps: number): number {
+  let left = steps;
+  for (; left > 0 && jobs.resultTimers.dueAt <= core.now; left--)
+    dropResult(jobs, must(jobs.resultTimers.first, "a result"));
+  for (; left > 0 && jobs.bucketTimers.dueAt <= core.now; left--) {
+    const bucket = must(jobs.bucketTimers.first, "a bucket");
+    jobs.bucketTimers.remove(bucket);
+    jobs.buckets.remove(bucket);
+  }
+  return left;
+}

@@ -1,0 +1,163 @@
+/**
+ * Applies `complete`, which acknowledges a message and sends its follow-up messages in one step. A follow-up for a
+ * queue that this step cannot reach is stored in the outbox of the acknowledged message's queue, from where the courier
+ * delivers it exactly once.
+ *
+ * A rejection makes finished work run again, so from feature level 6 the state of a target never causes one. Follow-up
+ * messages may exceed its maximum length, and wait in the outbox while it is at a hard limit.
+ */
+
+import { type Completion, readComplete } from "../../format/commands/job-commands.ts";
+import { SETTLED, type StoredMessage } from "../../format/commands/outcome.ts";
+import { queueId, sequence } from "../../format/ids.ts";
+import { OUTBOX_FOLLOW_UPS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { PLAIN_JOB } from "../../format/messages/job-record.ts";
+import { copyOptions } from "../../format/messages/message-options.ts";
+import { isKeyedFollowUp } from "../../format/transfers/keyed-follow-up.ts";
+import type { Core } from "../../state/core.ts";
+import { jobsOf, type QueueState } from "../../state/queue.ts";
+import { recordFollowUp } from "../../state/statistics/fates.ts";
+import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../call.ts";
+import { checkLease, hasLeaseEnded, settle } from "../leases/settle.ts";
+import {
+  attachJob,
+  isCancelled,
+  type Located,
+  locate,
+  storeResult,
+} from "../messages/job-index.ts";
+import { deleteMessage, detach } from "../messages/state-transitions.ts";
+import { linkLast } from "../order/fifo.ts";
+import { putOutbox } from "../outbox/outbox.ts";
+import {
+  append,
+  exceedsHardLimits,
+  exceedsLength,
+  findOriginalId,
+  storeMessage,
+} from "../sends/store-message.ts";
+
+type FollowUp = Completion["messages"][number];
+
+/** A follow-up message, and its queue if this step stores it there. Otherwise it goes through the outbox. */
+type Routed = FollowUp & { readonly local: QueueState | undefined };
+
+/** Applies `complete`. */
+export function applyComplete(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  const completion = readComplete(call.reader());
+  const found = locate(queue, completion.sequence);
+  const checked = found && checkLease(found.page, found.slot, completion.token);
+  // A cancelled message is deleted without its result and follow-up messages.
+  const isDropped =
+    found !== undefined && checked === SETTLED.ok && isCancelled(found.page, found.slot);
+  if (isDropped) {
+    core.touch(queue);
+    settle(core, queue, { kind: "tombstone", ms: 0, failure: "", ...completion });
+  }
+  if (found === undefined || checked === SETTLED.gone || isDropped) {
+    finishJob(core, call, "gone");
+    return;
+  }
+  const { page, slot } = found;
+  // As with a tombstone, a FIFO queue does not accept the acknowledgement of an expired lease.
+  if (checked !== SETTLED.ok || (queue.fifo !== undefined && hasLeaseEnded(core, page, slot))) {
+    finishJob(core, call, "stale");
+    return;
+  }
+  const messages = route(core, queue, completion.messages);
+  if (rejectIfUnstorable(core, call, queue, messages)) return;
+  core.touch(queue);
+  core.touch(page);
+  // In a FIFO queue, the messages in the outbox need the group of the acknowledged message to still exist.
+  const shipped = messages.map((message) =>
+    message.local === undefined ? addToOutbox(core, found, message) : undefined,
+  );
+  detach(core, page, slot);
+  storeResult(core, found, "done", completion.result);
+  deleteMessage(core, page, slot);
+  const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, message));
+  finishJob(core, call, "completed", stored);
+}
+
+/** All messages for one target take the same route, so that they stay in order. */
+function route(core: Core, source: QueueState, messages: readonly FollowUp[]): readonly Routed[] {
+  const locals = new Map<number, QueueState | undefined>();
+  return messages.map((message) => {
+    const { target } = message;
+    if (!locals.has(target)) locals.set(target, localTarget(core, source, target, messages));
+    return { local: locals.get(target), ...message };
+  });
+}
+
+/** Returns a target if it is in this Raft group, has not been partitioned, and can store its messages now. */
+function localTarget(
+  core: Core,
+  source: QueueState,
+  id: number,
+  messages: readonly FollowUp[],
+): QueueState | undefined {
+  const queue = core.queues.get(id);
+  if (queue === undefined || queue.sealedAtMs !== undefined) return undefined;
+  // Only the courier can evaluate the filters of a topic.
+  if (queue.topic !== undefined) return undefined;
+  const own = messages.filter(({ target }) => target === id);
+  if (own.some(isKeyedFollowUp)) return undefined;
+  if (core.level < UNIFORM_LEVEL) return queue;
+  // The messages must not overtake those that have had to wait.
+  if (source.lanes?.has(id) === true) return undefined;
+  return exceedsHardLimits(queue, own) ? undefined : queue;
+}
+
+/** Rejects the command unless all of its messages can be stored, and returns whether it did. */
+function rejectIfUnstorable(
+  core: Core,
+  call: Call,
+  source: QueueState,
+  messages: readonly Routed[],
+): boolean {
+  for (const target of new Set(messages.map(({ local }) => local))) {
+    const own = messages.filter(({ local }) => local === target);
+    const waiting = (source.jobs?.waitingFollowUps ?? 0) + own.length;
+    if (target ? exceedsHardLimits(target, own) : waiting > OUTBOX_FOLLOW_UPS_MAX) {
+      reject(core, call, "limit-reached");
+      return true;
+    }
+    if (target === undefined) continue;
+    if (own.some(({ isFifo }) => isFifo !== (target.fifo !== undefined))) {
+      reject(core, call, "wrong-kind");
+      return true;
+    }
+    if (core.level < UNIFORM_LEVEL && exceedsLength(core, target, own, target === source ? 1 : 0)) {
+      rejectAsFull(core, call, target, own.length);
+      return true;
+    }
+  }
+  return false;
+}
+
+function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): StoredMessage {
+  const { queue } = acknowledged.page;
+  const { page, slot } = append(core, queue, message, 1);
+  if (queue.fifo !== undefined) {
+    page.setGroup(slot, acknowledged.page.group(acknowledged.slot));
+    linkLast(core.pool, queue.fifo, page, slot);
+  }
+  putOutbox(core, { page, slot }, message.target, "follow-up");
+  const followUp = { isFifo: message.isFifo, options: copyOptions(message.options) };
+  attachJob(core, page, slot, { ...PLAIN_JOB, followUp });
+  jobsOf(core, queue).followUps += 1;
+  recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + slot);
+  return { queueId: queue.id, sequence: sequence(page.firstSequence + slot) };
+}
+
+function storeLocally(core: Core, message: Routed): StoredMessage[] {
+  const target = message.local;
+  if (target === undefined) return [];
+  core.touch(target);
+  const original = findOriginalId(core, target, message.options);
+  if (original !== undefined) return [original];
+  const stored = storeMessage(core, target, message);
+  return [{ queueId: queueId(message.target), sequence: sequence(stored) }];
+}

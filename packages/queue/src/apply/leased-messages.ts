@@ -1,0 +1,88 @@
+/**
+ * The messages that one receive has leased, in grant order. They are kept as runs, so a follower does no work here for
+ * each message of a batch. A run consists of consecutive slots of one page whose fencing tokens are consecutive and
+ * whose leases are otherwise equal.
+ */
+import type { ByteWriter } from "@kqueuey/base";
+import type { QueuePage } from "../state/queue.ts";
+
+/** A list of leased messages, which is reused for all commands. */
+export class LeasedMessages {
+  #count = 0;
+  /** The page of each run. The other two arrays keep their capacity, and may have stale values beyond its length. */
+  #pages: QueuePage[] = [];
+  readonly #firstSlots: number[] = [];
+  readonly #lengths: number[] = [];
+
+  /** The number of messages. */
+  get count(): number {
+    return this.#count;
+  }
+
+  clear(): void {
+    if (this.#count === 0) return;
+    this.#count = 0;
+    this.#pages = [];
+  }
+
+  /** Adds a message as the start of a new run. */
+  add(page: QueuePage, slot: number): void {
+    this.#firstSlots[this.#pages.length] = slot;
+    this.#lengths[this.#pages.length] = 1;
+    this.#pages.push(page);
+    this.#count += 1;
+  }
+
+  /** Adds the next `count` slots to the last run. */
+  extendRun(count: number): void {
+    const last = this.#pages.length - 1;
+    this.#lengths[last] = (this.#lengths[last] ?? 0) + count;
+    this.#count += count;
+  }
+
+  forEachRun(visit: (page: QueuePage, firstSlot: number, length: number) => void): void {
+    this.#pages.forEach((page, run) => {
+      visit(page, this.#firstSlots[run] ?? 0, this.#lengths[run] ?? 0);
+    });
+  }
+
+  /** Visits each message with its position in the grant. */
+  forEachMessage(visit: (page: QueuePage, slot: number, position: number) => void): void {
+    let position = 0;
+    this.forEachRun((page, first, length) => {
+      for (let slot = first; slot < first + length; slot++) visit(page, slot, position++);
+    });
+  }
+
+  /** Returns one value for each message. */
+  map<Value>(read: (page: QueuePage, slot: number) => Value): Value[] {
+    const values: Value[] = [];
+    this.forEachMessage((page, slot) => values.push(read(page, slot)));
+    return values;
+  }
+
+  /** Whether any page that holds one of the messages passes the test. */
+  hasPage(test: (page: QueuePage) => boolean): boolean {
+    return this.#pages.some(test);
+  }
+
+  /**
+   * Writes the sequence numbers of one or more messages as ranges of (first, length). Adjacent runs are merged, because
+   * the bytes are replicated state, whereas runs may differ between replicas.
+   */
+  writeSequences(record: ByteWriter): void {
+    let first = -1;
+    let length = 0;
+    this.forEachRun((page, slot, runLength) => {
+      const sequence = page.firstSequence + slot;
+      if (sequence !== first + length) {
+        record.u48(sequence);
+        record.u16(0);
+        first = sequence;
+        length = 0;
+      }
+      length += runLength;
+      record.setU16(record.length - 2, length);
+    });
+  }
+}

@@ -1,0 +1,68 @@
+/** Decides when a message is delivered again after a failed attempt. */
+
+import { UNIFORM_LEVEL } from "../../format/limits.ts";
+import type { RetryPolicy } from "../../format/queues/job-attributes.ts";
+import type { Core } from "../../state/core.ts";
+import { FLAG_BACKOFF } from "../../state/pages/page.ts";
+import type { QueuePage } from "../../state/queue.ts";
+import {
+  dropIfObsolete,
+  hasDeadLetterQueue,
+  isExhausted,
+  moveToDeadLetterQueue,
+  requeue,
+} from "../dead-letters/dead-letter.ts";
+import { recordFailedAttempt } from "../messages/job-index.ts";
+import { putDelayed } from "../messages/state-transitions.ts";
+
+const LEASE_EXPIRED = "lease expired";
+
+/** Returns the delay after the given attempt, from 1. `seed` selects the jitter. */
+export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): number {
+  const { maxMs, factorPercent, jitterPercent } = policy;
+  let ms = policy.initialMs;
+  // Unlike exponentiation, multiplication and division give the same result on every platform.
+  for (let n = 1; n < attempt && ms < maxMs && factorPercent > 100; n++)
+    ms = (ms * factorPercent) / 100;
+  let hash = Math.imul(seed ^ Math.imul(attempt, 0x9e37_79b1), 0x85eb_ca6b);
+  hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2_ae35);
+  const share = ((hash >>> 16) / 0x1_0000) * (jitterPercent / 100);
+  return Math.ceil(Math.min(ms, maxMs) * (1 - share));
+}
+
+/** Returns the delay that the queue's retry policy gives a message now, or undefined if the queue has no policy. */
+export function policyDelayMs(page: QueuePage, slot: number): number | undefined {
+  const policy = page.queue.attributes.jobs?.retry;
+  return policy && backoffMs(policy, page.receivesHere(slot), page.firstSequence + slot);
+}
+
+/** Handles a detached message whose lease has expired, in a queue that uses job control. */
+export function retryExpiredLease(core: Core, page: QueuePage, slot: number): void {
+  const delayMs = policyDelayMs(page, slot);
+  if (delayMs !== undefined || page.job(slot) !== undefined || page.queue.history !== undefined)
+    recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
+  const isDelayed = retryAfter(core, page, slot, delayMs ?? 0);
+  if (isDelayed && core.level >= UNIFORM_LEVEL) page.setFlag(slot, FLAG_BACKOFF);
+}
+
+/** Makes a detached message available after a delay, if it has a further attempt. Returns whether it is delayed. */
+export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): boolean {
+  if (delayMs === 0 || isExhausted(core, page, slot)) {
+    requeue(core, page, slot);
+    return false;
+  }
+  if (dropIfObsolete(core, page, slot)) return false;
+  core.chain.number(delayMs);
+  // Retention would delete the message before its next attempt.
+  if (outlivesRetention(page, slot, core.now + delayMs) && hasDeadLetterQueue(core, page.queue)) {
+    moveToDeadLetterQueue(core, page, slot);
+    return false;
+  }
+  putDelayed(core, page, slot, core.now + delayMs);
+  return true;
+}
+
+/** Whether the message's retention period ends by the cluster time `time`. */
+export function outlivesRetention(page: QueuePage, slot: number, time: number): boolean {
+  return time >= (page.enqueuedSecond(slot) + page.queue.retentionSeconds) * 1_000;
+}

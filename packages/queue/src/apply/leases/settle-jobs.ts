@@ -1,0 +1,147 @@
+/** Applies `extendJobs` and `releaseJobs`, the forms of `extend` and `fail` with job options, and `storeTraces`. */
+
+import { DEAD_LETTER_NOW } from "../../format/commands/command.ts";
+import {
+  type JobExtension,
+  type JobRelease,
+  KEEP_DEADLINE,
+  readExtendJobs,
+  readReleaseJobs,
+} from "../../format/commands/job-commands.ts";
+import { SETTLED } from "../../format/commands/outcome.ts";
+import { readStoreTraces } from "../../format/history/history-commands.ts";
+import { UNIFORM_LEVEL } from "../../format/limits.ts";
+import { PLAIN_JOB } from "../../format/messages/job-record.ts";
+import { type Core, STEP } from "../../state/core.ts";
+import { FLAG_BACKOFF, STATE } from "../../state/pages/page.ts";
+import type { QueueState } from "../../state/queue.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import { type Call, queueOf } from "../call.ts";
+import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
+import { recordTrace } from "../history/recording.ts";
+import { holdGroup } from "../limits/delivery-limits.ts";
+import { dropsDetail, storeFailure } from "../limits/memory-cap.ts";
+import { isCancelled, type Located, locate, recordFailedAttempt } from "../messages/job-index.ts";
+import { restartRetention } from "../messages/retention.ts";
+import { detach } from "../messages/state-transitions.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
+import { policyDelayMs, retryAfter } from "./retry.ts";
+import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
+
+/** Applies `extendJobs`. */
+export function applyExtendJobs(core: Core, call: Call): void {
+  settleEach(core, call, readExtendJobs(call.reader()), (queue, { progress, ...lease }) => {
+    const result =
+      lease.ms === KEEP_DEADLINE
+        ? keepDeadline(core, queue, lease)
+        : settle(core, queue, { kind: "extend", failure: "", ...lease });
+    const found = locate(queue, lease.sequence);
+    if (result !== SETTLED.ok || found === undefined || progress === "") return result;
+    const { page, slot } = found;
+    // An extension of 0 ms ends the lease.
+    if (page.state(slot) === STATE.leased && !dropsDetail(core, queue, "progress"))
+      page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), progress });
+    return result;
+  });
+}
+
+/** Returns what an extension would, and leaves the lease as it is. */
+function keepDeadline(
+  core: Core,
+  queue: QueueState,
+  lease: Omit<JobExtension, "progress">,
+): number {
+  const found = locate(queue, lease.sequence);
+  if (found === undefined) return SETTLED.gone;
+  const { page, slot } = found;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
+  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  // The caller may store a progress report.
+  core.touch(page);
+  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
+}
+
+/** Applies `releaseJobs`. */
+export function applyReleaseJobs(core: Core, call: Call): void {
+  settleEach(core, call, readReleaseJobs(call.reader()), (queue, lease) =>
+    release(core, queue, lease),
+  );
+}
+
+/** Applies `storeTraces`. */
+export function applyStoreTraces(core: Core, call: Call): void {
+  settleEach(core, call, readStoreTraces(call.reader()), (queue, { sequence, token, stack }) => {
+    const found = locate(queue, sequence);
+    if (found === undefined) return SETTLED.gone;
+    const checked = checkLease(found.page, found.slot, token);
+    if (checked !== SETTLED.ok) return checked;
+    if (hasLeaseEnded(core, found.page, found.slot)) return SETTLED.notInFlight;
+    recordTrace(core, found.page, found.slot, stack);
+    return SETTLED.ok;
+  });
+}
+
+function settleEach<Lease extends { readonly sequence: number }>(
+  core: Core,
+  call: Call,
+  leases: readonly Lease[],
+  act: (queue: QueueState, lease: Lease) => number,
+): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  core.touch(queue);
+  core.chain.mix(STEP.settle);
+  core.chain.number(queue.id);
+  const results = leases.map((lease) => act(queue, lease));
+  for (const result of results) core.chain.mix(result);
+  call.results.set(results);
+  const allOk = results.every((result) => result === SETTLED.ok);
+  completeSettle(call, queue, results.length, allOk);
+}
+
+function release(core: Core, queue: QueueState, lease: JobRelease): number {
+  const found = locate(queue, lease.sequence);
+  if (found === undefined) return SETTLED.gone;
+  const { page, slot } = found;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
+  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
+  core.touch(page);
+  if (lease.isPostponed === true) return postpone(core, found, lease);
+  storeFailure(core, page, slot, failure);
+  if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
+    countEvent(queue, "failed");
+    recordFailedAttempt(core, found, failure);
+  }
+  holdGroupOf(core, found, holdGroupMs);
+  detach(core, page, slot);
+  if (ms === DEAD_LETTER_NOW && hasDeadLetterQueue(core, queue)) {
+    moveToDeadLetterQueue(core, page, slot);
+    return SETTLED.ok;
+  }
+  const byPolicy = usesRetryPolicy ? policyDelayMs(page, slot) : undefined;
+  retryAfter(core, page, slot, byPolicy ?? (ms === DEAD_LETTER_NOW ? 0 : ms));
+  return SETTLED.ok;
+}
+
+/** Ends a lease without counting its delivery. The message keeps the failure reason of its last counted attempt. */
+function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease): number {
+  const { page, slot } = message;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  raiseLevel(core, UNIFORM_LEVEL);
+  holdGroupOf(core, message, holdGroupMs);
+  detach(core, page, slot);
+  uncountReceive(page, slot);
+  restartRetention(core, message, core.now + ms);
+  const isDelayed = retryAfter(core, page, slot, ms);
+  // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
+  if (isDelayed && page.queue.fifo !== undefined) page.setFlag(slot, FLAG_BACKOFF);
+  return SETTLED.ok;
+}
+
+function holdGroupOf(core: Core, { page, slot }: Located, ms: number): void {
+  const group = page.group(slot);
+  if (ms > 0 && group > 0) holdGroup(core, page.queue, group, core.now + ms);
+}

@@ -1,0 +1,217 @@
+/**
+ * Applies the commands that act on existing leases: `tombstone` (acknowledge), `extend`, `release`, `undelivered` (undo
+ * a receive whose response was not delivered) and `fail` (release with a failure reason). tombstone.ts reads the
+ * receipts of acknowledgements.
+ */
+
+import { assert } from "@kqueuey/base";
+import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../../format/commands/command.ts";
+import { SETTLED } from "../../format/commands/outcome.ts";
+import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
+import { hasLimits } from "../../format/queues/job-attributes.ts";
+import type { Core } from "../../state/core.ts";
+import { STEP } from "../../state/core.ts";
+import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../../state/pages/page.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import type { Call } from "../call.ts";
+import { queueOf } from "../call.ts";
+import {
+  deadLettersImmediately,
+  dropIfObsolete,
+  hasDeadLetterQueue,
+  isExhausted,
+  moveToDeadLetterQueue,
+  requeue,
+} from "../dead-letters/dead-letter.ts";
+import { recordFinished } from "../history/recording.ts";
+import { storeFailure } from "../limits/memory-cap.ts";
+import { dropIfCancelled } from "../messages/cancelled-lease.ts";
+import { isCancelled, recordFailedAttempt, storeResult } from "../messages/job-index.ts";
+import { deleteMessage, detach, putDelayed, putLeased } from "../messages/state-transitions.ts";
+import { hasToken } from "../receives/granting.ts";
+import { policyDelayMs } from "./retry.ts";
+
+type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
+
+/** Applies a settle command to each of its receipts, with a separate result for each. */
+export function applySettle(core: Core, call: Call, kind: Exclude<SettleKind, "tombstone">): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  core.touch(queue);
+  const count = call.u16();
+  const timed = kind === "extend" || kind === "release" || kind === "fail";
+  let allOk = true;
+  core.chain.mix(STEP.settle);
+  core.chain.number(queue.id);
+  for (let i = 0; i < count; i++) {
+    const sequence = call.u48();
+    const token = call.u48();
+    const ms = timed ? call.u32() : 0;
+    const failure = kind === "fail" ? call.text() : "";
+    const result = settle(core, queue, { kind, sequence, token, ms, failure });
+    call.results[i] = result;
+    if (result !== SETTLED.ok) allOk = false;
+    core.chain.mix(sequence * 8 + result);
+  }
+  completeSettle(call, queue, count, allOk);
+}
+
+/** Completes a settle command, whose `count` results are in `call.results`. */
+export function completeSettle(call: Call, queue: QueueState, count: number, allOk: boolean): void {
+  const record = call.beginRecord();
+  record?.u16(count);
+  record?.u8(allOk ? 1 : 0);
+  if (!allOk) record?.raw(call.results.subarray(0, count));
+  if (!call.needsOutcome) return;
+  const results = call.results.slice(0, count);
+  call.outcome = { kind: "settled", queueId: queue.id, results, replayed: false };
+}
+
+interface Lease {
+  readonly kind: SettleKind;
+  readonly sequence: number;
+  readonly token: number;
+  readonly ms: number;
+  readonly failure: string;
+}
+
+/** Returns `SETTLED.ok` if the message is still in its queue and `token` is its current fencing token. */
+export function checkLease(page: QueuePage, slot: number, token: number): number {
+  const state = page.state(slot);
+  if (state === STATE.dead || state === STATE.outbox) return SETTLED.gone;
+  return hasToken(page, slot, token) ? SETTLED.ok : SETTLED.stale;
+}
+
+/** Acts on one lease, and returns its `SETTLED` result. */
+export function settle(core: Core, queue: QueueState, lease: Lease): number {
+  const page = queue.find(lease.sequence);
+  if (page === undefined) return SETTLED.gone;
+  const slot = lease.sequence - page.firstSequence;
+  const checked = checkLease(page, slot, lease.token);
+  if (checked !== SETTLED.ok) return checked;
+  switch (lease.kind) {
+    case "tombstone":
+      // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
+      // because the expiry has already unlocked the message group.
+      if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+      core.touch(page);
+      detach(core, page, slot);
+      if (dropIfCancelled(core, page, slot)) return SETTLED.ok;
+      if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
+      else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
+      deleteMessage(core, page, slot);
+      return SETTLED.ok;
+    case "undelivered":
+      if ((page.flags(slot) & FLAG_REISSUED) !== 0) return SETTLED.stale;
+      return undoLease(core, page, slot);
+    case "extend": {
+      const revives = lease.ms >= EXTEND_REVIVES;
+      const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
+      if (!hasLeaseEnded(core, page, slot)) return extend(core, page, { slot, ms });
+      if (!revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
+      // An extension of 0 has nothing to do if the message is already visible.
+      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });
+    }
+    case "release":
+      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+      if (page.failure(slot) !== "") setFailure(core, page, slot, "");
+      return release(core, page, { slot, ms: lease.ms });
+    case "fail":
+      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+      setFailure(core, page, slot, lease.failure);
+      countEvent(queue, "failed");
+      if (core.level >= JOBS_LEVEL) recordFailedAttempt(core, { page, slot }, lease.failure);
+      if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
+      return release(core, page, { slot, ms: lease.ms });
+  }
+}
+
+/** Whether the message is no longer leased, or its lease has expired. */
+export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
+  return page.state(slot) !== STATE.leased || page.visibleAt(slot) <= core.now;
+}
+
+/**
+ * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
+ * the message group. Nor may it in a queue with limits, where another lease may have taken its place.
+ */
+function isRevivable(page: QueuePage, slot: number): boolean {
+  if (hasLimits(page.queue.attributes.jobs)) return false;
+  return (
+    page.queue.fifo === undefined &&
+    (page.state(slot) !== STATE.delayed || isBackingOff(page, slot))
+  );
+}
+
+function isBackingOff(page: QueuePage, slot: number): boolean {
+  return (page.flags(slot) & FLAG_BACKOFF) !== 0;
+}
+
+/** A backoff has overwritten the deadline of the lease. If the policy has changed since, the result is an estimate. */
+function deadlineOf(core: Core, page: QueuePage, slot: number): number {
+  if (!isBackingOff(page, slot)) return page.visibleAt(slot);
+  return Math.min(core.now, page.visibleAt(slot) - (policyDelayMs(page, slot) ?? 0));
+}
+
+function extend(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
+  const { slot, ms } = change;
+  if (ms === 0) return release(core, page, change);
+  const grantedAt = deadlineOf(core, page, slot) - page.leaseMs(slot);
+  const leaseMs = core.now + ms - grantedAt;
+  if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
+  core.touch(page);
+  detach(core, page, slot);
+  page.setLeaseMs(slot, leaseMs);
+  putLeased(core, page, slot, core.now + ms);
+  core.chain.mix(ms);
+  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
+}
+
+function release(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
+  const { slot, ms } = change;
+  core.touch(page);
+  detach(core, page, slot);
+  if (ms === 0) requeue(core, page, slot);
+  else if (deadLettersImmediately(page) && isExhausted(core, page, slot))
+    moveToDeadLetterQueue(core, page, slot);
+  else if (!dropIfObsolete(core, page, slot)) putDelayed(core, page, slot, core.now + ms);
+  core.chain.mix(ms);
+  return SETTLED.ok;
+}
+
+/** Stores the failure reason for the next consumer, replacing any earlier one. */
+function setFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
+  core.touch(page);
+  storeFailure(core, page, slot, failure);
+  core.chain.mix(failure.length);
+}
+
+/** Dead-letters a message that its consumer rejected permanently. Without a dead-letter queue, releases it instead. */
+function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
+  if (!hasDeadLetterQueue(core, page.queue)) return release(core, page, { slot, ms: 0 });
+  core.touch(page);
+  detach(core, page, slot);
+  moveToDeadLetterQueue(core, page, slot);
+  return SETTLED.ok;
+}
+
+/** Undoes a lease: restores the receive count and invalidates the fencing token. */
+export function undoLease(core: Core, page: QueuePage, slot: number): number {
+  core.touch(page);
+  const delayed = page.state(slot) === STATE.delayed;
+  if (!delayed) detach(core, page, slot);
+  page.clearFlag(slot, FLAG_BACKOFF);
+  uncountReceive(page, slot);
+  if (!delayed) requeue(core, page, slot);
+  return SETTLED.ok;
+}
+
+/** Takes the last delivery out of the receive count of a detached or delayed message, and invalidates its token. */
+export function uncountReceive(page: QueuePage, slot: number): void {
+  const count = page.receiveCount(slot) - 1;
+  assert(count >= 0, "a leased message must have a receive count of at least 1");
+  const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
+  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count });
+  if (count === 0) page.clearFlag(slot, FLAG_LEASE);
+}

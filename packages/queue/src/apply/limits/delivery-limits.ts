@@ -1,0 +1,184 @@
+/** Evaluates and charges the rate and concurrency limits of a queue and of its message groups. See also parking.ts. */
+import { must } from "@kqueuey/base";
+import { BUCKETS_MAX } from "../../format/limits.ts";
+import type { Limit } from "../../format/queues/job-attributes.ts";
+import type { Core } from "../../state/core.ts";
+import type { Key } from "../../state/dedup/key-index.ts";
+import { nextTokenAt, takeTokens, tokensIn } from "../../state/limits/rate-bucket.ts";
+import type { GroupTable } from "../../state/order/group-table.ts";
+import { jobsOf, type QueueState } from "../../state/queue.ts";
+import type { QueueJobs } from "../../state/queue-jobs.ts";
+import { GroupBucket, keyText } from "../../state/results/result-record.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import { NOT_SET } from "../../state/timers/timer-heap.ts";
+import { dropsDetail } from "./memory-cap.ts";
+
+/** Takes the place of a group number in the timer of the queue's own limit. */
+export const WHOLE_QUEUE = 0;
+const HEADROOM_FACTOR = 10;
+/** The most messages that one receive of a worker requests. */
+const PREFETCH_MAX = 1_000;
+
+/** The limit that keeps a ready message from being leased. */
+export interface Restriction {
+  readonly reason: (typeof RESTRICTIONS)[number];
+  /** The cluster time at which it ends. Undefined if it ends with a lease. */
+  readonly untilMs: number | undefined;
+}
+
+/** The reasons of a `Restriction`. */
+export const RESTRICTIONS = [
+  "queue-rate",
+  "queue-in-flight",
+  "group-rate",
+  "group-in-flight",
+  "group-held",
+] as const;
+
+/** Returns how many leases the queue's own limit allows now. */
+export function queueAllowance(core: Core, queue: QueueState): number {
+  const limit = queue.attributes.jobs?.limit;
+  if (limit === undefined || queue.jobs === undefined) return Number.POSITIVE_INFINITY;
+  const free = limit.inFlight === 0 ? Number.POSITIVE_INFINITY : limit.inFlight - queue.inFlight;
+  const tokens = limit.rate && tokensIn(queue.jobs.bucket, limit.rate, core.now);
+  return Math.max(0, Math.min(free, tokens ?? free));
+}
+
+/**
+ * Whether workers must not prefetch, because a limit could soon take effect. A queue's own limit is far away while it
+ * allows ten times as many leases as are in flight, and ten receives of the largest size. Prefetched messages then take
+ * no capacity that another worker needs, and can add at most a tenth to a burst of handlers.
+ */
+export function isNearLimit(core: Core, queue: QueueState): boolean {
+  const { groupLimit, groupOverrides } = queue.attributes.jobs ?? {};
+  if ((groupLimit ?? groupOverrides) !== undefined) return true;
+  return queueAllowance(core, queue) < HEADROOM_FACTOR * Math.max(queue.inFlight, PREFETCH_MAX);
+}
+
+/** Takes the tokens for the leases of one receive from the queue's bucket. The caller must have touched the queue. */
+export function chargeQueue(core: Core, queue: QueueState, leases: number): void {
+  const rate = queue.attributes.jobs?.limit?.rate;
+  if (rate !== undefined) takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases);
+  if (queueAllowance(core, queue) === 0 && queue.available > 0) countEvent(queue, "limited");
+  wakeAtNextToken(core, queue);
+}
+
+/** Sets the timer that wakes the long polls when the queue's empty bucket has a token again. */
+export function wakeAtNextToken(core: Core, queue: QueueState): void {
+  const rate = queue.attributes.jobs?.limit?.rate;
+  if (rate === undefined || queue.jobs === undefined) return;
+  const time = nextTokenAt(queue.jobs.bucket, rate);
+  if (time > core.now) setWakeup(queue.jobs, WHOLE_QUEUE, time);
+}
+
+/** Whether any message group of the queue may be limited or held. */
+export function limitsGroups({ jobs, attributes }: QueueState): boolean {
+  if (jobs === undefined) return false;
+  const limits = attributes.jobs?.groupLimit ?? attributes.jobs?.groupOverrides;
+  return limits !== undefined || jobs.buckets.size > 0;
+}
+
+/** Returns the limit of a message group, if it has one. */
+export function limitOfGroup(queue: QueueState, group: number): Limit | undefined {
+  return limitOfKey(queue, keyOf(queue, group));
+}
+
+function limitOfKey({ jobs, attributes }: QueueState, key: string): Limit | undefined {
+  const overrides = attributes.jobs?.groupOverrides;
+  return (overrides && jobs?.overrideOf(overrides, key)) ?? attributes.jobs?.groupLimit;
+}
+
+function keyOf(queue: QueueState, group: number): string {
+  return keyText(groupsOf(queue).keyOf(group));
+}
+
+function groupsOf({ groups }: QueueState): GroupTable {
+  return must(groups, "the message groups of the queue");
+}
+
+/** Returns what keeps a message group from getting a lease now. A FIFO receive counts its in-flight messages itself. */
+export function groupRestriction(
+  core: Core,
+  queue: QueueState,
+  group: number,
+): Restriction | undefined {
+  const key = keyOf(queue, group);
+  const limit = limitOfKey(queue, key);
+  const bucket = queue.jobs?.buckets.get(key);
+  if (bucket !== undefined) {
+    const tokenAt = limit?.rate === undefined ? 0 : nextTokenAt(bucket, limit.rate);
+    const untilMs = Math.max(tokenAt, bucket.heldUntil);
+    const reason = untilMs === bucket.heldUntil ? "group-held" : "group-rate";
+    if (untilMs > core.now) return { reason, untilMs };
+  }
+  const most = limit?.inFlight ?? 0;
+  const isBusy = most > 0 && (queue.fair?.inFlight(group) ?? 0) >= most;
+  return isBusy ? { reason: "group-in-flight", untilMs: undefined } : undefined;
+}
+
+/** Returns what keeps a ready message of this group, or of none (0), from being leased now. */
+export function restrictionOf(
+  core: Core,
+  queue: QueueState,
+  group: number,
+): Restriction | undefined {
+  if (queue.jobs === undefined) return undefined;
+  const ofGroup = group === 0 ? undefined : groupRestriction(core, queue, group);
+  if (ofGroup !== undefined || queueAllowance(core, queue) > 0) return ofGroup;
+  const rate = queue.attributes.jobs?.limit?.rate;
+  const untilMs = rate === undefined ? 0 : nextTokenAt(queue.jobs.bucket, rate);
+  if (untilMs > core.now) return { reason: "queue-rate", untilMs };
+  return { reason: "queue-in-flight", untilMs: undefined };
+}
+
+/** Takes the token for one lease from the bucket of a message group. */
+export function chargeGroup(core: Core, queue: QueueState, group: number): void {
+  if (!limitsGroups(queue)) return;
+  const key = keyOf(queue, group);
+  const rate = limitOfKey(queue, key)?.rate;
+  if (rate === undefined) return;
+  const jobs = jobsOf(core, queue);
+  const bucket = openBucket(core, queue, key);
+  if (bucket === undefined) return;
+  takeTokens(bucket, rate, core.now, 1);
+  jobs.bucketTimers.set(bucket, bucket.idleAt);
+}
+
+/** Suspends the leases of a message group until `time`. A longer hold stays in force. */
+export function holdGroup(core: Core, queue: QueueState, group: number, time: number): void {
+  holdKey(core, queue, groupsOf(queue).keyOf(group).slice(), time);
+}
+
+/** Like `holdGroup`, for a message group that may have no messages in the queue. */
+export function holdKey(core: Core, queue: QueueState, key: Key, time: number): void {
+  const jobs = jobsOf(core, queue);
+  const bucket = openBucket(core, queue, keyText(key));
+  if (bucket === undefined) return;
+  bucket.heldUntil = Math.max(bucket.heldUntil, time);
+  jobs.bucketTimers.set(bucket, bucket.idleAt);
+  // The timer of a parked group must be the one that a replica would derive from a checkpoint.
+  const group = queue.groups?.find(key) ?? 0;
+  const wakeup = group === 0 ? undefined : jobs.wakeupOf.get(group);
+  if (wakeup !== undefined) jobs.wakeups.set(wakeup, Math.max(wakeup.dueAt, time));
+}
+
+/** Returns a group's bucket, ready to be changed. Returns undefined if the queue has too many. */
+function openBucket(core: Core, queue: QueueState, key: string): GroupBucket | undefined {
+  const jobs = jobsOf(core, queue);
+  const known = jobs.buckets.get(key);
+  if (known !== undefined) {
+    jobs.buckets.touch(known);
+    return known;
+  }
+  if (dropsDetail(core, queue, "bucket", jobs.buckets.size >= BUCKETS_MAX)) return undefined;
+  const bucket = new GroupBucket(key);
+  jobs.buckets.add(bucket);
+  return bucket;
+}
+
+/** Sets the timer of a group in `QueueJobs.wakeups`. */
+export function setWakeup(jobs: QueueJobs, group: number, time: number): void {
+  const wakeup = jobs.wakeupOf.get(group) ?? { key: group, dueAt: time, position: NOT_SET };
+  jobs.wakeupOf.set(group, wakeup);
+  jobs.wakeups.set(wakeup, time);
+}

@@ -1,0 +1,34 @@
+/**
+ * Cancels a message that is in flight, from feature level 6.
+ *
+ * The message is only marked, and keeps its lease. It therefore still occupies its slot, its FIFO group and its share
+ * of an in-flight limit while its handler winds down. Every extension reports the mark to the worker. However the lease
+ * ends, the message then ends as cancelled.
+ */
+
+import { PLAIN_JOB } from "../../format/messages/job-record.ts";
+import type { Core } from "../../state/core.ts";
+import type { QueuePage } from "../../state/queue.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import { recordCancellation } from "../dedup/cancelled-keys.ts";
+import { isCancelled, type Located, storeResult } from "./job-index.ts";
+import { deleteMessage } from "./state-transitions.ts";
+
+/** Marks a leased message as cancelled. */
+export function cancelLease(core: Core, { page, slot }: Located): void {
+  if (isCancelled(page, slot)) return;
+  core.touch(page.queue);
+  core.touch(page);
+  core.chain.number(page.firstSequence + slot);
+  countEvent(page.queue, "cancelled");
+  recordCancellation(core, { page, slot });
+  page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), isCancelled: true });
+}
+
+/** Deletes a detached message if it was cancelled during its lease. Returns whether it did. */
+export function dropIfCancelled(core: Core, page: QueuePage, slot: number): boolean {
+  if (!isCancelled(page, slot)) return false;
+  storeResult(core, { page, slot }, "cancelled");
+  deleteMessage(core, page, slot);
+  return true;
+}

@@ -1,0 +1,211 @@
+/**
+ * Sends, leases and acknowledges a run of consecutive messages of one page in a single step. The first message of a run
+ * takes the general path in state-transitions.ts. The functions here handle the messages after it: they copy its rows,
+ * and update the counters and the timing wheel once. A run ends at the first message that needs different treatment.
+ *
+ * The resulting state and chain hash are exactly those of the general path, so runs appear in no stored format, and
+ * replicas need not agree on them. page.ts and lease-plane.ts describe the words of a row.
+ */
+import { assert } from "@kqueuey/base";
+import { nextRow, rowSizeClass } from "../../format/commands/stored-batch.ts";
+import { ID_END } from "../../format/ids.ts";
+import { BODY_RECORD_PREFIX_BYTES } from "../../format/messages/body-record.ts";
+import { sizeClassOf, sizeOfClass } from "../../format/messages/size-class.ts";
+import type { Core } from "../../state/core.ts";
+import {
+  FIRST_RECEIVED_WORD,
+  isNear,
+  LEASE_WORDS,
+  NEXT_WORD,
+  TOKEN_WORD,
+} from "../../state/pages/lease-plane.ts";
+import {
+  BASE_WORDS,
+  FLAG_LEASE,
+  FLAG_ORIGIN,
+  PAGE_SLOTS_MAX,
+  STATE,
+  STATE_MASK,
+} from "../../state/pages/page.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { Call } from "../call.ts";
+
+/** The flags on which a run depends. An origin, which every copy from a topic has, affects no step of a run. */
+const RUN_FLAGS = 0xff & ~FLAG_ORIGIN;
+/** Those flags of a leased message without a failure reason. */
+const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
+/** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
+const VISIBLE_AT_HIGH = 0xff_0000;
+const DELAY_BYTES = 4;
+
+/** Advances the call past a body record, or past a row of a stored batch, and returns the message's size class. */
+export function passMessage(call: Call, isBatch: boolean): number {
+  const { at, data } = call;
+  if (isBatch) {
+    call.at = nextRow(data, at);
+    return rowSizeClass(data, at);
+  }
+  const length = call.view.getUint32(at, true) + BODY_RECORD_PREFIX_BYTES;
+  call.at = at + length;
+  return sizeClassOf(length);
+}
+
+/**
+ * Appends up to `max` further messages of a send while they have `delayWord` and fit into the page. The last
+ * message of the page must be the command's previous one, and ready. Returns the number of messages appended.
+ */
+export function appendRun(
+  core: Core,
+  call: Call,
+  page: QueuePage,
+  { max, delayWord }: { readonly max: number; readonly delayWord: number },
+): number {
+  if (!core.usesRuns) return 0;
+  const { base, ready, queue, used: start } = page;
+  const isBatch = call.kind === "sendBatch";
+  const entryLow = base[(start - 1) * BASE_WORDS] ?? 0;
+  const entryHighAndTime = base[(start - 1) * BASE_WORDS + 5] ?? 0;
+  const end = Math.min(page.size, start + max);
+  let slot = start;
+  for (; slot < end; slot++) {
+    if (!isBatch) {
+      if (call.view.getUint32(call.at, true) !== delayWord) break;
+      call.at += DELAY_BYTES;
+    }
+    const row = slot * BASE_WORDS;
+    base[row] = entryLow;
+    base[row + 1] = (call.at << 8) | STATE.fresh;
+    base[row + 2] = 0;
+    base[row + 3] = passMessage(call, isBatch);
+    base[row + 4] = 0;
+    base[row + 5] = entryHighAndTime;
+  }
+  const count = slot - start;
+  flipBits(ready, start, slot);
+  page.used = slot;
+  page.live += count;
+  page.freshCount += count;
+  queue.available += count;
+  queue.nextSequence += count;
+  assert(queue.nextSequence < ID_END, "the queue has run out of sequence numbers");
+  return count;
+}
+
+/**
+ * Leases the never-received messages that follow `first`, which the current receive has just leased, and adds them to
+ * the call. Reduces `budget` accordingly.
+ */
+export function leaseRun(
+  core: Core,
+  call: Call,
+  { page, first }: { readonly page: QueuePage; readonly first: number },
+  budget: { messages: number; bytes: number },
+): void {
+  const { base, ready, queue, lease, firstSequence } = page;
+  if (lease === undefined || !startsRun(core, page, first) || page.receiveCount(first) !== 1)
+    return;
+  const token = lease[first * LEASE_WORDS + TOKEN_WORD] ?? 0;
+  if (!isNear(token + PAGE_SLOTS_MAX)) return;
+  const durationAndCount = lease[first * LEASE_WORDS + 1] ?? 0;
+  const firstReceived = lease[first * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
+  const visibleAtLow = base[first * BASE_WORDS + 2] ?? 0;
+  const visibleAtHigh = (base[first * BASE_WORDS + 5] ?? 0) & VISIBLE_AT_HIGH;
+  const end = Math.min(page.used, first + 1 + budget.messages);
+  let slot = first + 1;
+  for (; slot < end; slot++) {
+    const row = slot * BASE_WORDS;
+    const offsetAndFlags = base[row + 1] ?? 0;
+    const bytes = sizeOfClass((base[row + 3] ?? 0) & 0xff);
+    if ((offsetAndFlags & RUN_FLAGS) !== STATE.fresh || bytes > budget.bytes) break;
+    budget.bytes -= bytes;
+    base[row + 1] = (offsetAndFlags & ~RUN_FLAGS) | PLAIN_LEASE;
+    base[row + 2] = visibleAtLow;
+    base[row + 5] = ((base[row + 5] ?? 0) & ~VISIBLE_AT_HIGH) | visibleAtHigh;
+    lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
+    lease[slot * LEASE_WORDS + 1] = durationAndCount;
+    lease[slot * LEASE_WORDS + FIRST_RECEIVED_WORD] = firstReceived;
+  }
+  const count = slot - first - 1;
+  if (count === 0) return;
+  flipBits(ready, first + 1, slot);
+  call.leased.extendRun(count);
+  core.chain.mixSeries(firstSequence + first + 1, 1, count);
+  core.wheel.insertRun(page, first, count);
+  budget.messages -= count;
+  page.freshCount -= count;
+  if (page.freshCount === 0) queue.pages.setReady(page, false, false);
+  queue.available -= count;
+  queue.inFlight += count;
+  queue.nextToken += count;
+  assert(queue.nextToken < ID_END, "the queue has run out of fencing tokens");
+}
+
+/**
+ * Deletes up to `max` messages after that of `receipt`, while their fencing tokens also follow its token. Returns their
+ * number. The caller must then acknowledge `receipt` itself, which frees the page if that leaves it empty.
+ */
+export function deleteRun(
+  core: Core,
+  queue: QueueState,
+  receipt: { readonly sequence: number; readonly token: number; readonly max: number },
+): number {
+  const page = queue.find(receipt.sequence);
+  if (page?.lease === undefined) return 0;
+  const { base, lease, firstSequence, tokenBase } = page;
+  const first = receipt.sequence - firstSequence;
+  if (!startsRun(core, page, first) || page.token(first) !== receipt.token) return 0;
+  core.touch(page);
+  const firstToken = receipt.token - tokenBase;
+  const pageReference = referenceTo(page, 0);
+  const end = Math.min(page.used, first + 1 + receipt.max);
+  let slot = first + 1;
+  for (; slot < end; slot++) {
+    const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
+    if ((offsetAndFlags & RUN_FLAGS) !== PLAIN_LEASE) break;
+    if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
+    if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
+    base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
+  }
+  const count = slot - first - 1;
+  if (count === 0) return 0;
+  releaseBodies(core, page, first + 1, slot);
+  core.wheel.removeRun(page, first, count);
+  page.live -= count;
+  queue.inFlight -= count;
+  core.stored -= count;
+  return count;
+}
+
+/** Inverts the bits from `start` up to `end`, a word at a time. */
+function flipBits(bitmap: Uint32Array, start: number, end: number): void {
+  for (let from = start; from < end; from = (from | 31) + 1) {
+    const bits = -1 >>> (32 - Math.min(32, end - from));
+    bitmap[from >>> 5] = (bitmap[from >>> 5] ?? 0) ^ (bits << (from & 31));
+  }
+}
+
+/** Releases the bodies of the slots from `start` up to `end`, with one count for each log entry. */
+function releaseBodies(core: Core, page: QueuePage, start: number, end: number): void {
+  if (page.isInLogOrder && page.entry(start) === page.entry(end - 1)) {
+    core.releasedBodies.add(page.entry(start), end - start);
+    return;
+  }
+  for (let from = start, slot = start; from < end; from = slot) {
+    const entry = page.entry(from);
+    while (slot < end && page.entry(slot) === entry) slot += 1;
+    core.releasedBodies.add(entry, slot - from);
+  }
+}
+
+/** Whether the slot is leased, and neither its queue nor its page keeps state outside the two planes' rows. */
+function startsRun(core: Core, page: QueuePage, slot: number): boolean {
+  const { queue } = page;
+  return (
+    core.usesRuns &&
+    (queue.fifo ?? queue.fair ?? queue.jobs) === undefined &&
+    queue.countsInTable.size === 0 &&
+    (page.rows ?? page.jobs ?? page.tokenHighs ?? page.firstReceivedHighs) === undefined &&
+    (page.flags(slot) & RUN_FLAGS) === PLAIN_LEASE
+  );
+}

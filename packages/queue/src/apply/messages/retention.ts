@@ -1,0 +1,24 @@
+/**
+ * Lets the retention period of a deliberately delayed message count from its due time.
+ *
+ * The due second replaces the message's enqueue second in the origin plane, where a moved message keeps its age too.
+ * Retention, dead-lettering and checkpoints therefore need no rule of their own for such a message. A message that was
+ * never moved has the origin queue 0.
+ */
+import type { Core } from "../../state/core.ts";
+import type { Located } from "./job-index.ts";
+import { trackEnqueueSecond } from "./state-transitions.ts";
+
+/** Makes a message's retention period start at the cluster time `dueAt`. The caller must have touched its page. */
+export function restartRetention(core: Core, { page, slot }: Located, dueAt: number): void {
+  const enqueuedSecond = Math.floor(dueAt / 1_000);
+  if (enqueuedSecond === page.enqueuedSecond(slot)) return;
+  page.setOrigin(slot, {
+    queue: page.originQueue(slot),
+    sequence: page.originSequence(slot),
+    source: page.sourceQueue(slot),
+    countOnArrival: page.countOnArrival(slot),
+    enqueuedSecond,
+  });
+  trackEnqueueSecond(core, page.queue, enqueuedSecond);
+}

@@ -1,0 +1,261 @@
+/**
+ * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
+ * delay index, timing wheel and checkpoint marks consistent with the slot states.
+ *
+ *     (new) --> delayed --due--> ready <--> leased --> dead
+ *     (new) --> ready                      leased --> delayed (release with delay)
+ *
+ * A transition has two halves: `detach` removes a message from its current state, and a `put` function or a deletion
+ * must follow. In between, the message is "detached". A newly appended message is detached too. The transitions
+ * into and out of the outbox build on these functions, in transfer/outbox.ts.
+ */
+
+import { assert, unreachable } from "@kqueuey/base";
+import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
+import type { Core } from "../../state/core.ts";
+import {
+  FLAG_BACKOFF,
+  PAGE_SECONDS_MAX,
+  PAGE_SLOTS_MAX,
+  PAGE_SLOTS_MIN,
+  STATE,
+} from "../../state/pages/page.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { takeSequence } from "../../state/queue.ts";
+import { afterLeaseEnded, parkEarly } from "../limits/parking.ts";
+import { isInReadyHeap, isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
+import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
+import { detachJob, startTimeToLive } from "./job-index.ts";
+
+/**
+ * Returns the page for the queue's next message, which is enqueued in `second`. A new page is sized for the larger of
+ * the queue's depth and `expected` more messages, so that small queues use little memory.
+ */
+export function openPage(
+  core: Core,
+  queue: QueueState,
+  expected: number,
+  second: number,
+): QueuePage {
+  const last = queue.pages.last();
+  if (last !== undefined && acceptsMessages(last, second)) {
+    core.touch(last);
+    return last;
+  }
+  const wanted = Math.max(queue.stored, expected);
+  let size = PAGE_SLOTS_MIN;
+  while (size < wanted && size < PAGE_SLOTS_MAX) size *= 2;
+  // Free an empty last page now, because no later deletion would free it.
+  if (last !== undefined && last.live === 0) freePage(core, last);
+  if (last !== undefined && last.live > 0) core.pool.onClosed(last);
+  const page = core.pool.allocate({
+    number: core.takeUnit(),
+    queue,
+    size,
+    firstSequence: queue.nextSequence,
+    baseSecond: second,
+  });
+  if (queue.fifo !== undefined) page.chain = new Uint32Array(size);
+  core.units.add(page);
+  queue.pages.push(page);
+  return page;
+}
+
+/** Whether a queue's last page can accept a message that is enqueued in `second`. */
+export function acceptsMessages(last: QueuePage, second: number): boolean {
+  const age = second - last.baseSecond;
+  return !last.full && age >= 0 && age <= PAGE_SECONDS_MAX;
+}
+
+/** Closes the queue's last page, so that the next message starts a new page and may have any sequence number. */
+export function closeTail(core: Core, queue: QueueState): void {
+  const last = queue.pages.last();
+  if (last === undefined || last.full) return;
+  if (last.live === 0) {
+    freePage(core, last);
+    return;
+  }
+  core.touch(last);
+  last.close();
+}
+
+/** The location of a message's body record in the Raft log, and its size class. */
+export interface BodyLocation {
+  readonly entry: number;
+  readonly offset: number;
+  readonly sizeClass: number;
+}
+
+/** Appends a detached message that is enqueued now, and returns its slot. `page` must not be full. */
+export function appendMessage(core: Core, page: QueuePage, body: BodyLocation): number {
+  const queue = page.queue;
+  const second = Math.floor(core.now / 1_000);
+  takeSequence(queue);
+  core.stored += 1;
+  if (body.entry < core.appliedIndex) page.isInLogOrder = false;
+  const slot = page.append(body.entry, body.offset, { sizeClass: body.sizeClass, second });
+  trackEnqueueSecond(core, queue, second);
+  return slot;
+}
+
+/** Takes the queue's next sequence number and leaves its slot empty, because a page has consecutive numbers. */
+export function skipPosition(core: Core, queue: QueueState, expected: number): number {
+  const second = Math.floor(core.now / 1_000);
+  const page = openPage(core, queue, expected, second);
+  page.append(0, 0, { sizeClass: 0, second });
+  page.live -= 1;
+  trackEnqueueSecond(core, queue, second);
+  if (page.live === 0 && page.full) freePage(core, page);
+  return takeSequence(queue);
+}
+
+/** Updates the lower bounds that retention uses for a message that was enqueued in `second`. */
+export function trackEnqueueSecond(core: Core, queue: QueueState, second: number): void {
+  if (second < queue.oldestSecond) queue.oldestSecond = second;
+  const due = second + queue.retentionSeconds + 1;
+  if (due < core.retentionDue) core.retentionDue = due;
+}
+
+/** Makes a detached message ready: as redelivered if it was received in this queue before, otherwise as fresh. */
+export function putReady(core: Core, page: QueuePage, slot: number): void {
+  const queue = page.queue;
+  const redelivered = page.receivesHere(slot) > 0;
+  page.setState(slot, redelivered ? STATE.redelivered : STATE.fresh);
+  if (isInReadyHeap(page, slot)) tenantReady(page, slot);
+  else if (page.setReady(slot, redelivered)) queue.pages.setReady(page, redelivered, true);
+  queue.available += 1;
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
+  if (queue.fifo !== undefined) groupReady(core, page, slot);
+  else if (!queue.woken) core.wake(queue);
+}
+
+/** Makes a detached message delayed until `time`. */
+export function putDelayed(core: Core, page: QueuePage, slot: number, time: number): void {
+  core.pool.ensureLeasePlane(page);
+  page.setState(slot, STATE.delayed);
+  page.setVisibleAt(slot, time);
+  core.delays.insert(page, slot);
+  page.queue.delayed += 1;
+}
+
+/** Makes a detached message delayed until `time`, or ready if that time has come. */
+export function putDue(core: Core, page: QueuePage, slot: number, time: number): void {
+  if (time > core.now) putDelayed(core, page, slot, time);
+  else putReady(core, page, slot);
+}
+
+/** Makes a detached message leased until `time`. Its lease words must already be written. */
+export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
+  page.setState(slot, STATE.leased);
+  page.setVisibleAt(slot, time);
+  core.wheel.insert(referenceTo(page, slot), time);
+  page.queue.inFlight += 1;
+  if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
+}
+
+/** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
+export function detach(core: Core, page: QueuePage, slot: number): void {
+  const queue = page.queue;
+  const state = page.state(slot);
+  switch (state) {
+    case STATE.fresh:
+    case STATE.redelivered: {
+      const redelivered = state === STATE.redelivered;
+      if (isInReadyHeap(page, slot)) tenantNotReady(page, slot);
+      else if (page.clearReady(slot, redelivered)) queue.pages.setReady(page, redelivered, false);
+      queue.available -= 1;
+      break;
+    }
+    case STATE.delayed:
+      core.delays.remove(page, slot);
+      queue.delayed -= 1;
+      page.clearFlag(slot, FLAG_BACKOFF);
+      break;
+    case STATE.leased:
+      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
+      queue.inFlight -= 1;
+      if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
+      if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
+      if (queue.jobs !== undefined) afterLeaseEnded(core, queue, page.group(slot));
+      break;
+    default:
+      assert(false, "only a ready, delayed or leased message can be detached");
+  }
+  if (queue.fifo !== undefined) groupDetached(page, slot);
+}
+
+/** Deletes a detached message and releases its body. The page is freed with its last message. */
+export function deleteMessage(core: Core, page: QueuePage, slot: number): void {
+  core.releasedBodies.add(page.entry(slot), 1);
+  removeMessage(core, page, slot);
+}
+
+/** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
+export function removeMessage(core: Core, page: QueuePage, slot: number): void {
+  const queue = page.queue;
+  if (page.jobs !== undefined) releaseJob(core, page, slot);
+  if (queue.fifo !== undefined) leaveGroup(core, page, slot);
+  else if (isOfTenant(page, slot)) queue.fair?.tenants.release(page.group(slot));
+  page.setState(slot, STATE.dead);
+  if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
+  queue.failures.delete(page.firstSequence + slot);
+  page.live -= 1;
+  core.stored -= 1;
+  if (page.live > 0) {
+    if (page.live <= page.packAt) core.pool.schedulePacking(page);
+    return;
+  }
+  const last = queue.pages.last();
+  if (page !== last || page.full) freePage(core, page);
+  // The page is kept for the next message, so reset its lower bound of enqueue times.
+  else page.oldestSecond = Number.POSITIVE_INFINITY;
+  // An empty queue keeps a small page for its next message, but frees a large one.
+  if (queue.stored === 0) freeTail(core, queue);
+}
+
+/** Takes the job record from a detached message. A message that waited for it in its slot then takes its turn. */
+export function releaseJob(core: Core, page: QueuePage, slot: number): void {
+  const next = detachJob(core, page, slot);
+  if (next === undefined) return;
+  const dueAt = Math.max(core.now, next.page.job(next.slot)?.dueAt ?? 0);
+  core.touch(next.page);
+  detach(core, next.page, next.slot);
+  startTimeToLive(core, next, dueAt);
+  putDue(core, next.page, next.slot, dueAt);
+}
+
+function freeTail(core: Core, queue: QueueState): void {
+  const last = queue.pages.last();
+  if (last !== undefined && last.live === 0 && last.size > PAGE_SLOTS_MIN) freePage(core, last);
+}
+
+function freePage(core: Core, page: QueuePage): void {
+  const queue = page.queue;
+  assert(page.live === 0, "a page with live messages must not be freed");
+  core.touch(page);
+  queue.recent = undefined;
+  queue.pages.remove(page);
+  core.units.remove(page);
+  core.pool.free(page);
+}
+
+/** Returns the name of a slot state, for invariant violation reports. */
+export function stateName(state: number): keyof typeof STATE {
+  switch (state) {
+    case STATE.dead:
+      return "dead";
+    case STATE.delayed:
+      return "delayed";
+    case STATE.fresh:
+      return "fresh";
+    case STATE.redelivered:
+      return "redelivered";
+    case STATE.leased:
+      return "leased";
+    case STATE.outbox:
+      return "outbox";
+    default:
+      return unreachable(state as never);
+  }
+}

@@ -1,0 +1,385 @@
+/**
+ * Move tasks, which move messages out of a queue in the background, typically to redrive a dead-letter queue. A task is
+ * replicated state. It advances at the start of each log entry, based on the entry's cluster time. A failover, restart
+ * or snapshot therefore neither loses nor repeats a step, and the rate limit still holds afterwards. The leader only
+ * has to propose empty entries that advance the time, as it does for deadlines.
+ *
+ * A moved message keeps its id and body. Its enqueue time and receive count are reset. A message for another Raft group
+ * goes through the outbox, and counts as moved only when that group has stored it.
+ */
+
+import { readSubscribedQueues } from "../../format/commands/subscribed-queues.ts";
+import {
+  FIFO_GROUPS_MAX,
+  GROUPS_LEVEL,
+  HOUSEKEEPING_STEPS_MAX,
+  MOVE_DURATION_MS_MAX,
+  MOVES_RUNNING_MAX,
+  OUTBOX_MOVES_MAX,
+  UNIFORM_LEVEL,
+} from "../../format/limits.ts";
+import type { Core } from "../../state/core.ts";
+import { STEP } from "../../state/core.ts";
+import {
+  CREDIT_PER_MESSAGE,
+  creditFor,
+  creditMax,
+  MOVE_FAILURES,
+  MOVE_STATUSES,
+  type MoveFailure,
+  type MoveStatus,
+  type MoveTask,
+  type MoveTasks,
+  nextStepOf,
+  TASK_ID_BYTES,
+} from "../../state/moves/move-tasks.ts";
+import type { ReadyHeads } from "../../state/order/ready-heads.ts";
+import { STATE } from "../../state/pages/page.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
+import { type Call, queueOf, reject } from "../call.ts";
+import { originFor, relocate } from "../dead-letters/dead-letter.ts";
+import { recordFinished } from "../history/recording.ts";
+import type { Located } from "../messages/job-index.ts";
+import { detach } from "../messages/state-transitions.ts";
+import { refreshReadyHeads } from "../order/fifo.ts";
+import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
+import { takeRoom } from "./destination-room.ts";
+import { countSelected, nextSelected, sourceOf } from "./source-filter.ts";
+
+/** Applies `startMove`. */
+export function applyStartMove(core: Core, call: Call): void {
+  const source = queueOf(core, call);
+  if (source === undefined) return;
+  const id = readTaskId(call);
+  const destination = call.u48();
+  const perSecond = call.u32();
+  const shares = call.hasMore ? call.u16() : 1;
+  const selected = call.hasMore ? call.u48() : 0;
+  const filter = selected === 0 ? undefined : { source: selected, counted: 0, next: 0 };
+  const subscribedQueues = call.hasMore ? readSubscribedQueues(call) : undefined;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if ((filter ?? subscribedQueues) !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  const known = core.moves.of(source.id);
+  // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
+  const same = known?.find(id);
+  if (same !== undefined) {
+    completeWithTask(call, same);
+    return;
+  }
+  if (known?.running !== undefined) {
+    reject(core, call, "task-running");
+    return;
+  }
+  if (!hasFreeSlot(core, source)) {
+    reject(core, call, "limit-reached");
+    return;
+  }
+  const task: MoveTask = {
+    id,
+    destination,
+    perSecond,
+    shares,
+    horizon: source.nextSequence,
+    toMove: source.available,
+    startedAt: core.now,
+    startedWall: core.wall,
+    moved: 0,
+    status: "running",
+    failure: "none",
+    steppedAt: core.now,
+    credit: 0,
+    rooms: new Map(),
+    awaited: 0,
+    filter,
+    subscribedQueues,
+  };
+  if (filter !== undefined) countSelected(source, task, filter, { left: HOUSEKEEPING_STEPS_MAX });
+  core.moves.start(source.id, task);
+  hashTaskStatus(core, source.id, "running");
+  completeWithTask(call, task);
+}
+
+/** The tasks in the partitions of one queue are one task to the user, so they share a slot. */
+function hasFreeSlot(core: Core, source: QueueState): boolean {
+  const queueOfSource = (id: number): number => core.queues.get(id)?.partition?.parent ?? id;
+  const queues = new Set(core.moves.running.map((tasks) => queueOfSource(tasks.source)));
+  return queues.size < MOVES_RUNNING_MAX || queues.has(queueOfSource(source.id));
+}
+
+/** Applies `cancelMove`. */
+export function applyCancelMove(core: Core, call: Call): void {
+  const source = queueOf(core, call);
+  if (source === undefined) return;
+  const id = readTaskId(call);
+  const tasks = core.moves.of(source.id);
+  const task = tasks?.find(id);
+  if (tasks === undefined || task === undefined || task.status !== "running") {
+    reject(core, call, "task-not-found");
+    return;
+  }
+  core.moves.touch(tasks);
+  endTask(core, tasks, "cancelled", "none");
+  completeWithTask(call, task);
+}
+
+function readTaskId(call: Call): Uint8Array {
+  call.at += TASK_ID_BYTES;
+  return call.data.slice(call.at - TASK_ID_BYTES, call.at);
+}
+
+function completeWithTask(call: Call, task: MoveTask): void {
+  const record = call.beginRecord();
+  record?.raw(task.id);
+  record?.u48(task.moved);
+  if (call.needsOutcome) {
+    call.outcome = { kind: "move", taskId: task.id.slice(), moved: task.moved, replayed: false };
+  }
+}
+
+/** Runs one step of each task that is due, moving at most `steps` messages in total. */
+export function stepMoves(core: Core, steps: number): void {
+  let left = steps;
+  let due = 0;
+  for (const { running } of core.moves.running)
+    if (running && nextStepOf(running) <= core.now) due += 1;
+  for (const tasks of core.moves.running) {
+    const task = tasks.running;
+    if (task === undefined || nextStepOf(task) > core.now) continue;
+    if (left === 0) return;
+    core.moves.touch(tasks);
+    // Without a share for each task, a fast one would use up the steps of every entry until it has finished.
+    const share = core.level >= UNIFORM_LEVEL ? Math.ceil(left / due) : left;
+    left -= share - stepTask(core, { tasks, task }, share);
+    due -= 1;
+  }
+}
+
+/** Runs one step of a task and returns the remaining steps. */
+function stepTask(
+  core: Core,
+  { tasks, task }: { readonly tasks: MoveTasks; readonly task: MoveTask },
+  steps: number,
+): number {
+  const source = core.queues.get(tasks.source);
+  if (source === undefined) return steps;
+  const earned = creditFor(task, core.now - task.steppedAt);
+  task.credit = Math.min(task.credit + earned, creditMax(task));
+  task.steppedAt = core.now;
+  task.awaited = 0;
+  if (core.now - task.startedAt > MOVE_DURATION_MS_MAX) {
+    endTask(core, tasks, "failed", "too-long");
+    return steps;
+  }
+  const { fifo } = source;
+  // A group that a limit has parked has a ready head, but is not in the round.
+  const mayHaveParked = (source.jobs?.wakeups.size ?? 0) + (fifo?.groups.parkedCount ?? 0) > 0;
+  if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
+  const cursor = fifo?.readyHeads ?? { from: 0 };
+  for (const budget = { left: steps }; ; budget.left--) {
+    const next = task.filter
+      ? nextSelected(source, task, task.filter, budget)
+      : nextMovable(source, cursor, task.horizon);
+    const { left } = budget;
+    if (next === undefined) {
+      endOnceArrived(core, { tasks, task, source }, "none");
+      return left;
+    }
+    if (next === "out-of-steps" || left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
+    if (
+      next === "blocked" ||
+      source.outboxMoves >= OUTBOX_MOVES_MAX ||
+      isDestinationFull(core, task, next)
+    ) {
+      waitOneStep(task);
+      return left;
+    }
+    if (!takeRoom(core, task, destinationOf(task, next))) return left;
+    const failure = moveOne(core, task, next);
+    if (failure !== undefined) {
+      endOnceArrived(core, { tasks, task, source }, failure);
+      return left;
+    }
+    task.credit -= CREDIT_PER_MESSAGE;
+  }
+}
+
+/** Ends a task that can take no more messages, unless some are still in transit. The next step then tries again. */
+function endOnceArrived(
+  core: Core,
+  { tasks, task, source }: { tasks: MoveTasks; task: MoveTask; source: QueueState },
+  failure: MoveFailure,
+): void {
+  const isInTransit = source.outboxMoves > 0 || core.transfers.hasShippedMoves(source.id);
+  if (isInTransit) waitOneStep(task);
+  else endTask(core, tasks, failure === "none" ? "completed" : "failed", failure);
+}
+
+/** Postpones the next step by `MOVE_STEP_MS`. With credit for a message, the task would be due in every entry. */
+function waitOneStep(task: MoveTask): void {
+  task.credit = Math.min(task.credit, CREDIT_PER_MESSAGE - 1);
+}
+
+/** Counts a message that another Raft group has stored, even if its task has been cancelled since. */
+export function countArrivedMove(core: Core, item: ShippedItem): void {
+  const found = taskOf(core, item);
+  if (found === undefined) return;
+  core.moves.touch(found.tasks);
+  found.task.moved += 1;
+}
+
+/** Fails the task of a message whose destination in another Raft group has refused it. */
+export function failRefusedMove(core: Core, item: ShippedItem): void {
+  const found = taskOf(core, item);
+  if (found?.task.status !== "running") return;
+  core.moves.touch(found.tasks);
+  endTask(core, found.tasks, "failed", "queue-gone");
+}
+
+/** Finds the task that put a message in the outbox. A task's first step is always later than its start. */
+function taskOf(core: Core, item: ShippedItem): { tasks: MoveTasks; task: MoveTask } | undefined {
+  const tasks = core.moves.of(item.queue);
+  const task = tasks?.tasks.findLast(({ startedAt }) => startedAt < item.queuedAt);
+  return tasks && task && { tasks, task };
+}
+
+interface Found {
+  readonly page: QueuePage;
+  readonly slot: number;
+}
+
+/** The scan position of a step. Earlier messages are either not movable or tracked in `ReadyHeads`. */
+type Cursor = Pick<ReadyHeads, "from">;
+
+/**
+ * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the first message of a
+ * group qualifies, so that no message overtakes a leased or delayed message.
+ */
+function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
+  const tracked = oldestTrackedHead(queue);
+  if (tracked !== undefined) return isBelow(tracked, horizon) ? tracked : undefined;
+  for (let position = queue.pages.positionAfter(cursor.from - 1); ; position++) {
+    const page = queue.pages.at(position);
+    if (page === undefined || page.firstSequence >= horizon) return undefined;
+    let slot = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
+    while (slot >= 0 && !isGroupHead(queue, page, slot)) slot = readyFrom(page, slot + 1);
+    if (slot < 0) continue;
+    if (!isBelow({ page, slot }, horizon)) return undefined;
+    cursor.from = page.firstSequence + slot;
+    return { page, slot };
+  }
+}
+
+function isBelow({ page, slot }: Found, horizon: number): boolean {
+  return page.firstSequence + slot < horizon;
+}
+
+/**
+ * In a FIFO queue, returns the oldest message that the scan has already passed and that has since become ready and
+ * first in its group.
+ */
+function oldestTrackedHead(queue: QueueState): Found | undefined {
+  const sequence = queue.fifo?.readyHeads.oldest(
+    (each) => findReadyHead(queue, each) !== undefined,
+  );
+  return sequence === undefined ? undefined : findReadyHead(queue, sequence);
+}
+
+function findReadyHead(queue: QueueState, sequence: number): Found | undefined {
+  const page = queue.find(sequence);
+  if (page === undefined) return undefined;
+  const slot = sequence - page.firstSequence;
+  return isReady(page, slot) && isGroupHead(queue, page, slot) ? { page, slot } : undefined;
+}
+
+function isReady(page: QueuePage, slot: number): boolean {
+  const state = page.state(slot);
+  return state === STATE.fresh || state === STATE.redelivered;
+}
+
+/** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
+function readyFrom(page: QueuePage, from: number): number {
+  if (page.groupedReady > 0) return scanReadyFrom(page, from);
+  const fresh = page.freshCount > 0 ? page.nextReady(from, false) : -1;
+  const redelivered = page.redeliveredCount > 0 ? page.nextReady(from, true) : -1;
+  if (fresh < 0 || redelivered < 0) return Math.max(fresh, redelivered);
+  return Math.min(fresh, redelivered);
+}
+
+/** Like `readyFrom`, but scans the slots, because grouped messages of a standard queue are not in the ready bitmaps. */
+function scanReadyFrom(page: QueuePage, from: number): number {
+  for (let slot = from; slot < page.used; slot++) if (isReady(page, slot)) return slot;
+  return -1;
+}
+
+/** Whether the message is the first of its FIFO group. Always true in a standard queue. */
+function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean {
+  const { fifo } = queue;
+  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
+}
+
+function destinationOf(task: MoveTask, { page, slot }: Found): number {
+  return task.destination === 0 ? sourceOf(task, page, slot) : task.destination;
+}
+
+/** Whether the message's destination is in this Raft group and has reached its maximum length. */
+function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean {
+  const destination = core.queues.get(destinationOf(task, message));
+  return destination !== undefined && core.roomIn(destination) <= 0;
+}
+
+/** Moves one message, or puts it in the outbox. Returns the reason if it cannot be moved. */
+function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
+  const destination = destinationOf(task, { page, slot });
+  if (destination === 0) return "no-source";
+  const here = core.queues.get(destination);
+  const target = here?.sealedAtMs === undefined ? here : undefined;
+  const mayBeRemote = core.group !== 0 || core.level >= GROUPS_LEVEL;
+  // A destination of the wrong type is treated like a deleted one.
+  if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
+  core.touch(page.queue);
+  core.touch(page);
+  core.chain.mix(STEP.redrive);
+  core.chain.number(page.queue.id);
+  core.chain.number(page.firstSequence + slot);
+  core.chain.number(destination);
+  detach(core, page, slot);
+  if (target === undefined) {
+    putOutbox(core, { page, slot }, destination, "move");
+    return undefined;
+  }
+  task.moved += 1;
+  moveAsNew(core, { page, slot }, target);
+  return undefined;
+}
+
+/** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */
+export function moveAsNew(core: Core, { page, slot }: Located, target: QueueState): void {
+  recordFinished(core, page, slot, "moved");
+  const enqueuedSecond = Math.floor(core.now / 1_000);
+  const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
+  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
+}
+
+/** Whether a queue can take a message of another queue. */
+export function canTakeFrom(target: QueueState, source: QueueState): boolean {
+  if (target.fifo === undefined || source.fifo === undefined) return target.fifo === source.fifo;
+  return target.fifo.groups.count < FIFO_GROUPS_MAX;
+}
+
+function endTask(core: Core, tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
+  core.moves.end(tasks, status, failure);
+  const source = core.queues.get(tasks.source);
+  if (source !== undefined) returnWaitingMoves(core, source);
+  source?.fifo?.readyHeads.reset();
+  hashTaskStatus(core, tasks.source, status);
+  core.chain.mix(MOVE_FAILURES.indexOf(failure));
+}
+
+function hashTaskStatus(core: Core, source: number, status: MoveStatus): void {
+  core.chain.mix(STEP.task);
+  core.chain.number(source);
+  core.chain.mix(MOVE_STATUSES.indexOf(status));
+}

@@ -1,0 +1,93 @@
+/**
+ * Selects the dead letters of one queue for a move task, in a dead-letter queue that several queues share. The task
+ * passes over the queue twice: first to count its messages, and then to move them. Every stored message that it
+ * passes costs one step of the entry, so both cursors are replicated.
+ */
+
+import type { Core } from "../../state/core.ts";
+import type { MoveTask, SourceFilter } from "../../state/moves/move-tasks.ts";
+import { notificationRow } from "../../state/pages/notifications.ts";
+import { isReady, STATE } from "../../state/pages/page.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { Located } from "../messages/job-index.ts";
+
+/** The steps that a scan may still use. */
+export interface StepBudget {
+  left: number;
+}
+
+/** Returns the queue that dead-lettered a message, or the queue whose subscription did, or else 0. */
+export function sourceOf({ subscribedQueues }: MoveTask, page: QueuePage, slot: number): number {
+  const source = page.sourceQueue(slot);
+  if (source !== 0) return source;
+  return subscribedQueues?.get(notificationRow(page, slot)?.subscription ?? 0) ?? 0;
+}
+
+/** Continues to take the messages of other sources out of the task's `toMove`. */
+export function countSelected(
+  queue: QueueState,
+  task: MoveTask,
+  filter: SourceFilter,
+  budget: StepBudget,
+): void {
+  filter.counted = scan(
+    queue,
+    { from: filter.counted, end: task.horizon },
+    budget,
+    (page, slot) => {
+      if (sourceOf(task, page, slot) !== filter.source && isReady(page.state(slot)))
+        task.toMove = Math.max(0, task.toMove - 1);
+      return false;
+    },
+  );
+}
+
+/**
+ * Returns the task's next message, or undefined if it has none left. In a FIFO queue the task is "blocked" by a message
+ * that is in flight or delayed, which no later one may overtake. It does overtake the messages of other sources.
+ */
+export function nextSelected(
+  queue: QueueState,
+  task: MoveTask,
+  filter: SourceFilter,
+  budget: StepBudget,
+): Located | "blocked" | "out-of-steps" | undefined {
+  countSelected(queue, task, filter, budget);
+  filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, slot) => {
+    if (sourceOf(task, page, slot) !== filter.source) return false;
+    return queue.fifo === undefined ? isReady(page.state(slot)) : page.state(slot) !== STATE.outbox;
+  });
+  const page = filter.next < task.horizon ? queue.find(filter.next) : undefined;
+  if (page === undefined) return undefined;
+  if (budget.left === 0) return "out-of-steps";
+  const slot = filter.next - page.firstSequence;
+  return isReady(page.state(slot)) ? { page, slot } : "blocked";
+}
+
+/** Makes the queue's task find a message again that has returned from the outbox. */
+export function rewindFilter(core: Core, { page, slot }: Located): void {
+  const tasks = core.moves.of(page.queue.id);
+  const filter = tasks?.running?.filter;
+  if (tasks === undefined || filter === undefined) return;
+  core.moves.touch(tasks);
+  filter.next = Math.min(filter.next, page.firstSequence + slot);
+}
+
+/** Returns the sequence number of the stored message at which the scan stops or runs out of steps, or else `end`. */
+function scan(
+  { pages }: QueueState,
+  { from, end }: { readonly from: number; readonly end: number },
+  budget: StepBudget,
+  stopsAt: (page: QueuePage, slot: number) => boolean,
+): number {
+  for (let position = pages.positionAfter(from - 1); ; position++) {
+    const page = pages.at(position);
+    if (page === undefined || page.firstSequence >= end) return end;
+    const slots = Math.min(page.used, end - page.firstSequence);
+    for (let slot = Math.max(0, from - page.firstSequence); slot < slots; slot++) {
+      if (page.state(slot) === STATE.dead) continue;
+      if (budget.left === 0 || stopsAt(page, slot)) return page.firstSequence + slot;
+      budget.left -= 1;
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Keeps the tenants (the non-empty message groups) of a standard queue up to date as their messages change state. It
+ * also determines which tenants are noisy, that is, hold a large share of the in-flight messages.
+ */
+
+import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../../format/limits.ts";
+import type { Priority } from "../../format/messages/message-options.ts";
+import type { Core } from "../../state/core.ts";
+import type { Key } from "../../state/dedup/key-index.ts";
+import { FairState, TOP } from "../../state/order/fair-state.ts";
+import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+
+/** Assigns a detached message to the tenant with this key, creating the tenant if necessary. */
+export function joinTenant(core: Core, page: QueuePage, slot: number, key: Key): void {
+  const { queue } = page;
+  queue.fair ??= new FairState(core, queue.id);
+  const { tenants } = queue.fair;
+  // When all group numbers are in use, the message stays ungrouped: it is delivered but counts for no tenant.
+  if (tenants.count >= FIFO_GROUPS_MAX && tenants.find(key) === 0) return;
+  page.setGroup(slot, tenants.open(key));
+  retainTenant(queue.fair, page, slot);
+}
+
+/** Counts a message towards its tenant, which must exist. */
+export function retainTenant(fair: FairState, page: QueuePage, slot: number): void {
+  const tenant = page.group(slot);
+  if (fair.tenants.messageCount(tenant) === 0) fair.tenants.setWord(tenant, TOP, NO_REFERENCE);
+  fair.tenants.retain(tenant);
+}
+
+/** Whether the message is in a standard queue and has a group. */
+export function isOfTenant(page: QueuePage, slot: number): boolean {
+  return page.queue.fair !== undefined && page.group(slot) > 0;
+}
+
+/** Whether the message is in a heap of `FairState` while it is ready, and not in its page's bitmaps. */
+export function isInReadyHeap(page: QueuePage, slot: number): boolean {
+  if (page.queue.fair === undefined) return false;
+  return page.group(slot) > 0 || priorityOf(page, slot) !== "normal";
+}
+
+/** Returns the priority of a message. */
+export function priorityOf(page: QueuePage, slot: number): Priority {
+  return page.jobs?.options(slot)?.priority ?? "normal";
+}
+
+/** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
+export function tenantReady(page: QueuePage, slot: number): void {
+  page.groupedReady += 1;
+  page.queue.fair?.changeReady(
+    page.group(slot),
+    referenceTo(page, slot),
+    priorityOf(page, slot),
+    1,
+  );
+}
+
+/** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
+export function tenantNotReady(page: QueuePage, slot: number): void {
+  page.groupedReady -= 1;
+  page.queue.fair?.changeReady(
+    page.group(slot),
+    referenceTo(page, slot),
+    priorityOf(page, slot),
+    -1,
+  );
+}
+
+/** The fairness statistics of a queue. */
+export interface FairnessView {
+  /** The number of message groups that are currently noisy. */
+  readonly noisyGroups: number;
+  /** The number of ready messages that do not belong to a noisy group. */
+  readonly availableQuiet: number;
+}
+
+/** Returns the noisy tenants, unordered. There are fewer than 100 / `inFlightPercent` of them. */
+export function noisyTenants(queue: QueueState): number[] {
+  const { fair, attributes } = queue;
+  if (fair === undefined) return [];
+  const least = attributes.fairness?.inFlightMin ?? FAIR_IN_FLIGHT_MIN;
+  const percent = attributes.fairness?.inFlightPercent ?? FAIR_PERCENT;
+  return fair.busiest((count) => count >= least && count * 100 > percent * queue.inFlight);
+}
+
+/** Computes the fairness statistics of a queue. */
+export function viewFairness(queue: QueueState): FairnessView {
+  const noisy = noisyTenants(queue);
+  const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
+  return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };
+}

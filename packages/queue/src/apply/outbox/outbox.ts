@@ -1,0 +1,200 @@
+/**
+ * The transitions into and out of a queue's outbox, where a message waits until a queue in another Raft group has
+ * stored it. An outbox message is stored in its source queue, but cannot be received and does not expire.
+ *
+ * The message's slot holds everything that is replicated. Its token is its number in the outbox, its deadline is the
+ * time at which it entered, and its lease duration is a tag: the index of its purpose times 2, plus 1 once it is
+ * shipped, plus 256 once it has survived a purge. The tag of a copy has more fields: see topics/copy-tag.ts.
+ */
+
+import { must } from "@kqueuey/base";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
+import type { OutboxItem } from "../../format/transfers/transfer-commands.ts";
+import { type Core, STEP } from "../../state/core.ts";
+import { FLAG_LEASE, STATE } from "../../state/pages/page.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
+import { PURPOSES, type Purpose } from "../../state/transfers/transfer-state.ts";
+import { attachJob } from "../messages/job-index.ts";
+import { deleteMessage, releaseJob } from "../messages/state-transitions.ts";
+import { rewindFilter } from "../moves/source-filter.ts";
+import { rejoinGroup, unlink } from "../order/fifo.ts";
+import { resumeJob, suspendedJob } from "./moved-jobs.ts";
+
+const SHIPPED = 1;
+const PURPOSE_MASK = 14;
+const SURVIVOR = 256;
+
+/** The lease words of a message that enters a lane. The object is reused, because a publish has many copies. */
+const entering = { token: 0, leaseMs: 0, firstReceived: 0, count: 0 };
+
+/** The location of a message. */
+export interface Slot {
+  readonly page: QueuePage;
+  readonly slot: number;
+}
+
+/** For each queue, the last returned message of each FIFO message group. It is valid within one command. */
+export type Returned = Map<number, Map<number, number>>;
+
+/** Appends a detached message to its queue's outbox. The caller must have touched the page and the queue. */
+export function putOutbox(
+  core: Core,
+  { page, slot }: Slot,
+  target: number,
+  purpose: Purpose,
+): void {
+  const { queue } = page;
+  const job = suspendedJob(core, page.job(slot));
+  releaseJob(core, page, slot);
+  if (job !== undefined) attachJob(core, page, slot, job);
+  if (queue.fifo !== undefined) unlink(core, page, slot);
+  page.setVisibleAt(slot, core.now);
+  enterLane(core, { page, slot }, target, PURPOSES.indexOf(purpose) * 2);
+}
+
+/** Gives a message that is in no index the next outbox number and a tag, and appends it to the lane to `target`. */
+export function enterLane(core: Core, message: Slot, target: number, tag: number): void {
+  const { page, slot } = message;
+  const { queue } = page;
+  entering.token = queue.nextOutboxNumber;
+  entering.count = page.receiveCount(slot);
+  entering.firstReceived = entering.count === 0 ? 0 : page.firstReceived(slot);
+  core.pool.ensureLeasePlane(page);
+  page.setState(slot, STATE.outbox);
+  page.setLease(slot, entering);
+  page.setTarget(slot, tag, target);
+  queue.nextOutboxNumber += 1;
+  queue.outbox += 1;
+  linkToLane(core, message);
+}
+
+/** Appends an outbox message to its lane, and opens the lane if necessary. */
+export function linkToLane(core: Core, message: Slot): void {
+  const { page, slot } = message;
+  const { queue } = page;
+  const target = page.targetQueue(slot);
+  queue.lanes ??= new Map();
+  let lane = queue.lanes.get(target);
+  if (lane === undefined) {
+    lane = new OutboxLane(queue.id, target);
+    queue.lanes.set(target, lane);
+    core.transfers.lanes.add(lane);
+    core.transfers.changes += 1;
+  }
+  lane.push(page.firstSequence + slot);
+  if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(slot));
+  else if (purposeOf(message) === "move") queue.outboxMoves += 1;
+}
+
+/** Returns the item's message if it is in the outbox and addressed to the item's target. */
+export function findInOutbox(core: Core, item: OutboxItem): Slot | undefined {
+  const page = core.outboxOwner(item.queue)?.find(item.sequence);
+  if (page === undefined) return undefined;
+  const slot = item.sequence - page.firstSequence;
+  const isThere = page.state(slot) === STATE.outbox && page.targetQueue(slot) === item.target;
+  return isThere ? { page, slot } : undefined;
+}
+
+/** Yields the messages of a lane, oldest first. The lane must not change meanwhile. */
+export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Slot> {
+  const { source: queue, target } = lane;
+  for (let position = 0; position < lane.length; position++) {
+    const message = findInOutbox(core, { queue, sequence: lane.at(position), target });
+    yield must(message, "an outbox message for each element of a lane");
+  }
+}
+
+/** Returns why the message is in the outbox, or undefined if its tag is invalid. */
+export function purposeOf({ page, slot }: Slot): Purpose | undefined {
+  const mask = page.queue.topic === undefined ? ~SURVIVOR : PURPOSE_MASK;
+  return PURPOSES[(page.leaseMs(slot) & mask) >>> 1];
+}
+
+/** Whether the outbox message is part of a shipment in flight, so that its target may already have it. */
+export function isShipped({ page, slot }: Slot): boolean {
+  return (page.leaseMs(slot) & SHIPPED) !== 0;
+}
+
+/** Marks an outbox message as shipped, or as waiting again. */
+export function setShipped(core: Core, { page, slot }: Slot, shipped: boolean): void {
+  core.touch(page);
+  page.setLeaseMs(slot, (page.leaseMs(slot) & ~SHIPPED) | (shipped ? SHIPPED : 0));
+}
+
+/** Whether the message's queue was purged or deleted after the message had left it. It can then never return. */
+export function isSurvivor({ page, slot }: Slot): boolean {
+  return (page.leaseMs(slot) & SURVIVOR) !== 0;
+}
+
+/** Records that an outbox message has survived a purge. The caller must have touched the page. */
+export function markSurvivor({ page, slot }: Slot): void {
+  page.setLeaseMs(slot, page.leaseMs(slot) | SURVIVOR);
+}
+
+/** Deletes an outbox message. */
+export function deleteFromOutbox(core: Core, message: Slot): void {
+  leaveOutbox(core, message);
+  deleteMessage(core, message.page, message.slot);
+}
+
+/** Makes an outbox message ready again, at its original position in the queue. */
+export function returnToQueue(core: Core, message: Slot, returned: Returned): void {
+  const { page, slot } = message;
+  leaveOutbox(core, message);
+  const count = page.receiveCount(slot);
+  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: page.firstReceived(slot), count });
+  if (count === 0) page.clearFlag(slot, FLAG_LEASE);
+  page.setState(slot, STATE.dead);
+  const ofQueue = returned.get(page.queue.id) ?? new Map<number, number>();
+  returned.set(page.queue.id, ofQueue);
+  rejoinGroup(core, page, slot, ofQueue);
+  rewindFilter(core, message);
+  resumeJob(core, message);
+}
+
+/** Returns the messages that move tasks have put in the queue's outbox, except those that are shipped. */
+export function returnWaitingMoves(core: Core, queue: QueueState): void {
+  if (queue.outboxMoves === 0) return;
+  const waiting: Slot[] = [];
+  for (const lane of queue.lanes?.values() ?? []) {
+    const positions: number[] = [];
+    let position = 0;
+    for (const message of messagesOf(core, lane)) {
+      if (purposeOf(message) === "move" && !isShipped(message)) {
+        waiting.push(message);
+        positions.push(position);
+      }
+      position += 1;
+    }
+    // Otherwise each removal would shift all the dead letters that precede the message in its lane.
+    lane.moveToFront(positions);
+  }
+  // The order of the lanes differs between replicas, so sort by outbox number.
+  waiting.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
+  const returned: Returned = new Map();
+  for (const message of waiting) returnToQueue(core, message, returned);
+}
+
+/** Removes a lane whose messages have all left the outbox. Shipments in flight keep their items. */
+export function closeLane(core: Core, queue: QueueState, lane: OutboxLane): void {
+  queue.lanes?.delete(lane.target);
+  queue.topic?.fullLanes.delete(lane.target);
+  core.transfers.lanes.delete(lane);
+}
+
+function leaveOutbox(core: Core, message: Slot): void {
+  const { page, slot } = message;
+  const { queue } = page;
+  const sequence = page.firstSequence + slot;
+  core.touch(queue);
+  core.touch(page);
+  core.chain.mix(STEP.leaveOutbox);
+  core.chain.number(queue.id);
+  core.chain.number(sequence);
+  const lane = must(queue.lanes?.get(page.targetQueue(slot)), "a lane for an outbox message");
+  lane.remove(sequence);
+  queue.outbox -= 1;
+  if (purposeOf(message) === "move") queue.outboxMoves -= 1;
+  if (lane.length === 0) closeLane(core, queue, lane);
+}

@@ -1,0 +1,121 @@
+/**
+ * The rules of a sealed partition. It stores a message only if it still has state for the message's routing key (see
+ * key-routes.ts), and turns every other message away to a newer generation. Only a message with that routing key can
+ * create such state. A key that has left can therefore never return, so each refusal stays true: any replica that has
+ * applied the seal may give it, and a retry is never stored in an older generation than its first attempt.
+ */
+
+import { ID_END } from "../../format/ids.ts";
+import { PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
+import type { RoutingKeys } from "../../format/routing/key-routes.ts";
+import type { Core } from "../../state/core.ts";
+import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
+import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
+import type { QueueState } from "../../state/queue.ts";
+import { keyText } from "../../state/results/result-record.ts";
+import { convertParking } from "../limits/parking.ts";
+
+/** Takes the place of the sequence number of a message that was turned away. No message ever has it. */
+export const MOVED_SEQUENCE: number = ID_END - 1;
+
+/** How long a sealed partition must go on recognising repeated sends, in ms. */
+export interface DrainWindows {
+  /** For request ids and FIFO deduplication ids. */
+  readonly retryMs: number;
+  /** For the deduplication keys of a standard queue. */
+  readonly keyMs: number;
+}
+
+const key: Key = new Uint32Array(KEY_WORDS);
+
+/** Whether the queue turns away a new message that has this group key and no slot. */
+export function turnsAway(queue: QueueState, groupKey: Key): boolean {
+  if (queue.sealedAtMs === undefined) return false;
+  if (queue.keepsGroups) {
+    if (queue.jobs?.buckets.get(keyText(groupKey)) !== undefined) return false;
+    if ((queue.fair?.tenants.find(groupKey) ?? 0) > 0) return false;
+  }
+  return (queue.fifo?.groups.find(groupKey) ?? 0) === 0;
+}
+
+/** Whether a queue of either type turns away a new message with these options. */
+export function turnsMessageAway(
+  core: Core,
+  queue: QueueState,
+  { groupKey, slot }: RoutingKeys,
+): boolean {
+  if (queue.sealedAtMs === undefined) return false;
+  if (queue.fifo === undefined && !(queue.keepsGroups && groupKey !== undefined))
+    return slot === undefined || core.level < UNIFORM_LEVEL || !keepsSlot(queue, slot);
+  if (groupKey === undefined) key.fill(0);
+  else readKey(groupKey, 0, key);
+  return turnsAway(queue, key);
+}
+
+/** A message that is kept for its group does not count, because it could bring back a slot that has left. */
+function keepsSlot(queue: QueueState, slot: string): boolean {
+  return (queue.jobs?.slots.get(slot) ?? []).some((sequence) => {
+    const page = queue.find(sequence);
+    return !queue.keepsGroups || page?.group(sequence - page.firstSequence) === 0;
+  });
+}
+
+/** Whether a sealed partition may keep a routing key, apart from the FIFO message groups that have messages. */
+export function keepsAnyKey(core: Core, { keepsGroups, fair, jobs }: QueueState): boolean {
+  if (keepsGroups && (fair?.tenants.count ?? 0) + (jobs?.buckets.size ?? 0) > 0) return true;
+  return core.level >= UNIFORM_LEVEL && (jobs?.slots.size ?? 0) > 0;
+}
+
+/** Keeps a sealed partition for as long as the current command can be retried. The caller must have touched it. */
+export function restartRetryWindow(core: Core, queue: QueueState): void {
+  if (queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL) queue.sealedAtMs = core.now;
+}
+
+/** Keeps a partition, if it is or will be sealed, for as long as the batch that it has stored can be repeated. */
+export function keepForBatchKey(core: Core, queue: QueueState | undefined): void {
+  if (queue === undefined || core.level < UNIFORM_LEVEL) return;
+  core.touch(queue);
+  // A FIFO partition stays for only five minutes after this time, so the time is set a day ahead.
+  queue.keyedAtMs = core.now + (queue.fifo === undefined ? 0 : KEY_WINDOW_MS);
+}
+
+/** Raises the feature level. The level never decreases. */
+export function raiseLevel(core: Core, level: number): void {
+  if (level <= core.level) return;
+  const beginsTracking = core.level < PARTITIONS_LEVEL && level >= PARTITIONS_LEVEL;
+  const becomesUniform = core.level < UNIFORM_LEVEL && level >= UNIFORM_LEVEL;
+  core.level = level;
+  if (becomesUniform) convertParking(core);
+  if (!beginsTracking) return;
+  // Until now nothing has recorded whether a queue's sends had deduplication keys.
+  for (const queue of core.queues.values()) {
+    if (queue.fifo !== undefined || queue.nextSequence === 1) continue;
+    core.touch(queue);
+    queue.keyedAtMs = core.now;
+  }
+}
+
+/** Returns how far a sealed partition has drained at the cluster time `nowMs`. A stage that it has reached stays valid. */
+export function drainStageOf(
+  core: Core,
+  queue: QueueState,
+  { nowMs, retryMs, keyMs }: DrainWindows & { readonly nowMs: number },
+): "sealed" | "quiet" | "finished" {
+  const { sealedAtMs, keyedAtMs = Number.NEGATIVE_INFINITY, partition } = queue;
+  if (sealedAtMs === undefined || keepsAnyKey(core, queue)) return "sealed";
+  if (
+    queue.nextSequence === partition?.firstNumber &&
+    queue.keyedAtMs === undefined &&
+    !queue.jobs?.schedules.size
+  )
+    return "finished";
+  const isFifo = queue.fifo !== undefined;
+  if (nowMs < sealedAtMs + retryMs) return "sealed";
+  const records =
+    (queue.history?.chunks.length ?? 0) +
+    (queue.jobs?.results.size ?? 0) +
+    (queue.jobs?.schedules.size ?? 0);
+  const isBusy = queue.stored + records > 0 || core.moves.of(queue.id)?.running !== undefined;
+  if (!isBusy && nowMs >= keyedAtMs + (isFifo ? retryMs : keyMs)) return "finished";
+  return isFifo ? "sealed" : "quiet";
+}

@@ -1,0 +1,436 @@
+/**
+ * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, and
+ * cluster initialisation.
+ */
+
+import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
+import type { QueueId } from "../../format/ids.ts";
+import { JOBS_LEVEL } from "../../format/limits.ts";
+import { readCandidates, readPartitionCount } from "../../format/partitions/partition-commands.ts";
+import type {
+  QueueAttributeChanges,
+  QueueAttributes,
+  TextChanges,
+  Texts,
+} from "../../format/queues/attributes.ts";
+import {
+  changeAttributes,
+  changeTexts,
+  decodeAllAttributes,
+  decodeAttributes,
+  decodeTexts,
+  withJobs,
+} from "../../format/queues/attributes.ts";
+import { isTopicName } from "../../format/queues/topic-names.ts";
+import type { CatalogueRecord, Creation } from "../../state/catalogue/catalogue.ts";
+import { whyNoNewTopic } from "../../state/catalogue/topic-rules.ts";
+import type { Core } from "../../state/core.ts";
+import { STEP } from "../../state/core.ts";
+import { FifoState } from "../../state/order/fifo-state.ts";
+import { jobsOf, QueueState } from "../../state/queue.ts";
+import { TopicState } from "../../state/topics/topic-state.ts";
+import { type Call, finish, queueOf, reject } from "../call.ts";
+import {
+  deleteManagedQueue,
+  reserveWithManagedQueue,
+  whyNotReservable,
+} from "../catalogue/managed-queues.ts";
+import { needsDivisionByGroup, newGeneration } from "../catalogue/new-generation.ts";
+import { STATES } from "../dedup/replay.ts";
+import { configureHistory } from "../history/recording.ts";
+import { afterLimitsChanged } from "../limits/parking.ts";
+import { clearJobIndexes } from "../messages/job-index.ts";
+import { trackEnqueueSecond } from "../messages/state-transitions.ts";
+import { raiseLevel } from "../partitions/sealed.ts";
+import { beginHandover } from "../schedules/handover.ts";
+import { changeDelays } from "./fifo-delay.ts";
+import { keepSurvivors, purgeLanes } from "./purge-survivors.ts";
+
+/** Adds an administrative command to the chain hash. */
+export function hashQueueCommand(core: Core, call: Call, id: number): void {
+  core.chain.mix(STEP.queue);
+  core.chain.mix(call.kind.length * 256 + call.kind.charCodeAt(0));
+  core.chain.number(id);
+}
+
+/** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
+export function readCreation(call: Call): { name: string; creation: Creation } {
+  const reader = new ByteReader(call.data, call.at);
+  const name = reader.text();
+  const attributes: QueueAttributes = decodeAllAttributes(reader);
+  const extra = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
+  const tags = changeTexts(new Map(), decodeTexts(reader)) ?? new Map<string, string>();
+  call.at = reader.position;
+  return { name, creation: { attributes, extra, tags } };
+}
+
+/** Applies `createQueue`. It is idempotent, and is rejected for a recently deleted queue id. */
+export function applyCreate(core: Core, call: Call): void {
+  const id = call.queueId as QueueId;
+  if (core.queues.has(id)) {
+    finish(call, false);
+    return;
+  }
+  if (core.deletedQueues.includes(id) || core.remnants.has(id)) {
+    reject(core, call, "queue-deleted");
+    return;
+  }
+  const placement = call.u32();
+  addNewQueue(core, id, { placement, ...readCreation(call) });
+  hashQueueCommand(core, call, id);
+  finish(call, true);
+}
+
+/** Adds an empty queue to this Raft group. */
+export function addNewQueue(
+  core: Core,
+  id: QueueId,
+  { name, placement, creation }: { name: string; placement: number; creation: Creation },
+): QueueState {
+  const queue = new QueueState(id);
+  queue.name = name;
+  queue.placement = placement;
+  queue.attributes = creation.attributes;
+  queue.extra = creation.extra;
+  queue.tags = creation.tags;
+  queue.createdAtMs = core.wall;
+  queue.modifiedAtMs = core.wall;
+  if (isTopicName(name)) queue.topic = new TopicState();
+  if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
+  if (queue.attributes.jobs !== undefined) useJobControl(core, queue);
+  configureHistory(core, queue);
+  core.addQueue(queue);
+  core.units.add(queue);
+  return queue;
+}
+
+/** The level of a data group follows that of group 0, and may not have done so yet. */
+function useJobControl(core: Core, queue: QueueState): void {
+  raiseLevel(core, JOBS_LEVEL);
+  jobsOf(core, queue);
+}
+
+/** Applies `setQueue`. */
+export function applySet(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  const changes = readUpdate(core, call, queue);
+  if (changes === undefined) return;
+  // The pause of a queue in group 0 is a cluster setting, and not a flag of this command.
+  if (call.hasMore) {
+    reject(core, call, "wrong-group");
+    return;
+  }
+  core.touch(queue);
+  setAttributes(core, queue, changeAttributes(queue.attributes, changes.attributes));
+  queue.extra = changes.extra;
+  queue.tags = changes.tags;
+  queue.modifiedAtMs = core.wall;
+  hashQueueCommand(core, call, queue.id);
+  finish(call, true);
+}
+
+/**
+ * Reads a `setQueue` up to its pause flag, and returns the attribute changes and the resulting text maps. If the update
+ * is not possible, rejects the command and returns undefined.
+ */
+export function readUpdate(
+  core: Core,
+  call: Call,
+  queue: Creation,
+): { attributes: QueueAttributeChanges; extra: Texts; tags: Texts } | undefined {
+  const reader = new ByteReader(call.data, call.at);
+  const attributes = decodeAttributes(reader);
+  const extra = changeTexts(queue.extra, decodeTexts(reader));
+  const tags = changeTexts(queue.tags, decodeTexts(reader));
+  call.at = reader.position;
+  const expected = call.hasMore ? decodeTexts(reader) : undefined;
+  call.at = reader.position;
+  if (expected !== undefined && !hasTexts(queue, expected)) {
+    reject(core, call, "not-as-expected");
+    return undefined;
+  }
+  if (extra === undefined || tags === undefined) {
+    reject(core, call, "limit-reached");
+    return undefined;
+  }
+  return { attributes, extra, tags };
+}
+
+/** Replaces the attributes of a queue that the caller has touched, and applies them to the stored messages. */
+export function setAttributes(core: Core, queue: QueueState, attributes: QueueAttributes): void {
+  core.queueChanges += 1;
+  const delayBefore = queue.attributes.delayMs;
+  const jobsBefore = queue.attributes.jobs ?? {};
+  queue.attributes = attributes;
+  configureHistory(core, queue);
+  if (attributes.jobs !== undefined) useJobControl(core, queue);
+  if (queue.jobs !== undefined) afterLimitsChanged(core, queue, jobsBefore);
+  if (queue.fifo !== undefined) changeDelays(core, queue, queue.attributes.delayMs - delayBefore);
+  if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
+}
+
+/** Whether the queue's extra attributes have the expected values. An undefined value must be absent. */
+function hasTexts(queue: Creation, expected: TextChanges): boolean {
+  for (const [name, text] of expected) if (queue.extra.get(name) !== text) return false;
+  return true;
+}
+
+/** Applies `deleteQueue`. It is idempotent. */
+export function applyDelete(core: Core, call: Call): void {
+  const queue = core.queues.get(call.queueId);
+  if (queue === undefined) {
+    finish(call, false);
+    return;
+  }
+  deleteQueue(core, queue);
+  hashQueueCommand(core, call, queue.id);
+  finish(call, true);
+}
+
+/** Removes a queue and its messages from this Raft group, and remembers that it was deleted. */
+export function deleteQueue(core: Core, queue: QueueState): void {
+  discardQueue(core, queue);
+  core.rememberDeleted(queue.id);
+}
+
+/** Removes a queue and its messages from this Raft group. If some are in transit, the queue stays as a remnant. */
+export function discardQueue(core: Core, queue: QueueState): void {
+  core.touch(queue);
+  removeAllMessages(core, queue);
+  queue.jobs?.drop();
+  queue.history = undefined;
+  queue.deleted = true;
+  core.wake(queue);
+  core.removeQueue(queue);
+  if (queue.outbox === 0) core.units.remove(queue);
+  else keepRemnant(core, queue);
+}
+
+/** Of its job control state, a remnant keeps only what is derived from its messages. */
+function keepRemnant(core: Core, queue: QueueState): void {
+  core.remnants.set(queue.id, queue);
+  const former = queue.jobs;
+  if (former === undefined) return;
+  queue.attributes = withJobs(queue.attributes, undefined);
+  queue.jobs = undefined;
+  const jobs = jobsOf(core, queue);
+  jobs.isPrioritized = former.isPrioritized;
+  jobs.waitingFollowUps = former.waitingFollowUps;
+  jobs.histories = former.histories;
+}
+
+/** Removes a remnant once its last message has left. It does nothing to any other queue. */
+export function removeIfDrained(core: Core, queue: QueueState): void {
+  if (!queue.deleted || queue.outbox > 0) return;
+  removeAllMessages(core, queue);
+  core.remnants.delete(queue.id);
+  core.units.remove(queue);
+}
+
+/** Applies `purgeQueue`. */
+export function applyPurge(core: Core, call: Call): void {
+  const queue = queueOf(core, call);
+  if (queue === undefined) return;
+  const intervalMs = call.hasMore ? call.u32() : undefined;
+  const { purgedAtMs = Number.NEGATIVE_INFINITY } = queue;
+  if (intervalMs !== undefined && core.now - purgedAtMs < intervalMs) {
+    reject(core, call, "purged-recently");
+    return;
+  }
+  const had = queue.stored > 0;
+  core.touch(queue);
+  if (intervalMs !== undefined) queue.purgedAtMs = core.now;
+  removeAllMessages(core, queue);
+  core.chain.mix(STEP.purge);
+  core.chain.number(queue.id);
+  finish(call, had);
+}
+
+/**
+ * Removes all messages from the queue immediately, except those in transit. Their memory is freed incrementally by
+ * later sweeps.
+ */
+export function removeAllMessages(core: Core, queue: QueueState): void {
+  core.stored -= queue.stored;
+  const kept = purgeLanes(core, queue);
+  const formerGroups = queue.groups;
+  const pages = queue.pages.takeAll();
+  for (const page of pages) {
+    if (kept.has(page)) continue;
+    page.purged = true;
+    core.units.remove(page);
+    core.purgedPages.push(page);
+  }
+  if (queue.fifo !== undefined) {
+    const { nextTicket } = queue.fifo;
+    queue.fifo.drop();
+    // The deduplication and attempt records are dropped too, so an earlier deduplication id is accepted again.
+    queue.fifo = new FifoState(core, queue.id);
+    queue.fifo.nextTicket = nextTicket;
+  }
+  queue.fair?.tenants.drop();
+  queue.fair = undefined;
+  clearJobIndexes(core, queue);
+  queue.history?.clear();
+  queue.available = 0;
+  queue.inFlight = 0;
+  queue.delayed = 0;
+  queue.recent = undefined;
+  queue.oldestSecond = Number.POSITIVE_INFINITY;
+  for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups);
+}
+
+/** Applies `reserveQueue`. If the name already has a catalogue entry, the outcome describes that entry. */
+export function applyReserve(core: Core, call: Call): void {
+  if (core.group !== 0) {
+    reject(core, call, "wrong-group");
+    return;
+  }
+  const named = groupId(call.u16());
+  const { name, creation } = readCreation(call);
+  const reader = call.reader();
+  const candidates = reader.remaining > 0 ? readCandidates(reader) : [];
+  const count = reader.remaining > 0 ? readPartitionCount(reader) : undefined;
+  if (count !== undefined && creation.attributes.fifo?.deduplicationScope === "queue") {
+    reject(core, call, "wrong-kind");
+    return;
+  }
+  const group = chooseGroup(core, candidates, creation) ?? named;
+  const existing = core.catalogue.byName(name);
+  const reason =
+    existing === undefined
+      ? (whyNoNewTopic(core.catalogue, name, group) ?? whyNotReservable(core, name, creation))
+      : undefined;
+  if (reason !== undefined) {
+    reject(core, call, reason);
+    return;
+  }
+  const record = existing ?? reserveWithManagedQueue(core, { name, group, creation });
+  if (existing === undefined && count !== undefined) {
+    const isByGroup = needsDivisionByGroup(core, creation.attributes);
+    const partitions = newGeneration(core, {
+      before: [],
+      count,
+      candidates,
+      version: 1,
+      isByGroup,
+    });
+    core.catalogue.nextQueueId += count;
+    core.catalogue.setRemote(record, undefined, partitions);
+  }
+  hashQueueCommand(core, call, record.queueId);
+  completeReserve(call, record, existing === undefined);
+}
+
+/**
+ * Returns the candidate group with the fewest queues, if there is any. A tie goes to the group of the
+ * dead-letter queue, where dead-lettering takes a single step, and otherwise to the earlier candidate.
+ */
+function chooseGroup(
+  core: Core,
+  candidates: readonly GroupId[],
+  { attributes }: Creation,
+): GroupId | undefined {
+  let best: GroupId | undefined;
+  let fewest = Number.POSITIVE_INFINITY;
+  for (const group of candidates) {
+    const count = core.catalogue.remotes.loadOf(group);
+    if (count < fewest || (count === fewest && group === attributes.deadLetter?.group)) {
+      best = group;
+      fewest = count;
+    }
+  }
+  return best;
+}
+
+function completeReserve(call: Call, record: CatalogueRecord, created: boolean): void {
+  const retryRecord = call.beginRecord();
+  retryRecord?.u48(record.queueId);
+  retryRecord?.u16(record.group);
+  retryRecord?.u32(record.placement);
+  retryRecord?.u8(STATES.indexOf(record.state));
+  retryRecord?.u8(created ? 1 : 0);
+  if (!call.needsOutcome) return;
+  call.outcome = {
+    kind: "reserved",
+    queueId: record.queueId,
+    group: record.group as GroupId,
+    placement: record.placement,
+    state: record.state,
+    created,
+    replayed: false,
+  };
+}
+
+/** Applies `confirmQueue`, `markDeleting` or `forgetQueue`. All three are idempotent. */
+export function applyCatalogueStep(core: Core, call: Call): void {
+  if (core.group !== 0) {
+    reject(core, call, "wrong-group");
+    return;
+  }
+  const record = core.catalogue.byId(call.queueId as QueueId);
+  if (record === undefined) {
+    if (call.kind === "forgetQueue") {
+      finish(call, false);
+      return;
+    }
+    reject(core, call, "queue-not-found");
+    return;
+  }
+  hashQueueCommand(core, call, record.queueId);
+  core.queueChanges += 1;
+  if (call.kind === "confirmQueue") {
+    if (record.state === "deleting") {
+      reject(core, call, "wrong-state");
+      return;
+    }
+    const changed = record.state === "reserved";
+    if (changed) core.catalogue.setState(record, "active");
+    finish(call, changed);
+    return;
+  }
+  if (call.kind === "markDeleting") {
+    const changed = record.state !== "deleting";
+    if (changed) core.catalogue.setState(record, "deleting");
+    deleteManagedQueue(core, record);
+    finish(call, changed);
+    return;
+  }
+  if (record.state !== "deleting") {
+    reject(core, call, "wrong-state");
+    return;
+  }
+  core.catalogue.remove(record);
+  finish(call, true);
+}
+
+/** Applies `openSession`. */
+export function applyOpenSession(core: Core, call: Call): void {
+  const sessionId = core.requests.openSession(call.index);
+  core.chain.mix(STEP.session);
+  core.chain.number(sessionId);
+  call.beginRecord()?.u48(sessionId);
+  if (call.needsOutcome) call.outcome = { kind: "session", sessionId, replayed: false };
+}
+
+/** Applies `initCluster`. Only the first such command sets the secret. */
+export function applyInit(core: Core, call: Call): void {
+  if (core.secret !== undefined) {
+    finish(call, false);
+    return;
+  }
+  core.secret = call.data.slice(call.at, call.at + 32);
+  hashQueueCommand(core, call, 0);
+  finish(call, true);
+}
+
+/** Applies `raiseLevel`. The feature level never decreases. */
+export function applyRaiseLevel(core: Core, call: Call): void {
+  const level = call.u8();
+  const changed = level > core.level;
+  beginHandover(core, level);
+  raiseLevel(core, level);
+  hashQueueCommand(core, call, level);
+  finish(call, changed);
+}

@@ -1,0 +1,135 @@
+/** Grants leases on individual messages. Receives from all types of queue share this code. */
+
+import { assert } from "@kqueuey/base";
+import { ID_END } from "../../format/ids.ts";
+import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
+import type { Core } from "../../state/core.ts";
+import { FLAG_LEASE } from "../../state/pages/page.ts";
+import type { QueuePage } from "../../state/queue.ts";
+import type { Call } from "../call.ts";
+import { expireMessage, isExhausted, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
+import { chargeGroup } from "../limits/delivery-limits.ts";
+import { type ParkingAllowance, parkEarly } from "../limits/parking.ts";
+import { hasExpired } from "../messages/job-index.ts";
+import { detach, putLeased } from "../messages/state-transitions.ts";
+
+/** The remaining budget of a receive. */
+export interface Allowance extends ParkingAllowance {
+  messages: number;
+  bytes: number;
+  /** How many more messages that have expired or reached their maximum receive count the receive may remove. */
+  moves: number;
+  readonly leaseMs: number;
+}
+
+/** The leases of one receive. Their fencing tokens are consecutive from `grantFirst`. */
+export interface Grant {
+  readonly grantFirst: number;
+  readonly leaseMs: number;
+}
+
+/**
+ * Returns the budget of a receive. From feature level 6 the receives of an entry share one, but each may take a step
+ * for every message that it requests, so that the backlog of one queue cannot block the receives of another.
+ */
+export function openAllowance(
+  core: Core,
+  messages: number,
+  bytes: number,
+  leaseMs: number,
+): Allowance {
+  const isShared = core.level >= UNIFORM_LEVEL;
+  const moves = isShared ? Math.max(core.budget.moves, messages) : HOUSEKEEPING_STEPS_MAX;
+  const parks = isShared ? Math.max(core.budget.parks, messages) : Number.POSITIVE_INFINITY;
+  return { messages, bytes, moves, parks, isInterrupted: false, leaseMs };
+}
+
+/** Leaves the rest of a receive's budget to the entry, and returns whether the receive ran out of steps. */
+export function closeAllowance({ budget }: Core, allowance: Allowance): boolean {
+  budget.moves = Math.min(budget.moves, allowance.moves);
+  budget.parks = Math.min(budget.parks, allowance.parks);
+  return allowance.isInterrupted || allowance.moves === 0;
+}
+
+/**
+ * Leases a ready message under the queue's next fencing token. If `leaseMs` is 0, the message is left without a state,
+ * and the caller must requeue it.
+ */
+export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number): void {
+  core.touch(page);
+  core.pool.ensureLeasePlane(page);
+  detach(core, page, slot);
+  const queue = page.queue;
+  const token = queue.nextToken;
+  assert(token < ID_END - 1, "the queue has run out of fencing tokens");
+  queue.nextToken = token + 1;
+  const before = page.receiveCount(slot);
+  const firstReceived = before > 0 ? page.firstReceived(slot) : core.wall;
+  page.setLease(slot, { token, leaseMs, firstReceived, count: before + 1 });
+  core.chain.mix(page.firstSequence + slot);
+  // The history may have been turned off, and the previous receiver would then be left in place.
+  if (page.receivers !== undefined) page.receivers[slot] = undefined;
+  if (queue.jobs !== undefined && page.group(slot) > 0) chargeGroup(core, queue, page.group(slot));
+  if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);
+  else page.setVisibleAt(slot, core.now);
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
+}
+
+/**
+ * Leases a ready message, or dead-letters it if it has reached its maximum receive count. Returns false and changes
+ * nothing if the receive's budget is used up.
+ */
+export function takeReady(
+  core: Core,
+  call: Call,
+  of: {
+    readonly page: QueuePage;
+    readonly slot: number;
+    readonly redelivered: boolean;
+    readonly allowance: Allowance;
+  },
+): boolean {
+  const { page, slot, allowance } = of;
+  if (of.redelivered && isExhausted(core, page, slot)) {
+    if (allowance.moves === 0) return false;
+    allowance.moves -= 1;
+    core.touch(page);
+    detach(core, page, slot);
+    moveToDeadLetterQueue(core, page, slot);
+    return true;
+  }
+  if (page.jobs !== undefined && hasExpired(core, page, slot))
+    return removeExpired(core, page, slot, allowance);
+  const bytes = sizeOfClass(page.sizeClass(slot));
+  if (allowance.messages === 0) return false;
+  if (bytes > allowance.bytes && call.leased.count > 0) return false;
+  allowance.messages -= 1;
+  allowance.bytes -= bytes;
+  grant(core, page, slot, allowance.leaseMs);
+  call.leased.add(page, slot);
+  return true;
+}
+
+/**
+ * Removes a ready message whose time to live has ended, because its timer is still behind others. Returns false and
+ * changes nothing if the receive's budget is used up.
+ */
+export function removeExpired(
+  core: Core,
+  page: QueuePage,
+  slot: number,
+  allowance: Allowance,
+): boolean {
+  if (allowance.moves === 0) return false;
+  allowance.moves -= 1;
+  core.touch(page);
+  detach(core, page, slot);
+  expireMessage(core, page, slot);
+  return true;
+}
+
+/** Whether `token` is the message's current fencing token, even if the lease has expired. */
+export function hasToken(page: QueuePage, slot: number, token: number): boolean {
+  return (page.flags(slot) & FLAG_LEASE) !== 0 && token > 0 && page.token(slot) === token;
+}

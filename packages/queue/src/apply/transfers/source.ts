@@ -1,0 +1,193 @@
+/**
+ * Applies the commands of a transfer's source group: `ship`, `settleShipment` and `recall`. A shipped message stays in
+ * the outbox until the target's result for it is logged, because only that result says which group owns it.
+ */
+
+import { must } from "@kqueuey/base";
+import { UNIFORM_LEVEL } from "../../format/limits.ts";
+import {
+  DELIVERY,
+  isOnlyForCopies,
+  type LaneRun,
+  readRecall,
+  readResults,
+  readShip,
+} from "../../format/transfers/transfer-commands.ts";
+import { type Core, STEP } from "../../state/core.ts";
+import { countEvent } from "../../state/statistics/job-events.ts";
+import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
+import { type Call, finish, reject } from "../call.ts";
+import { recordFinished } from "../history/recording.ts";
+import { forgetRooms } from "../moves/destination-room.ts";
+import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
+import {
+  deleteFromOutbox,
+  findInOutbox,
+  isShipped,
+  isSurvivor,
+  purposeOf,
+  type Returned,
+  returnToQueue,
+  returnWaitingMoves,
+  type Slot,
+  setShipped,
+} from "../outbox/outbox.ts";
+import { removeIfDrained } from "../queues/queues.ts";
+import { CopyDepartures } from "../topics/copy-lanes.ts";
+
+/** Applies `ship`. Items that are no longer waiting, for example after a purge, are left out. */
+export function applyShip(core: Core, call: Call): void {
+  const { group, number, items: wanted, runs = [] } = readShip(call.reader());
+  const last = core.transfers.outgoing.get(group)?.number ?? 0;
+  if (core.transfers.inFlight.has(group) || number !== last + 1) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  const items: ShippedItem[] = [];
+  for (const item of wanted) {
+    const message = findInOutbox(core, item);
+    if (message === undefined || isShipped(message)) continue;
+    setShipped(core, message, true);
+    items.push(describe(message));
+  }
+  for (const run of runs) shipRun(core, run, items);
+  if (items.length > 0) core.transfers.setOutgoing(group, { number, items });
+  core.chain.mix(STEP.ship);
+  core.chain.mix(group);
+  for (const item of items) core.chain.number(item.sequence);
+  finish(call, items.length > 0);
+}
+
+function shipRun(core: Core, { queue, target, count }: LaneRun, items: ShippedItem[]): void {
+  const topic = core.outboxOwner(queue);
+  const lane = topic?.lanes?.get(target);
+  if (topic?.topic === undefined || lane === undefined) return;
+  for (let position = 0; position < Math.min(count, lane.length); position++) {
+    const sequence = lane.at(position);
+    const page = must(topic.find(sequence), "a page for each element of a lane");
+    const copy = { page, slot: sequence - page.firstSequence };
+    if (isShipped(copy)) return;
+    setShipped(core, copy, true);
+    items.push({ queue, sequence, target, purpose: "copy", queuedAt: page.visibleAt(copy.slot) });
+  }
+}
+
+/** Applies `settleShipment`. */
+export function applySettleShipment(core: Core, call: Call): void {
+  const { group, number, results } = readResults(call.reader());
+  const stream = core.transfers.outgoing.get(group);
+  if (stream?.number !== number || stream.items.length !== results.length) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
+  core.transfers.setOutgoing(group, { number, items: [] });
+  const returned: Returned = new Map();
+  const copies = new CopyDepartures(core);
+  let position = 0;
+  for (const item of stream.items) {
+    const result = must(results[position++], "a result for each item");
+    core.chain.mix(result);
+    const copy = findInOutbox(core, item);
+    if (copy?.page.queue.topic === undefined) settle(core, item, result, returned);
+    else copies.settle(copy, result);
+  }
+  copies.finish();
+  if (core.level >= UNIFORM_LEVEL) pauseRefusedTasks(core, stream.items, results);
+  finish(call, true);
+}
+
+/** A move task that has found a destination full takes its waiting messages back, and asks for room again. */
+function pauseRefusedTasks(core: Core, items: readonly ShippedItem[], results: Uint8Array): void {
+  if (!results.includes(DELIVERY.queueFull)) return;
+  const refused = items.filter((_, i) => results[i] === DELIVERY.queueFull);
+  for (const id of new Set(refused.map(({ queue }) => queue))) {
+    const source = core.queues.get(id);
+    forgetRooms(core, id);
+    if (source !== undefined) returnWaitingMoves(core, source);
+  }
+}
+
+/** Applies `recall`. A shipped message is skipped, because its target may already have stored it. */
+export function applyRecall(core: Core, call: Call): void {
+  const recall = readRecall(call.reader());
+  const { reason, items } = recall;
+  const copies = new CopyDepartures(core);
+  const returned: Returned = new Map();
+  let changed = false;
+  for (const item of items) {
+    const message = findInOutbox(core, item);
+    const isWaiting = message !== undefined && !isShipped(message);
+    if (!isWaiting) continue;
+    const isCopy = purposeOf(message) === "copy";
+    if (!isCopy && isOnlyForCopies(recall)) continue;
+    changed = true;
+    if (isCopy) copies.giveUp(message, reason, recall.deadLetters === true);
+    else if (reason === "discarded") remove(core, message);
+    else settle(core, describe(message), DELIVERY.noQueue, returned);
+  }
+  copies.finish();
+  finish(call, changed);
+}
+
+function describe(message: Slot): ShippedItem {
+  const { page, slot } = message;
+  return {
+    queue: page.queue.id,
+    sequence: page.firstSequence + slot,
+    target: page.targetQueue(slot),
+    purpose: must(purposeOf(message), "a purpose for an outbox message"),
+    queuedAt: page.visibleAt(slot),
+  };
+}
+
+/** Acts on the result for one item, whose message may have been purged since it was shipped. */
+function settle(core: Core, item: ShippedItem, result: number, returned: Returned): void {
+  const message = findInOutbox(core, item);
+  if (result === DELIVERY.stored) {
+    const isMove = item.purpose === "move" || item.purpose === "retry";
+    if (isMove && message !== undefined && !isSurvivor(message))
+      recordFinished(core, message.page, message.slot, "moved");
+    if (message !== undefined) remove(core, message);
+    if (item.purpose === "move") countArrivedMove(core, item);
+    return;
+  }
+  if (message === undefined) return;
+  if (!isReturned(core, item, result)) {
+    setShipped(core, message, false);
+    return;
+  }
+  // A follow-up message does not belong in the queue whose outbox holds it, and a survivor would have been purged.
+  if (item.purpose === "follow-up" || isSurvivor(message)) {
+    if (item.purpose === "follow-up") countEvent(message.page.queue, "undeliverable");
+    remove(core, message);
+    return;
+  }
+  returnToQueue(core, message, returned);
+  // Without one of these two steps, the message would go straight back into the outbox.
+  if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
+  else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item);
+}
+
+function remove(core: Core, message: Slot): void {
+  deleteFromOutbox(core, message);
+  removeIfDrained(core, message.page.queue);
+}
+
+function isPostponed(result: number): boolean {
+  return result === DELIVERY.omitted || result === DELIVERY.queueFull;
+}
+
+/** Whether a message that was not stored returns to its queue. Otherwise it waits for another shipment. */
+function isReturned(core: Core, item: ShippedItem, result: number): boolean {
+  switch (item.purpose) {
+    case "dead-letter":
+    case "retry":
+    case "follow-up":
+      return result === DELIVERY.noQueue;
+    case "copy":
+      return false;
+    case "move":
+      if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;
+      return !isPostponed(result) || core.moves.of(item.queue)?.running === undefined;
+  }
+}

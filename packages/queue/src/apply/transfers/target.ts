@@ -1,0 +1,138 @@
+/**
+ * Applies `deliver` in a transfer's target group. The group keeps the number and the results of the last shipment from
+ * each source. A source begins a shipment only after it has logged the results of the previous one, so the results
+ * of an older shipment are no longer needed.
+ */
+
+import type { Original, StoredMessage } from "../../format/commands/outcome.ts";
+import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { storedEnvelopeBytes } from "../../format/messages/body-record.ts";
+import { sizeClassOf } from "../../format/messages/size-class.ts";
+import {
+  DELIVERY,
+  type Envelope,
+  type LocatedMessage,
+  readDeliver,
+  slotToJoin,
+  usesJobFields,
+} from "../../format/transfers/transfer-commands.ts";
+import { type Core, STEP } from "../../state/core.ts";
+import type { QueueState } from "../../state/queue.ts";
+import { recordFollowUp } from "../../state/statistics/fates.ts";
+import { type Call, reject } from "../call.ts";
+import { appendMovedMessage, NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
+import { suspendedJob } from "../outbox/moved-jobs.ts";
+import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
+import { exceedsHardLimits, findOriginalId, storeMessage } from "../sends/store-message.ts";
+import { publishFollowUp } from "../topics/publish-follow-up.ts";
+import { storeCopies } from "../topics/store-copies.ts";
+
+/** Applies `deliver`. A repeated shipment gets its first results, even if the copy contains other messages. */
+export function applyDeliver(core: Core, call: Call): void {
+  const { group, number, messages, copies } = readDeliver(call.reader());
+  let last = core.transfers.incoming.get(group);
+  if (last === undefined || number > last.number) {
+    const results = new Uint8Array(messages.map((message) => store(core, call, message)));
+    if (copies !== undefined) storeCopies(core, call.data, copies, results);
+    last = { group, number, results };
+    core.transfers.incoming.set(group, last);
+    core.chain.mix(STEP.deliver);
+    core.chain.mix(group);
+    core.chain.number(number);
+    for (const result of results) core.chain.mix(result);
+  }
+  if (number !== last.number) reject(core, call, "not-as-expected");
+  else if (call.needsOutcome) {
+    const originals = messages.some(Boolean) ? originalsOf(core, messages) : [];
+    const results = last.results.slice();
+    call.outcome = { kind: "delivered", results, ...(originals.length > 0 && { originals }) };
+  }
+}
+
+/** Finds the follow-up messages of an applied shipment whose deduplication keys belong to other messages. */
+function originalsOf(core: Core, messages: readonly (LocatedMessage | undefined)[]): Original[] {
+  if (messages.every((message) => message === undefined)) return [];
+  return messages.flatMap((message, position) => {
+    if (message === undefined) return [];
+    const { target, originQueue, originSequence } = message.envelope;
+    const queue = core.queues.get(target);
+    const id = queue && originalOf(core, queue, message.envelope);
+    const isItself = id?.queueId === originQueue && id.sequence === originSequence;
+    return id === undefined || isItself ? [] : { position, ...id };
+  });
+}
+
+/** Stores one message of the call, and returns its `DELIVERY` result. */
+function store(
+  core: Core,
+  { index: entry, data }: Call,
+  message: LocatedMessage | undefined,
+): number {
+  if (message === undefined) return DELIVERY.omitted;
+  const { envelope, offset, length } = message;
+  const queue = core.queues.get(envelope.target);
+  if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
+    return DELIVERY.noQueue;
+  if ((queue.topic === undefined) !== (message.publish === undefined)) return DELIVERY.noQueue;
+  const followUp = envelope.job?.followUp;
+  if (envelope.job?.movedSlot !== undefined || envelope.notification)
+    raiseLevel(core, UNIFORM_LEVEL);
+  if (isTurnedAway(core, queue, envelope))
+    return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
+  // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
+  if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
+  if (followUp !== undefined && exceedsHardLimits(queue, [followUp])) return DELIVERY.full;
+  if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
+  const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
+  if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
+  // The level of this group follows that of group 0, and may not have done so yet.
+  if (usesJobFields(envelope)) raiseLevel(core, JOBS_LEVEL);
+  core.touch(queue);
+  if (followUp !== undefined) {
+    const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };
+    const ageMs = core.level >= UNIFORM_LEVEL ? envelope.ageMs : 0;
+    if (core.level >= UNIFORM_LEVEL && envelope.isFifo && followUp.options.deduplicationKey)
+      queue.isFollowUpTarget = true;
+    recordFollowUp(queue, "arrived", origin.queue, origin.sequence);
+    storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });
+    return DELIVERY.stored;
+  }
+  const origin = {
+    queue: envelope.originQueue,
+    sequence: envelope.originSequence,
+    source: envelope.sourceQueue,
+    // The second is negative if the message is older than this Raft group. Pages can store values down to -2^40, which
+    // is enough because the age has 48 bits of ms.
+    enqueuedSecond: Math.floor((core.now - envelope.ageMs) / 1_000),
+    countOnArrival: envelope.receiveCount,
+    groupKey: envelope.groupKey,
+    notification: envelope.notification,
+  };
+  const { firstReceivedMs: firstReceived, failure } = envelope;
+  const arrival = { origin, firstReceived, failure, job: suspendedJob(core, envelope.job) };
+  const rendered =
+    envelope.notification && storedEnvelopeBytes(data.subarray(offset, offset + length));
+  const sizeClass = sizeClassOf(Math.max(length, rendered ?? 0));
+  appendMovedMessage(core, queue, { entry, offset, sizeClass }, arrival);
+  core.addedBodies.add(entry, 1);
+  return DELIVERY.stored;
+}
+
+function isTurnedAway(core: Core, queue: QueueState, envelope: Envelope): boolean {
+  const { job, groupKey } = envelope;
+  if (job?.followUp !== undefined) return turnsMessageAway(core, queue, job.followUp.options);
+  const slot = queue.keepsGroups && groupKey !== undefined ? undefined : slotToJoin(envelope);
+  return slot === undefined
+    ? turnsAway(queue, groupKey ?? NO_GROUP_KEY)
+    : turnsMessageAway(core, queue, { slot });
+}
+
+/** A sealed partition recognises a duplicate follow-up message even after its group has left, as it does for a send. */
+function originalOf(
+  core: Core,
+  queue: QueueState,
+  { job, ageMs }: Envelope,
+): StoredMessage | undefined {
+  if (core.level < UNIFORM_LEVEL || job?.followUp === undefined) return undefined;
+  return findOriginalId(core, queue, job.followUp.options, ageMs);
+}

@@ -1,0 +1,308 @@
+/**
+ * The job control commands that concern messages. They need feature level 5.
+ *
+ *     sendJobs, sendFifoJobs  u16 count · for each message: options · body record
+ *     extendJobs              u16 count · for each lease: u48 sequence · u48 token · u32 duration · text progress
+ *     releaseJobs             u16 count · for each lease: u48 sequence · u48 token · u32 delay
+ *                             u8 mode · u32 hold of the group · text failure reason
+ *     complete                u48 sequence · u48 token · blob result · u8 count
+ *                             for each message: u48 target queue · u8 is FIFO · options · body record
+ *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
+ *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
+ *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
+ *                             `INCLUDES_RUNNING`, which also needs level 6, is added in the same way
+ */
+import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
+import {
+  COMMAND_OPERATIONS_MAX,
+  DUE_MS_MAX,
+  FOLLOW_UPS_MAX,
+  GROUP_HOLD_MS_MAX,
+  LEASE_MS_MAX,
+  RESULT_BYTES_MAX,
+  RETRY_DELAY_MS_MAX,
+} from "../limits.ts";
+import { type BodyRecord, encodeBodyRecord, walkBodyRecord } from "../messages/body-record.ts";
+import { decodeShortText } from "../messages/job-record.ts";
+import {
+  decodeChoice,
+  decodeOptions,
+  decodeSlotName,
+  encodeOptions,
+  type MessageOptions,
+} from "../messages/message-options.ts";
+import { decodeFlag } from "../queues/job-attributes.ts";
+import { COMMAND, DEAD_LETTER_NOW, type LeaseReference, type QueueCommand } from "./command.ts";
+import { begin, end } from "./command-encoders.ts";
+
+/** A message with job options. */
+export type JobMessage = BodyRecord & MessageOptions;
+
+/** Sends 1 to 1,000 messages, of which at least one should have job options. Other sends are cheaper. */
+export interface SendJobsCommand extends QueueCommand {
+  /** If true, every message needs a group key and a deduplication key. */
+  readonly isFifo: boolean;
+  readonly messages: readonly JobMessage[];
+}
+
+/** A decoded message, with the location of its body record in the reader's bytes. */
+export interface LocatedJob {
+  readonly options: MessageOptions;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The duration of an extension that leaves the deadline as it is, and only checks the lease. It needs level 6. */
+export const KEEP_DEADLINE = 0xffff_ffff;
+
+/** The extension of one lease to `ms` from now. An empty `progress` leaves the last report as it is. */
+export interface JobExtension {
+  readonly sequence: number;
+  readonly token: number;
+  readonly ms: number;
+  /** At most 256 bytes of UTF-8. */
+  readonly progress: string;
+}
+
+/** The end of one lease. It counts as a failed attempt if it has a failure reason or uses the retry policy. */
+export interface JobRelease {
+  readonly sequence: number;
+  readonly token: number;
+  /** The delay: 0 to 30 days, or `DEAD_LETTER_NOW`. */
+  readonly ms: number;
+  /** Replaces the delay with that of the queue's retry policy, if it has one. */
+  readonly usesRetryPolicy: boolean;
+  /** From feature level 6: the delivery is not counted, and has no failure reason or retry policy. */
+  readonly isPostponed?: boolean | undefined;
+  /** Suspends the leases of the message's group for 0 to 86,400,000 ms. */
+  readonly holdGroupMs: number;
+  /** At most 256 bytes of UTF-8. */
+  readonly failure: string;
+}
+
+/** The modes of a `JobRelease`. The order must not change, because the index is persisted. */
+const RELEASE_MODES = ["delay", "policy", "postpone"] as const;
+
+/** The queue to which a follow-up message is sent. For a partitioned queue, `target` is not the id of a partition. */
+export interface FollowUpTarget {
+  readonly target: number;
+  readonly isFifo: boolean;
+}
+
+/** Acknowledges one lease, stores the result and sends up to 100 messages, or does none of these. */
+export interface CompleteCommand extends QueueCommand {
+  readonly lease: LeaseReference;
+  /** At most 65,536 bytes. */
+  readonly result: Uint8Array;
+  readonly messages: readonly (JobMessage & FollowUpTarget)[];
+}
+
+/** The decoded fields of a `complete`. */
+export interface Completion {
+  readonly sequence: number;
+  readonly token: number;
+  readonly result: Uint8Array;
+  readonly messages: readonly (LocatedJob & FollowUpTarget)[];
+}
+
+/** The order must not change, because the index is persisted. */
+const MESSAGE_ACTIONS = ["cancel", "reschedule", "retry"] as const;
+
+/** An action on one message. */
+export interface MessageChange {
+  readonly action: (typeof MESSAGE_ACTIONS)[number];
+  /** A sequence number, or the name of a slot. No message has the sequence number 0. */
+  readonly message: number | string;
+  /** With a sequence number, the id that the message must have. A replacement may have taken its position. */
+  readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
+  /** For "reschedule", the new delay from now: 0 to 2^32 - 1, or to 366 days with `retainsFromDue`. */
+  readonly delayMs?: number | undefined;
+  /** For "reschedule", restarts the retention period at the new due time. */
+  readonly retainsFromDue?: true | undefined;
+  /** For "cancel", also cancels a message in flight. For a slot, it cancels both of its messages. */
+  readonly includesRunning?: true | undefined;
+}
+
+/** The flag for `retainsFromDue` in the action byte. */
+const RETAINS_FROM_DUE = 128;
+/** The flag for `includesRunning` in the action byte. */
+const INCLUDES_RUNNING = 64;
+
+/** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
+const SELECTORS = ["sequence", "slot", "origin"] as const;
+
+/** Appends a `sendJobs` or a `sendFifoJobs`. */
+export function encodeSendJobs(writer: ByteWriter, command: SendJobsCommand, crc32: Crc32): void {
+  const kind = command.isFifo ? COMMAND.sendFifoJobs : COMMAND.sendJobs;
+  const start = begin(writer, kind, command.requestId, command.queueId);
+  writer.u16(command.messages.length);
+  for (const message of command.messages) {
+    encodeOptions(writer, message);
+    encodeBodyRecord(writer, message, crc32);
+  }
+  end(writer, start);
+}
+
+/** Reads the fields of a `sendJobs` or a `sendFifoJobs`. In all of these readers, invalid fields fail the reader. */
+export function readSendJobs(reader: ByteReader, isFifo: boolean): LocatedJob[] {
+  const messages = readEach(reader, () => readMessage(reader, isFifo));
+  if (isFifo && messages.some(({ options }) => options.deduplicationKey === undefined))
+    reader.fail();
+  return messages;
+}
+
+function readMessage(reader: ByteReader, isFifo: boolean): LocatedJob {
+  const options = decodeOptions(reader);
+  if (isFifo && (options.groupKey === undefined || options.retainsFromDue)) reader.fail();
+  const offset = reader.position;
+  walkBodyRecord(reader);
+  return { options, offset, length: reader.position - offset };
+}
+
+/** Appends an `extendJobs`, which extends leases and stores progress reports. */
+export function encodeExtendJobs(
+  writer: ByteWriter,
+  command: QueueCommand & { readonly leases: readonly JobExtension[] },
+): void {
+  const start = begin(writer, COMMAND.extendJobs, command.requestId, command.queueId);
+  writer.u16(command.leases.length);
+  for (const lease of command.leases) {
+    writer.u48(lease.sequence);
+    writer.u48(lease.token);
+    writer.u32(lease.ms);
+    writer.text(lease.progress);
+  }
+  end(writer, start);
+}
+
+/** Reads the fields of an `extendJobs`. */
+export function readExtendJobs(reader: ByteReader): JobExtension[] {
+  return readEach(reader, () => {
+    const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
+    if (ms > LEASE_MS_MAX && ms !== KEEP_DEADLINE) reader.fail();
+    return { sequence, token, ms, progress: decodeShortText(reader) };
+  });
+}
+
+/** Appends a `releaseJobs`, which ends leases with long delays, the retry policy or a hold of their groups. */
+export function encodeReleaseJobs(
+  writer: ByteWriter,
+  command: QueueCommand & { readonly leases: readonly JobRelease[] },
+): void {
+  const start = begin(writer, COMMAND.releaseJobs, command.requestId, command.queueId);
+  writer.u16(command.leases.length);
+  for (const lease of command.leases) {
+    writer.u48(lease.sequence);
+    writer.u48(lease.token);
+    writer.u32(lease.ms);
+    const counted = lease.usesRetryPolicy ? "policy" : "delay";
+    writer.u8(RELEASE_MODES.indexOf(lease.isPostponed === true ? "postpone" : counted));
+    writer.u32(lease.holdGroupMs);
+    writer.text(lease.failure);
+  }
+  end(writer, start);
+}
+
+/** Reads the fields of a `releaseJobs`. */
+export function readReleaseJobs(reader: ByteReader): JobRelease[] {
+  return readEach(reader, () => {
+    const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
+    const mode = decodeChoice(reader, RELEASE_MODES);
+    const [usesRetryPolicy, isPostponed] = [mode === "policy", mode === "postpone"];
+    const holdGroupMs = reader.u32();
+    if (ms > RETRY_DELAY_MS_MAX && (isPostponed || ms !== DEAD_LETTER_NOW)) reader.fail();
+    if (holdGroupMs > GROUP_HOLD_MS_MAX) reader.fail();
+    return {
+      sequence,
+      token,
+      ms,
+      usesRetryPolicy,
+      isPostponed,
+      holdGroupMs,
+      failure: decodeShortText(reader),
+    };
+  });
+}
+
+/** Appends a `complete`. */
+export function encodeComplete(writer: ByteWriter, command: CompleteCommand, crc32: Crc32): void {
+  const start = begin(writer, COMMAND.complete, command.requestId, command.queueId);
+  writer.u48(command.lease.sequence);
+  writer.u48(command.lease.token);
+  writer.blob(command.result);
+  writer.u8(command.messages.length);
+  for (const message of command.messages) {
+    writer.u48(message.target);
+    writer.u8(Number(message.isFifo));
+    encodeOptions(writer, message);
+    encodeBodyRecord(writer, message, crc32);
+  }
+  end(writer, start);
+}
+
+/** Reads the fields of a `complete`. The result shares memory with the reader. */
+export function readComplete(reader: ByteReader): Completion {
+  const [sequence, token] = [reader.u48(), reader.u48()];
+  const result = reader.blob();
+  const count = reader.u8();
+  if (result.length > RESULT_BYTES_MAX || count > FOLLOW_UPS_MAX) reader.fail();
+  const messages = Array.from({ length: reader.ok ? count : 0 }, () => {
+    const target = reader.u48();
+    const isFifo = decodeFlag(reader);
+    if (target === 0) reader.fail();
+    return { target, isFifo, ...readMessage(reader, isFifo) };
+  });
+  return { sequence, token, result, messages };
+}
+
+/** Appends a `changeMessage`. */
+export function encodeChangeMessage(
+  writer: ByteWriter,
+  command: MessageChange & QueueCommand,
+): void {
+  const start = begin(writer, COMMAND.changeMessage, command.requestId, command.queueId);
+  const { message, origin, delayMs = 0, retainsFromDue } = command;
+  writer.u8(
+    MESSAGE_ACTIONS.indexOf(command.action) +
+      (retainsFromDue ? RETAINS_FROM_DUE : 0) +
+      (command.includesRunning ? INCLUDES_RUNNING : 0),
+  );
+  if (retainsFromDue) writer.u48(delayMs);
+  else writer.u32(delayMs);
+  if (typeof message === "string") {
+    writer.u8(SELECTORS.indexOf("slot"));
+    writer.text(message);
+  } else {
+    writer.u8(SELECTORS.indexOf(origin === undefined ? "sequence" : "origin"));
+    writer.u48(message);
+    if (origin !== undefined) {
+      writer.u48(origin.queue);
+      writer.u48(origin.sequence);
+    }
+  }
+  end(writer, start);
+}
+
+/** Reads the fields of a `changeMessage`. */
+export function readChangeMessage(reader: ByteReader): MessageChange {
+  const byte = reader.u8();
+  const action = MESSAGE_ACTIONS[byte % INCLUDES_RUNNING];
+  const includesRunning = (byte & INCLUDES_RUNNING) !== 0 || undefined;
+  if (includesRunning && (action === "reschedule" || action === "retry")) reader.fail();
+  const retainsFromDue = byte >= RETAINS_FROM_DUE || undefined;
+  const delayMs = retainsFromDue ? reader.u48() : reader.u32();
+  if (action === undefined || delayMs > DUE_MS_MAX) reader.fail();
+  const selector = decodeChoice(reader, SELECTORS);
+  const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
+  const origin =
+    selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
+  return { action: action ?? "cancel", delayMs, retainsFromDue, includesRunning, message, origin };
+}
+
+function readEach<Item>(reader: ByteReader, read: () => Item): Item[] {
+  const count = reader.u16();
+  if (count < 1 || count > COMMAND_OPERATIONS_MAX) reader.fail();
+  const items: Item[] = [];
+  while (items.length < count && reader.ok) items.push(read());
+  return items;
+}

@@ -1,0 +1,56 @@
+/**
+ * The marks that make the deduplication key of a cancelled message free again. The state machine does not know the key
+ * of a stored message, so a mark is a record under a hash of the message's id. It is stored beside the record of the
+ * key and later than that record, so it is kept for at least as long.
+ *
+ * - A *cancelled* mark says that the message was cancelled. Its key still deduplicates.
+ * - A *released* mark hides the record of the key, so that the next send with that key is stored.
+ *
+ * jobs/cancelled-keys.ts explains who writes each mark.
+ */
+import { ByteReader, ByteWriter } from "@kqueuey/base";
+import { KEY_BYTES, KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
+import { COMMAND } from "../commands/command.ts";
+import type { StoredMessage } from "../commands/outcome.ts";
+import type { QueueId, Sequence } from "../ids.ts";
+import { asKeyHash } from "./request-hash.ts";
+
+/** These values are part of the stored hashes, so they must never change. */
+const SEEDS = { cancelled: 0x6c63_6e63, released: 0x736c_6572 } as const;
+const HIGH = 0x1_0000_0000;
+
+/** Returns the request id hash of a mark. Each mixing step is reversible, so different ids have different hashes. */
+export function markHashOf(
+  mark: keyof typeof SEEDS,
+  { queueId, sequence }: StoredMessage,
+): Uint8Array {
+  const highs = Math.floor(queueId / HIGH) | (Math.floor(sequence / HIGH) << 16);
+  const second = queueId ^ mix(sequence ^ SEEDS[mark]);
+  const third = highs ^ mix(second);
+  const first = sequence ^ mix(third ^ SEEDS[mark]);
+  const writer = new ByteWriter(KEY_BYTES);
+  for (const word of [first, second, third, 0]) writer.u32(word >>> 0);
+  return asKeyHash(writer.view());
+}
+
+/** Returns the key of a released mark among the deduplication records of a FIFO queue. */
+export function fifoMarkOf(message: StoredMessage): Key {
+  const key = new Uint32Array(KEY_WORDS);
+  readKey(markHashOf("released", message), 0, key);
+  return key;
+}
+
+/** Returns the message of a retry record, if the record is that of a standard send with one message. */
+export function messageOfRecord(record: Uint8Array): StoredMessage | undefined {
+  const reader = new ByteReader(record);
+  if (reader.u8() !== COMMAND.send) return undefined;
+  const message = { queueId: reader.u48() as QueueId, sequence: reader.u48() as Sequence };
+  // The top bit is not part of the count.
+  return reader.u16() % 0x8000 === 1 ? message : undefined;
+}
+
+function mix(word: number): number {
+  const once = Math.imul(word ^ (word >>> 16), 0x85eb_ca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2_ae35);
+  return twice ^ (twice >>> 16);
+}

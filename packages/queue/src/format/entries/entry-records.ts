@@ -1,0 +1,35 @@
+/** Locates the body records within a log entry, so that storage can check each of them for corruption. */
+
+import { ByteReader } from "@kqueuey/base";
+import { fieldsOffset } from "../commands/command.ts";
+import { BODY_RECORD_PREFIX_BYTES } from "../messages/body-record.ts";
+import { commandSpec } from "./command-spec.ts";
+import { validateCommand } from "./command-validation.ts";
+import { ENTRY_HEADER_BYTES, readEntryHeader } from "./entry.ts";
+
+/**
+ * Returns the offsets of the entry's body records in ascending order, or undefined if the entry is malformed. The
+ * contents of the records are not read, so corruption inside them does not affect the result.
+ */
+export function bodyRecordsOf(entry: Uint8Array): readonly number[] | undefined {
+  const header = readEntryHeader(entry);
+  if (header === undefined) return undefined;
+  const records: number[] = [];
+  let at = ENTRY_HEADER_BYTES;
+  for (let i = 0; i < header.commands; i++) {
+    const command = validateCommand(entry, at);
+    if (!command.ok) return undefined;
+    const { bodies } = commandSpec(entry, at);
+    if (bodies !== "none") {
+      const fields = new ByteReader(entry, fieldsOffset(entry, at), at + command.length);
+      records.push(...bodies.locate(fields));
+    }
+    at += command.length;
+  }
+  return records;
+}
+
+/** Returns the CRC-32 stored in the prefix of the record at `at`. */
+export function bodyRecordCrc(bytes: Uint8Array, at: number): number {
+  return new ByteReader(bytes, at + BODY_RECORD_PREFIX_BYTES - 4).u32();
+}

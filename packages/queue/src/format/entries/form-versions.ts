@@ -1,0 +1,190 @@
+/**
+ * The entry versions of the commands that have several forms, because later releases added optional fields to them.
+ * Each function takes a validated command and the offset of its fields. Every form that names a topic has version 7.
+ */
+
+import { ByteReader } from "@kqueuey/base";
+import { decodeSyncQueue } from "../catalogue/sync-commands.ts";
+import { RECEIVE_WORKER, receiveFlags } from "../commands/command.ts";
+import {
+  KEEP_DEADLINE,
+  type LocatedJob,
+  readChangeMessage,
+  readComplete,
+  readExtendJobs,
+  readReleaseJobs,
+  readSendJobs,
+} from "../commands/job-commands.ts";
+import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { readPartitionQueue } from "../partitions/partition-commands.ts";
+import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "../queues/attributes.ts";
+import { needsUniformLevel } from "../queues/job-attributes.ts";
+import { isTopicName } from "../queues/topic-names.ts";
+import { isKeyedFollowUp } from "../transfers/keyed-follow-up.ts";
+import {
+  DELIVERY,
+  isOnlyForCopies,
+  readDeliver,
+  readRecall,
+  readResults,
+  readShip,
+  usesJobFields,
+} from "../transfers/transfer-commands.ts";
+
+/** The size of the fields of a `startMove` without the optional number of shares. */
+const START_MOVE_BYTES = 26;
+/** The size of a receive's fields without the optional in-flight limit and attempt id. */
+const RECEIVE_BYTES = 10;
+/** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
+const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
+
+/** A `receive` needs version 2 if it has an in-flight limit or an attempt id, and version 7 with a worker. */
+export function receiveVersion(command: Uint8Array, fields: number): number {
+  if ((receiveFlags(command) & RECEIVE_WORKER) !== 0) return 7;
+  return command.length > fields + RECEIVE_BYTES ? 2 : 1;
+}
+
+/** An `extend` needs version 2 if it revives expired leases. All of its leases have the same `EXTEND_REVIVES` bit. */
+export function extendVersion(command: Uint8Array, fields: number): number {
+  return (command[fields + LEASE_MS_HIGH_BYTE] ?? 0) >= 0x80 ? 2 : 1;
+}
+
+/** A `createQueue` needs the version of its attributes. */
+export function createVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields + 4);
+  if (isTopicName(reader.text())) return 7;
+  return readSettingsVersion(reader);
+}
+
+/** A `reserveQueue` needs the version of its attributes, and at least 4 with candidate groups or 5 with partitions. */
+export function reserveVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields + 2);
+  if (isTopicName(reader.text())) return 7;
+  const version = readSettingsVersion(reader);
+  if (reader.remaining === 0) return version;
+  reader.skip(2 * reader.u16());
+  return Math.max(version, reader.remaining > 0 ? 5 : 4);
+}
+
+/** A `setQueue` needs the version of its attributes, and at least 2 with expected texts or 4 with a pause flag. */
+export function updateVersion(command: Uint8Array, fields: number): number {
+  const reader = new ByteReader(command, fields);
+  const version = readSettingsVersion(reader);
+  if (reader.remaining === 0) return version;
+  decodeTexts(reader);
+  return Math.max(version, reader.remaining > 0 ? 4 : 2);
+}
+
+/** A `syncQueue` needs the version of its attributes, and at least 4, 5 for a partition, or 7 if that keeps groups. */
+export function syncVersion(command: Uint8Array, fields: number): number {
+  const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
+  if (queue?.partition?.keepsGroups === true || queue?.subscriptions !== undefined) return 7;
+  const isPartition = isRetirement === true || queue?.partition !== undefined;
+  return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
+}
+
+/** A `partitionQueue` needs version 7 if it has a flag that concerns job control. */
+export function partitionVersion(command: Uint8Array, fields: number): number {
+  const { isByGroup, keepsCount, removesLimit, removesMaxMessages } = readPartitionQueue(
+    new ByteReader(command, fields),
+  );
+  return [isByGroup, keepsCount, removesLimit, removesMaxMessages].includes(true) ? 7 : 5;
+}
+
+/** A `changeMessage` needs version 7 if it has the id of its message, or a flag in its action byte. */
+export function changeMessageVersion(command: Uint8Array, fields: number): number {
+  const { origin, retainsFromDue, includesRunning } = readChangeMessage(
+    new ByteReader(command, fields),
+  );
+  return origin !== undefined || retainsFromDue || includesRunning ? 7 : 6;
+}
+
+/** An `extendJobs` needs version 7 if it keeps a deadline. */
+export function extendJobsVersion(command: Uint8Array, fields: number): number {
+  const leases = readExtendJobs(new ByteReader(command, fields));
+  return leases.some(({ ms }) => ms === KEEP_DEADLINE) ? 7 : 6;
+}
+
+/** A `releaseJobs` needs version 7 if it postpones a message. */
+export function releaseJobsVersion(command: Uint8Array, fields: number): number {
+  const leases = readReleaseJobs(new ByteReader(command, fields));
+  return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
+}
+
+/** A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. */
+export function sendJobsVersion(command: Uint8Array, fields: number): number {
+  const messages = readSendJobs(new ByteReader(command, fields), false);
+  return messages.some((each) => isRetainedFromDue(each) || each.options.owner !== undefined)
+    ? 7
+    : 6;
+}
+
+/** A `complete` needs version 7 if a follow-up message is keyed, or is retained from its due time. */
+export function completeVersion(command: Uint8Array, fields: number): number {
+  const { messages } = readComplete(new ByteReader(command, fields));
+  return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
+}
+
+function isRetainedFromDue(message: Pick<LocatedJob, "options"> | undefined): boolean {
+  return message?.options.retainsFromDue === true;
+}
+
+/** A `purgeQueue` needs version 2 if it has a minimum interval. */
+export function purgeVersion(command: Uint8Array, fields: number): number {
+  return command.length > fields ? 2 : 1;
+}
+
+/** A `startMove` needs version 5 if several partitions share its rate, or 7 if it has a source or subscriptions. */
+export function startMoveVersion(command: Uint8Array, fields: number): number {
+  if (command.length > fields + START_MOVE_BYTES + 2) return 7;
+  return command.length > fields + START_MOVE_BYTES ? 5 : 2;
+}
+
+/** A `raiseLevel` has the version that its level introduces, so that a release without that level stops at it. */
+export function raiseLevelVersion(command: Uint8Array, fields: number): number {
+  return (command[fields] ?? 0) + 1;
+}
+
+/** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
+export function deliverVersion(command: Uint8Array, fields: number): number {
+  const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (messages.length > SHIPMENT_MESSAGES_MAX) return 7;
+  if (copies !== undefined || messages.some((each) => each?.envelope.notification ?? each?.publish))
+    return 7;
+  if (messages.some((each) => each?.envelope.job?.owner !== undefined)) return 7;
+  if (messages.some((each) => isRetainedFromDue(each?.envelope.job?.followUp))) return 7;
+  if (messages.some((each) => each?.envelope.job?.movedSlot !== undefined)) return 7;
+  return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
+}
+
+/** A `settleShipment` needs version 6 if it reports a queue that has its maximum length, and 7 for copies. */
+export function settleShipmentVersion(command: Uint8Array, fields: number): number {
+  const { results } = readResults(new ByteReader(command, fields));
+  if (results.length > SHIPMENT_MESSAGES_MAX || results.includes(DELIVERY.unsuitable)) return 7;
+  return results.includes(DELIVERY.queueFull) ? 6 : 4;
+}
+
+/** A `ship` needs version 7 if it has runs or more than 500 items. */
+export function shipVersion(command: Uint8Array, fields: number): number {
+  const { items, runs } = readShip(new ByteReader(command, fields));
+  return runs !== undefined || items.length > SHIPMENT_MESSAGES_MAX ? 7 : 4;
+}
+
+/** A `recall` needs version 7 if it has more than 500 items, or a form that only applies to copies. */
+export function recallVersion(command: Uint8Array, fields: number): number {
+  const recall = readRecall(new ByteReader(command, fields));
+  return recall.items.length > SHIPMENT_MESSAGES_MAX || isOnlyForCopies(recall) ? 7 : 4;
+}
+
+/** Advances past the attributes, extra attributes and tags of a queue, and returns the version that they need. */
+function readSettingsVersion(reader: ByteReader): number {
+  const attributes = decodeAttributes(reader);
+  decodeTexts(reader);
+  decodeTexts(reader);
+  return attributesVersion(attributes);
+}
+
+function attributesVersion({ jobs, fifo, fairness }: QueueAttributeChanges): number {
+  if (jobs !== undefined) return needsUniformLevel(jobs) ? 7 : 6;
+  return fifo !== undefined || fairness !== undefined ? 2 : 1;
+}

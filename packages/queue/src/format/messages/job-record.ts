@@ -1,0 +1,226 @@
+/**
+ * The job record of a message: what job control knows about it beyond the message index. Most messages have none. A
+ * record is immutable, so all messages that have only a priority share one.
+ */
+import { type ByteReader, type ByteWriter, decodeUtf8 } from "@kqueuey/base";
+import {
+  ATTEMPTS_MAX,
+  CLUSTER_TIME_END,
+  DELAY_MS_MAX,
+  FAILURE_BYTES_MAX,
+  KEEP_RESULT_MS_MAX,
+} from "../limits.ts";
+import { decodeFlag } from "../queues/job-attributes.ts";
+import {
+  copyOptions,
+  decodeOptions,
+  decodeResultOptions,
+  encodeOptions,
+  encodeResultOptions,
+  type JobOptions,
+  type MessageOptions,
+  PRIORITIES,
+  type Priority,
+} from "./message-options.ts";
+
+/** One failed attempt. */
+export interface Attempt {
+  /** The receive count of the attempt. */
+  readonly number: number;
+  /** In wall-clock ms. */
+  readonly failedAtMs: number;
+  readonly failure: string;
+}
+
+/** A message that was sent with an acknowledgement, and has yet to reach its queue. */
+export interface FollowUp {
+  readonly isFifo: boolean;
+  readonly options: MessageOptions;
+}
+
+/** The slot of a message that has left the queue to which it was sent. */
+export interface MovedSlot {
+  readonly name: string;
+  /** When the message first left its slot, in wall-clock ms. */
+  readonly leftAtMs: number;
+}
+
+/** Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
+export interface Job {
+  readonly priority: Priority;
+  readonly ttlMs: number;
+  /** It is 0 while the message waits for the in-flight message of its slot. */
+  readonly expiresAt: number;
+  readonly keepResultMs: number;
+  /** The access key that may read the result without the right to receive. */
+  readonly owner: string | undefined;
+  readonly slot: string;
+  /** It stays set when the message joins the slot again. Until then, `slot` is empty. */
+  readonly movedSlot: MovedSlot | undefined;
+  /** When the first of the sends that this message has replaced was applied. */
+  readonly firstSentAt: number;
+  /** When a message that waits for the in-flight message of its slot is due. */
+  readonly dueAt: number;
+  readonly progress: string;
+  /** Set only while the message is leased: see cancelled-lease.ts. */
+  readonly isCancelled: boolean;
+  /** The most recent failed attempts, oldest first. */
+  readonly attempts: readonly Attempt[];
+  readonly followUp: FollowUp | undefined;
+}
+
+/** The record that a message without one is treated as having. */
+export const PLAIN_JOB: Job = {
+  priority: "normal",
+  ttlMs: 0,
+  expiresAt: 0,
+  keepResultMs: 0,
+  owner: undefined,
+  slot: "",
+  movedSlot: undefined,
+  firstSentAt: 0,
+  dueAt: 0,
+  progress: "",
+  isCancelled: false,
+  attempts: [],
+  followUp: undefined,
+};
+
+const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
+  high: { ...PLAIN_JOB, priority: "high" },
+  normal: undefined,
+  low: { ...PLAIN_JOB, priority: "low" },
+};
+/** Added to the priority's index if the other fields follow. */
+const HAS_FIELDS = 4;
+/** Added to the first byte for `isCancelled`, from feature level 6. */
+const IS_CANCELLED = 8;
+/** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
+const FOLLOW_UP = 1;
+const MOVED_SLOT = 2;
+
+/** Returns the record of a new message, or undefined if it needs none. */
+export function jobFor(options: JobOptions): Job | undefined {
+  const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "" } = options;
+  if (ttlMs === 0 && keepResultMs === 0 && slot === "") return PRIORITY_ONLY[priority];
+  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner: options.owner, slot };
+}
+
+/** Returns what a message keeps when it moves to another queue. moved-jobs.ts suspends and resumes its options. */
+export function carriedJob(job: Job | undefined): Job | undefined {
+  if (job === undefined) return undefined;
+  const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
+  if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job))
+    return PRIORITY_ONLY[priority];
+  return { ...PLAIN_JOB, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
+}
+
+/** Whether a moving message's record has options that only feature level 6 carries. */
+export function hasSuspendedOptions(job: Job | undefined): boolean {
+  return job !== undefined && (job.ttlMs > 0 || job.movedSlot !== undefined);
+}
+
+/** Appends a byte that says whether a job record follows, and then that record. */
+export function encodeOptionalJob(writer: ByteWriter, job: Job | undefined): void {
+  writer.u8(job === undefined ? 0 : 1);
+  if (job !== undefined) encodeJob(writer, job);
+}
+
+/** Appends a job record. */
+export function encodeJob(writer: ByteWriter, job: Job): void {
+  const isShared = job === PRIORITY_ONLY[job.priority];
+  writer.u8(
+    PRIORITIES.indexOf(job.priority) +
+      (isShared ? 0 : HAS_FIELDS) +
+      (job.isCancelled ? IS_CANCELLED : 0),
+  );
+  if (isShared) return;
+  writer.u32(job.ttlMs);
+  writer.u48(job.expiresAt);
+  encodeResultOptions(writer, job.keepResultMs, job.owner);
+  writer.text(job.slot);
+  writer.u48(job.firstSentAt);
+  writer.u48(job.dueAt);
+  writer.text(job.progress);
+  encodeAttempts(writer, job.attempts);
+  if (job.movedSlot !== undefined) {
+    writer.u8(MOVED_SLOT);
+    writer.text(job.movedSlot.name);
+    writer.u48(job.movedSlot.leftAtMs);
+    return;
+  }
+  writer.u8(job.followUp === undefined ? 0 : FOLLOW_UP);
+  if (job.followUp === undefined) return;
+  writer.u8(Number(job.followUp.isFifo));
+  encodeOptions(writer, job.followUp.options);
+}
+
+function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
+  writer.u8(attempts.length);
+  for (const { number, failedAtMs, failure } of attempts) {
+    writer.u32(number);
+    writer.u48(failedAtMs);
+    writer.text(failure);
+  }
+}
+
+/** Reads a job record. Invalid fields fail the reader. */
+export function decodeJob(reader: ByteReader): Job {
+  const byte = reader.u8();
+  const first = byte & ~IS_CANCELLED;
+  const priority = PRIORITIES[first < HAS_FIELDS ? first : first - HAS_FIELDS];
+  const shared = priority && PRIORITY_ONLY[priority];
+  if (first < HAS_FIELDS && shared !== undefined) return shared;
+  if (first < HAS_FIELDS || priority === undefined) reader.fail();
+  const job: Job = {
+    priority: priority ?? "normal",
+    ttlMs: reader.u32(),
+    expiresAt: reader.u48(),
+    ...decodeResultOptions(reader),
+    slot: reader.text(),
+    firstSentAt: reader.u48(),
+    dueAt: reader.u48(),
+    progress: decodeShortText(reader),
+    isCancelled: (byte & IS_CANCELLED) !== 0,
+    attempts: decodeAttempts(reader),
+    ...decodeLastPart(reader),
+  };
+  if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
+  if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
+  return job;
+}
+
+function decodeAttempts(reader: ByteReader): Attempt[] {
+  const count = reader.u8();
+  if (count > ATTEMPTS_MAX) reader.fail();
+  return Array.from({ length: reader.ok ? count : 0 }, () => ({
+    number: reader.u32(),
+    failedAtMs: reader.u48(),
+    failure: decodeShortText(reader),
+  }));
+}
+
+function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot"> {
+  const tag = reader.u8();
+  if (tag > MOVED_SLOT) reader.fail();
+  return {
+    followUp: tag === FOLLOW_UP ? decodeFollowUp(reader) : undefined,
+    movedSlot: tag === MOVED_SLOT ? { name: reader.text(), leftAtMs: reader.u48() } : undefined,
+  };
+}
+
+function decodeFollowUp(reader: ByteReader): FollowUp {
+  const isFifo = decodeFlag(reader);
+  return { isFifo, options: copyOptions(decodeOptions(reader)) };
+}
+
+/** Reads a failure reason or a progress report, which have at most 256 bytes. */
+export function decodeShortText(reader: ByteReader): string {
+  const bytes = reader.blob();
+  const text = bytes.length <= FAILURE_BYTES_MAX ? decodeUtf8(bytes) : undefined;
+  if (text === undefined) reader.fail();
+  return text ?? "";
+}
+
+/** The kinds of details that a queue drops when it is short of memory. */
+export type Detail = "attempt" | "failure" | "progress" | "bucket";

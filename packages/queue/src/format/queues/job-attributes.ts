@@ -1,0 +1,218 @@
+/** The job control attributes of a queue: their types, valid ranges and codec. They need feature level 5. */
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { KEY_BYTES } from "../../state/dedup/key-index.ts";
+import {
+  DELAY_MS_MAX,
+  GROUP_OVERRIDES_MAX,
+  LIMIT_COUNT_MAX,
+  RATE_PERIOD_MS_MAX,
+  RETRY_DELAY_MS_MAX,
+} from "../limits.ts";
+
+/** Exponential backoff between the attempts of a message. */
+export interface RetryPolicy {
+  /** The delay after the first attempt. In a change, 0 removes the policy. */
+  readonly initialMs: number;
+  /** From `initialMs` to 30 days. */
+  readonly maxMs: number;
+  /** The growth per attempt: 100 to 10,000, where 200 doubles the delay. */
+  readonly factorPercent: number;
+  /** Each delay is shortened by up to this percentage: 0 to 100. */
+  readonly jitterPercent: number;
+}
+
+/** At most `count` leases per `perMs`, and at most `burst` at once. A burst must refill within 365 days. */
+export interface Rate {
+  readonly count: number;
+  readonly perMs: number;
+  readonly burst: number;
+}
+
+/** A limit on leases. */
+export interface Limit {
+  /** The maximum number of in-flight messages, or 0 for none. */
+  readonly inFlight: number;
+  readonly rate: Rate | undefined;
+}
+
+/** The limit of one message group, which replaces `groupLimit`. */
+export interface GroupOverride {
+  /** The message group id, stored for the API layer. */
+  readonly group: string;
+  /** The 16-byte hash of the message group id. */
+  readonly key: Uint8Array;
+  readonly limit: Limit;
+}
+
+/**
+ * A queue has only the fields that are turned on. In a change, an absent field stays as it is, and a field that is 0,
+ * false, empty or without any limit is turned off.
+ */
+export interface JobAttributes {
+  readonly retry?: RetryPolicy;
+  readonly limit?: Limit;
+  readonly groupLimit?: Limit;
+  readonly groupOverrides?: readonly GroupOverride[];
+  readonly maxMessages?: number;
+  readonly deadLetterExpired?: boolean;
+  readonly strictPriority?: boolean;
+  /** How long the records of finished messages are kept. */
+  readonly historyMs?: number;
+}
+
+/** The fields, in the order of their bits in the mask. The mask is a varint, so level 5 has a single byte. */
+const FIELDS = [
+  "retry",
+  "limit",
+  "groupLimit",
+  "groupOverrides",
+  "maxMessages",
+  "deadLetterExpired",
+  "strictPriority",
+  "historyMs",
+] as const;
+/** The fields that need feature level 6. */
+const UNIFORM_FIELDS = FIELDS.slice(FIELDS.indexOf("historyMs"));
+const GROUP_ID_LENGTH_MAX = 128;
+
+/** Returns `current` with `changes` applied, or undefined if nothing is turned on. */
+export function changeJobAttributes(
+  current: JobAttributes | undefined,
+  changes: JobAttributes | undefined,
+): JobAttributes | undefined {
+  const { retry, limit, groupLimit, groupOverrides, ...rest } = { ...current, ...changes };
+  const { maxMessages = 0, deadLetterExpired, strictPriority, historyMs = 0 } = rest;
+  const changed: JobAttributes = {
+    ...(retry !== undefined && retry.initialMs > 0 && { retry }),
+    ...(limit !== undefined && isLimiting(limit) && { limit }),
+    ...(groupLimit !== undefined && isLimiting(groupLimit) && { groupLimit }),
+    ...(groupOverrides !== undefined && groupOverrides.length > 0 && { groupOverrides }),
+    ...(maxMessages > 0 && { maxMessages }),
+    ...(deadLetterExpired === true && { deadLetterExpired }),
+    ...(strictPriority === true && { strictPriority }),
+    ...(historyMs > 0 && { historyMs }),
+  };
+  return Object.keys(changed).length === 0 ? undefined : changed;
+}
+
+function isLimiting({ inFlight, rate }: Limit): boolean {
+  return inFlight > 0 || rate !== undefined;
+}
+
+/** Whether the attributes limit the leases of the queue or of any message group. */
+export function hasLimits(jobs: JobAttributes | undefined): boolean {
+  return (jobs?.limit ?? jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
+}
+
+/** Whether the attributes limit any message group. */
+export function hasGroupLimits(jobs: JobAttributes | undefined): boolean {
+  return (jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
+}
+
+/** Whether the attributes have a field that needs feature level 6, even one that is turned off. */
+export function needsUniformLevel(jobs: JobAttributes | undefined): boolean {
+  return UNIFORM_FIELDS.some((name) => jobs?.[name] !== undefined) || hasLongRatePeriod(jobs);
+}
+
+/** The longest period of a rate limit below feature level 6: one day. */
+const EARLIER_RATE_PERIOD_MS_MAX = 86_400_000;
+
+/** Whether a rate limit has a period that needs feature level 6. */
+export function hasLongRatePeriod({
+  limit,
+  groupLimit,
+  groupOverrides = [],
+}: JobAttributes = {}): boolean {
+  const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
+  return limits.some((each) => (each?.rate?.perMs ?? 0) > EARLIER_RATE_PERIOD_MS_MAX);
+}
+
+/** Appends job attributes. Ranges are checked only when they are decoded. */
+export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): void {
+  writer.varint(
+    FIELDS.reduce((mask, name, bit) => (jobs[name] === undefined ? mask : mask | (1 << bit)), 0),
+  );
+  if (jobs.retry !== undefined) {
+    writer.u32(jobs.retry.initialMs);
+    writer.u32(jobs.retry.maxMs);
+    writer.u16(jobs.retry.factorPercent);
+    writer.u8(jobs.retry.jitterPercent);
+  }
+  if (jobs.limit !== undefined) encodeLimit(writer, jobs.limit);
+  if (jobs.groupLimit !== undefined) encodeLimit(writer, jobs.groupLimit);
+  if (jobs.groupOverrides !== undefined) writer.u16(jobs.groupOverrides.length);
+  for (const { group, key, limit } of jobs.groupOverrides ?? []) {
+    writer.text(group);
+    writer.raw(key);
+    encodeLimit(writer, limit);
+  }
+  if (jobs.maxMessages !== undefined) writer.u32(jobs.maxMessages);
+  if (jobs.deadLetterExpired !== undefined) writer.u8(Number(jobs.deadLetterExpired));
+  if (jobs.strictPriority !== undefined) writer.u8(Number(jobs.strictPriority));
+  if (jobs.historyMs !== undefined) writer.u32(jobs.historyMs);
+}
+
+function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
+  writer.u32(inFlight);
+  writer.u32(rate?.count ?? 0);
+  if (rate === undefined) return;
+  writer.u32(rate.perMs);
+  writer.u32(rate.burst);
+}
+
+/** Decodes the output of `encodeJobAttributes`. A value that is out of range fails the reader. */
+export function decodeJobAttributes(reader: ByteReader): JobAttributes {
+  const mask = reader.varint();
+  if (mask >= 1 << FIELDS.length) reader.fail();
+  const has = (name: keyof JobAttributes): boolean => (mask & (1 << FIELDS.indexOf(name))) !== 0;
+  return {
+    ...(has("retry") && { retry: decodeRetry(reader) }),
+    ...(has("limit") && { limit: decodeLimit(reader) }),
+    ...(has("groupLimit") && { groupLimit: decodeLimit(reader) }),
+    ...(has("groupOverrides") && { groupOverrides: decodeOverrides(reader) }),
+    ...(has("maxMessages") && { maxMessages: reader.u32() }),
+    ...(has("deadLetterExpired") && { deadLetterExpired: decodeFlag(reader) }),
+    ...(has("strictPriority") && { strictPriority: decodeFlag(reader) }),
+    ...(has("historyMs") && { historyMs: reader.u32() }),
+  };
+}
+
+/** Decodes a byte that must be 0 or 1. */
+export function decodeFlag(reader: ByteReader): boolean {
+  const byte = reader.u8();
+  if (byte > 1) reader.fail();
+  return byte === 1;
+}
+
+function decodeRetry(reader: ByteReader): RetryPolicy {
+  const [initialMs, maxMs] = [reader.u32(), reader.u32()];
+  const [factorPercent, jitterPercent] = [reader.u16(), reader.u8()];
+  const isValid =
+    maxMs >= initialMs &&
+    maxMs <= RETRY_DELAY_MS_MAX &&
+    factorPercent >= 100 &&
+    factorPercent <= 10_000 &&
+    jitterPercent <= 100;
+  if (initialMs > 0 && !isValid) reader.fail();
+  return { initialMs, maxMs, factorPercent, jitterPercent };
+}
+
+function decodeLimit(reader: ByteReader): Limit {
+  const [inFlight, count] = [reader.u32(), reader.u32()];
+  if (inFlight > LIMIT_COUNT_MAX || count > LIMIT_COUNT_MAX) reader.fail();
+  if (count === 0) return { inFlight, rate: undefined };
+  const [perMs, burst] = [reader.u32(), reader.u32()];
+  if (perMs < 1 || perMs > RATE_PERIOD_MS_MAX) reader.fail();
+  if (burst < 1 || burst > LIMIT_COUNT_MAX || burst * perMs > DELAY_MS_MAX * count) reader.fail();
+  return { inFlight, rate: { count, perMs, burst } };
+}
+
+function decodeOverrides(reader: ByteReader): GroupOverride[] {
+  const count = reader.u16();
+  if (count > GROUP_OVERRIDES_MAX) reader.fail();
+  return Array.from({ length: reader.ok ? count : 0 }, () => {
+    const group = reader.text();
+    if (group.length > GROUP_ID_LENGTH_MAX) reader.fail();
+    return { group, key: Uint8Array.from(reader.raw(KEY_BYTES)), limit: decodeLimit(reader) };
+  });
+}

@@ -1,0 +1,220 @@
+/**
+ * Stores the archived generations of one kind, request ids or deduplication keys, within a size limit.
+ *
+ * Queues share the indexes, so an idle one costs nothing. Above the limit, the queues that use the most lose their
+ * oldest records, and a queue that uses no more than an equal share loses none. Chunks are immutable, so an eviction
+ * compacts each affected segment into a new one in small steps. The old segment serves lookups until it is replaced.
+ */
+import { ByteReader, ByteWriter } from "@kqueuey/base";
+import { ArchiveSegment, type Period } from "./archive-segment.ts";
+import {
+  type ArchivedGeneration,
+  INDEX_ENTRY_BYTES,
+  type RecordFilter,
+  skipRecord,
+} from "./archived-period.ts";
+import { bytesToEvict } from "./fair-share.ts";
+import { CHUNK_BYTES } from "./record-index.ts";
+
+/**
+ * How many bytes of records one step processes, which is a few hundred records. This code runs only once a minute, so
+ * it is often not optimised, and a whole chunk would then block the event loop for tens of milliseconds.
+ */
+export const STEP_BYTES: number = 8 * 1024;
+/** An eviction shrinks the store to this fraction of its limit, so that the next one does not follow at once. */
+const LOW_WATERMARK = 15 / 16;
+
+type TimeRange = Pick<ArchivedGeneration, "startedAt" | "endedAt">;
+/** The bytes that each queue has yet to give up. All values are positive. */
+type Quotas = Map<number, number>;
+/** Work that pauses after each step. */
+type Steps<Result = void> = Generator<undefined, Result, undefined>;
+
+/** One part of the request archive. */
+export class GenerationStore {
+  readonly #bytesMax: number;
+  readonly #periodOf: (generation: TimeRange) => Period;
+  /** Oldest first. */
+  readonly #segments: ArchiveSegment[] = [];
+  #eviction: Steps | undefined;
+  #evicted = 0;
+
+  constructor(bytesMax: number, periodOf: (generation: TimeRange) => Period) {
+    this.#bytesMax = bytesMax;
+    this.#periodOf = periodOf;
+  }
+
+  get bytes(): number {
+    let bytes = 0;
+    for (const segment of this.#segments) bytes += segment.bytes;
+    return bytes;
+  }
+
+  /** The number of records that were evicted because of the size limit. */
+  get evicted(): number {
+    return this.#evicted;
+  }
+
+  /** Yields the complete generations, oldest period first. */
+  *generations(): Iterable<ArchivedGeneration> {
+    for (const { generations } of this.#segments) yield* generations;
+  }
+
+  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
+    for (let i = this.#segments.length - 1; i >= 0; i--) {
+      const record = this.#segments[i]?.find(hash, isHidden);
+      if (record !== undefined) return record;
+    }
+    return undefined;
+  }
+
+  /** Whether the generation that started at this time is stored and complete. */
+  has(startedAt: number): boolean {
+    return this.#segments.some(({ generations }) =>
+      generations.some((generation) => generation.startedAt === startedAt),
+    );
+  }
+
+  /** Adds a generation, unless it is already present. Returns false if it is malformed. */
+  add(generation: ArchivedGeneration): boolean {
+    if (this.has(generation.startedAt)) return true;
+    const segment = this.#segmentFor(generation);
+    if (!generation.chunks.every((chunk) => segment.openIndex().add(chunk))) return false;
+    segment.generations.push(generation);
+    return true;
+  }
+
+  /** Returns the segment to which the caller appends the chunks of a generation before it calls the segment's `end`. */
+  begin(generation: TimeRange): ArchiveSegment {
+    const segment = this.#segmentFor(generation);
+    segment.writers += 1;
+    return segment;
+  }
+
+  /** Removes the oldest segment of the period that started at this time. */
+  remove(startedAt: number): void {
+    const at = this.#segments.findIndex(({ period }) => period.startedAt === startedAt);
+    if (at < 0) return;
+    this.#segments.splice(at, 1);
+    // The quotas of a running eviction count the removed records, so they could take a queue below its share.
+    this.#eviction = undefined;
+    for (const segment of this.#segments) segment.isCompacting = false;
+  }
+
+  /** Removes the oldest segment if it has expired, and does one step of eviction. Returns true if more steps remain. */
+  evict(now: number): boolean {
+    const oldest = this.#segments[0];
+    if (oldest?.writers === 0 && now > oldest.period.expiresAt)
+      this.remove(oldest.period.startedAt);
+    if (this.bytes > this.#bytesMax) this.#eviction ??= this.#evictExcess();
+    return this.continueEviction();
+  }
+
+  /** Does one step of the running eviction, if there is one. Returns true if more steps remain. */
+  continueEviction(): boolean {
+    if (this.#eviction?.next().done === true) this.#eviction = undefined;
+    return this.#eviction !== undefined;
+  }
+
+  #segmentFor(generation: TimeRange): ArchiveSegment {
+    const period = this.#periodOf(generation);
+    const at = this.#segments.findLastIndex((each) => each.period.startedAt <= period.startedAt);
+    const last = this.#segments[at];
+    if (last?.accepts(period) === true) return last;
+    const segment = new ArchiveSegment(period);
+    this.#segments.splice(at + 1, 0, segment);
+    return segment;
+  }
+
+  *#evictExcess(): Steps {
+    const segments = [...this.#segments];
+    const excess = this.bytes - this.#bytesMax * LOW_WATERMARK;
+    const total = new Map<number, number>();
+    for (const { usage } of segments.flatMap(({ indexes }) => indexes)) {
+      for (const [queue, bytes] of usage) total.set(queue, (total.get(queue) ?? 0) + bytes);
+      yield;
+    }
+    const quotas = bytesToEvict(total, excess);
+    for (const segment of segments) {
+      const queues = [...quotas.keys()];
+      if (segment.indexes.some(({ usage }) => queues.some((queue) => usage.has(queue))))
+        yield* this.#compact(segment, quotas);
+    }
+  }
+
+  /** A small predecessor is merged into the new segment, or a flood would leave many indexes to probe. */
+  *#compact(segment: ArchiveSegment, quotas: Quotas): Steps {
+    const previous = this.#segments[this.#segments.indexOf(segment) - 1];
+    const sources = previous?.accepts(segment.period) === true ? [previous, segment] : [segment];
+    for (const source of sources) source.isCompacting = true;
+    while (sources.some(({ writers }) => writers > 0)) yield;
+    const compacted = new ArchiveSegment(segment.period);
+    const generations = sources.flatMap((source) => source.generations);
+    let evicted = 0;
+    for (const generation of generations.sort((a, b) => a.startedAt - b.startedAt)) {
+      const { chunks, dropped } = yield* filterChunks(generation.chunks, quotas);
+      evicted += dropped;
+      for (const chunk of chunks) compacted.openIndex().append(chunk);
+      while (!compacted.indexRecords(STEP_BYTES)) yield;
+      if (chunks.length > 0) compacted.generations.push({ ...generation, chunks });
+    }
+    const first = this.#segments.indexOf(segment) + 1 - sources.length;
+    const replacement = compacted.generations.length > 0 ? [compacted] : [];
+    this.#segments.splice(first, sources.length, ...replacement);
+    this.#evicted += evicted;
+  }
+}
+
+/**
+ * Copies a generation's chunks without the first records of the queues in `quotas`. Chunks are joined but never divided,
+ * because a peer may be fetching them by number: either every record stays in its chunk, or the peer finds the last
+ * chunk missing and discards what it has fetched.
+ */
+function* filterChunks(
+  source: readonly Uint8Array[],
+  quotas: Quotas,
+): Steps<{ readonly chunks: readonly Uint8Array[]; readonly dropped: number }> {
+  const chunks: Uint8Array[] = [];
+  const joined = new ByteWriter();
+  let dropped = 0;
+  for (const chunk of source) {
+    const reader = new ByteReader(chunk);
+    const kept = new ByteWriter(chunk.length);
+    while (reader.remaining > 0 && quotas.size > 0) {
+      dropped += filterStep(chunk, reader, kept, quotas);
+      yield;
+    }
+    kept.raw(chunk.subarray(reader.position));
+    if (joined.length + kept.length > CHUNK_BYTES) chunks.push(joined.take());
+    joined.raw(kept.view());
+    yield;
+  }
+  if (joined.length > 0) chunks.push(joined.take());
+  return { chunks, dropped };
+}
+
+/** Copies or drops the next records of a chunk, and returns how many it dropped. */
+function filterStep(
+  chunk: Uint8Array,
+  reader: ByteReader,
+  kept: ByteWriter,
+  quotas: Quotas,
+): number {
+  const end = Math.min(chunk.length, reader.position + STEP_BYTES);
+  let keptFrom = reader.position;
+  let dropped = 0;
+  while (reader.position < end) {
+    const start = reader.position;
+    const queue = skipRecord(reader);
+    const quota = quotas.get(queue);
+    if (quota === undefined) continue;
+    const left = quota - (reader.position - start + INDEX_ENTRY_BYTES);
+    if (left > 0) quotas.set(queue, left);
+    else quotas.delete(queue);
+    if (keptFrom < start) kept.raw(chunk.subarray(keptFrom, start));
+    keptFrom = reader.position;
+    dropped += 1;
+  }
+  kept.raw(chunk.subarray(keptFrom, reader.position));
+  return dropped;
+}

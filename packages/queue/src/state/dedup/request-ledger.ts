@@ -1,0 +1,418 @@
+/**
+ * The request ledger: the replicated table of recent request ids and their outcomes, which makes retries idempotent.
+ *
+ * Hashed request ids are stored in two append-only tables, called generations. The current generation accepts records
+ * for 60 s or until it is full. It then becomes the previous generation, and the generation before it is dropped. An id
+ * is therefore kept for at least the length of one generation; request-archive.ts keeps commands that must not run
+ * twice for longer. Session request ids are stored per session, for the session's 64 highest sequence numbers.
+ *
+ * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
+ */
+
+import { ByteReader, ByteWriter, must } from "@kqueuey/base";
+import { REQUEST_HASH } from "../../format/commands/command.ts";
+import { markHashOf, messageOfRecord } from "../../format/dedup/key-marks.ts";
+import { isBatchHash, isKeyHash } from "../../format/dedup/request-hash.ts";
+import type { SessionId } from "../../format/ids.ts";
+import {
+  IDEMPOTENCY_BYTES_MAX,
+  IDEMPOTENCY_BYTES_NARROW,
+  IDEMPOTENCY_WINDOW_MS,
+  SESSION_WINDOW,
+  SESSIONS_MAX,
+} from "../../format/limits.ts";
+import { sortedEntries } from "../units/sorted-entries.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
+import { wordAt } from "./key-index.ts";
+import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
+
+const CHUNK_BYTES_MAX = 60 * 1024;
+const RECORD_HEADER_BYTES = 18;
+const REQUESTS_UNIT_VERSION = 1;
+const SESSION_UNIT_VERSION = 1;
+const TABLE_SLOTS_MIN = 256;
+/** Exceeds every position within a generation. */
+const GENERATION_POSITIONS = 2 ** 32;
+
+/** Up to 60 KiB of one generation's records. Each chunk is a checkpoint unit. */
+class Chunk extends TrackedUnit {
+  readonly number: number;
+  readonly key: number;
+  readonly records: ByteWriter = new ByteWriter(1_024);
+
+  constructor(number: number) {
+    super();
+    this.number = number;
+    this.key = unitKey(UNIT_KIND.requests, number);
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.u8(REQUESTS_UNIT_VERSION);
+    writer.raw(this.records.view());
+  }
+}
+
+/** One generation: its chunks and a hash table that locates their records. */
+class Generation {
+  startedAt: number;
+  endedAt: number = Number.POSITIVE_INFINITY;
+  chunks: Chunk[] = [];
+  bytes = 0;
+  #records = 0;
+  /** Pairs of words: (chunk << 16 | offset) plus 1, where 0 means free; and the first 32 bits of the hash. */
+  #table: Uint32Array = new Uint32Array(TABLE_SLOTS_MIN * 2);
+
+  constructor(startedAt: number) {
+    this.startedAt = startedAt;
+  }
+
+  get tableBytes(): number {
+    return this.#table.byteLength;
+  }
+
+  /** Returns a view of the retry record, which is valid until the next record is added, or undefined. */
+  find(hash: Uint8Array): Uint8Array | undefined {
+    const position = this.positionOf(hash);
+    return position === undefined ? undefined : this.#recordAt(position - 1, hash);
+  }
+
+  /** Returns a positive number that grows with each new record, or undefined if the hash has no record. */
+  positionOf(hash: Uint8Array): number | undefined {
+    const slot = this.#slotOf(hash);
+    return slot < 0 ? undefined : this.#table[slot * 2];
+  }
+
+  #slotOf(hash: Uint8Array): number {
+    if (this.#records === 0) return -1;
+    const word = wordAt(hash, 0);
+    const mask = this.#table.length / 2 - 1;
+    for (let slot = word & mask; ; slot = (slot + 1) & mask) {
+      const reference = this.#table[slot * 2] ?? 0;
+      if (reference === 0) return -1;
+      if (this.#table[slot * 2 + 1] !== word) continue;
+      if (this.#recordAt(reference - 1, hash) !== undefined) return slot;
+    }
+  }
+
+  /** Indexes the record at `offset` of the chunk with index `chunk`. It supersedes the record of a released key. */
+  index(chunk: number, offset: number, hash: Uint8Array): void {
+    const reference = chunk * 0x1_0000 + offset + 1;
+    const superseded = isKeyHash(hash) ? this.#slotOf(hash) : -1;
+    if (superseded >= 0) {
+      this.#table[superseded * 2] = reference;
+      return;
+    }
+    this.#records += 1;
+    if (this.#records * 4 > (this.#table.length / 2) * 3) this.#grow();
+    this.#put(reference, wordAt(hash, 0));
+  }
+
+  #put(reference: number, word: number): void {
+    const mask = this.#table.length / 2 - 1;
+    let slot = word & mask;
+    while (this.#table[slot * 2] !== 0) slot = (slot + 1) & mask;
+    this.#table[slot * 2] = reference;
+    this.#table[slot * 2 + 1] = word;
+  }
+
+  #grow(): void {
+    const old = this.#table;
+    this.#table = new Uint32Array(old.length * 2);
+    for (let at = 0; at < old.length; at += 2) {
+      const reference = old[at] ?? 0;
+      if (reference !== 0) this.#put(reference, old[at + 1] ?? 0);
+    }
+  }
+
+  #recordAt(reference: number, hash: Uint8Array): Uint8Array | undefined {
+    const bytes = must(this.chunks[reference >>> 16], "chunk of a record").records.view();
+    const at = reference & 0xffff;
+    for (let i = 0; i < 16; i++) if (bytes[at + i] !== hash[i]) return undefined;
+    const length = (bytes[at + 16] ?? 0) | ((bytes[at + 17] ?? 0) << 8);
+    return bytes.subarray(at + RECORD_HEADER_BYTES, at + RECORD_HEADER_BYTES + length);
+  }
+}
+
+/** The retry records of one session, within its window. */
+class Session extends TrackedUnit {
+  readonly id: SessionId;
+  readonly key: number;
+  highest = 0;
+  /** The log index of the last entry that used the session. */
+  usedAt = 0;
+  readonly outcomes: Map<number, Uint8Array> = new Map();
+
+  constructor(id: SessionId) {
+    super();
+    this.id = id;
+    this.key = unitKey(UNIT_KIND.session, id);
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.u8(SESSION_UNIT_VERSION);
+    writer.u53(this.highest);
+    writer.u53(this.usedAt);
+    writer.u16(this.outcomes.size);
+    for (const [sequence, outcome] of sortedEntries(this.outcomes)) {
+      writer.u53(sequence);
+      writer.blob(outcome);
+    }
+  }
+}
+
+/** The result of a lookup: the retry record, undefined for a new id, or "expired" if the id is too old to tell. */
+export type RequestLookup = Uint8Array | undefined | "expired";
+
+/** Maps recent request ids to the retry records of their first execution. */
+export class RequestLedger {
+  readonly #units: UnitTracker;
+  readonly #takeUnit: () => number;
+  #current = new Generation(0);
+  #previous = new Generation(0);
+  /** Chunks with this unit number or higher belong to the current generation. */
+  #currentFrom = 0;
+  /** Keeps the records of commands that must not run twice after the ledger drops them. */
+  readonly archive: RequestArchive = new RequestArchive();
+  readonly #sessions = new Map<number, Session>();
+  #nextSession = 1;
+
+  constructor(units: UnitTracker, takeUnit: () => number) {
+    this.#units = units;
+    this.#takeUnit = takeUnit;
+  }
+
+  /** The minimum time for which an id is kept. It is below 60,000 while the size limit ends generations early. */
+  get windowMs(): number {
+    const span = this.#current.startedAt - this.#previous.startedAt;
+    return this.#previous.bytes === 0
+      ? IDEMPOTENCY_WINDOW_MS
+      : Math.min(span, IDEMPOTENCY_WINDOW_MS);
+  }
+
+  /** The memory used for hashed request ids, including the archive. */
+  get bytes(): number {
+    const records = this.#current.bytes + this.#previous.bytes;
+    return records + this.#current.tableBytes + this.#previous.tableBytes + this.archive.bytes;
+  }
+
+  get sessions(): number {
+    return this.#sessions.size;
+  }
+
+  /** Called for every entry: rotates the generations when the current one is old enough. */
+  advance(now: number): void {
+    if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
+    this.archive.advance(now);
+  }
+
+  /** Looks up a hash or session request id. `id` includes the tag. */
+  find(id: Uint8Array): RequestLookup {
+    if (id[0] === REQUEST_HASH) {
+      return this.findHash(id.subarray(1));
+    }
+    const reader = new ByteReader(id, 1);
+    const session = this.#sessions.get(reader.u53());
+    const sequence = reader.u53();
+    if (session === undefined || sequence <= session.highest - SESSION_WINDOW) return "expired";
+    return session.outcomes.get(sequence);
+  }
+
+  findHash(hash: Uint8Array): Uint8Array | undefined {
+    const record = this.#current.find(hash) ?? this.#previous.find(hash);
+    const mark = record && releaseMarkOf(hash, record);
+    // A mark is younger than the record that it hides, so the ledger has it too.
+    return mark !== undefined && this.orderOf(mark) !== undefined ? undefined : record;
+  }
+
+  /** Looks up a hash in the ledger and the archive. The archive is not replicated, so no command may depend on it. */
+  findAnywhere(hash: Uint8Array): Uint8Array | undefined {
+    return this.findHash(hash) ?? this.#findInArchive(hash);
+  }
+
+  /** Returns a positive number that is higher for a later record, or undefined if the ledger does not have the hash. */
+  orderOf(hash: Uint8Array): number | undefined {
+    const position = this.#current.positionOf(hash);
+    return position === undefined
+      ? this.#previous.positionOf(hash)
+      : GENERATION_POSITIONS + position;
+  }
+
+  #findInArchive(hash: Uint8Array): Uint8Array | undefined {
+    if (!isKeyHash(hash)) return this.archive.find(hash);
+    return this.archive.find(hash, (record) => {
+      const mark = releaseMarkOf(hash, record);
+      return mark !== undefined && (this.orderOf(mark) ?? this.archive.find(mark)) !== undefined;
+    });
+  }
+
+  /**
+   * Looks up a command that must not run twice in the previous generation and in the archive. The previous generation
+   * counts because it may be dropped before a command that is proposed now is applied.
+   */
+  findArchived(hash: Uint8Array): Uint8Array | undefined {
+    if (this.#current.find(hash) !== undefined) return undefined;
+    if (this.#previous.positionOf(hash) === undefined) return this.#findInArchive(hash);
+    const record = this.findHash(hash);
+    return isBatchHash(hash) ? record : record && unlessSafeToRepeat(record);
+  }
+
+  /** Stores the retry record for an id that `find` did not know. */
+  record(
+    id: Uint8Array,
+    outcome: Uint8Array,
+    at: { readonly index: number; readonly now: number; readonly hasNarrowWindow: boolean },
+  ): void {
+    if (id[0] === REQUEST_HASH) this.#recordHash(id.subarray(1), outcome, at);
+    else this.#recordSession(id, outcome, at.index);
+  }
+
+  #recordHash(
+    hash: Uint8Array,
+    outcome: Uint8Array,
+    { now, hasNarrowWindow }: { readonly now: number; readonly hasNarrowWindow: boolean },
+  ): void {
+    const bytesMax = hasNarrowWindow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
+    if (this.#current.bytes >= bytesMax) this.#rotate(now);
+    const generation = this.#current;
+    const length = RECORD_HEADER_BYTES + outcome.length;
+    let chunk = generation.chunks.at(-1);
+    if (chunk === undefined || chunk.records.length + length > CHUNK_BYTES_MAX) {
+      chunk = new Chunk(this.#takeUnit());
+      generation.chunks.push(chunk);
+      this.#units.add(chunk);
+      this.archive.keepPace(generation.bytes / bytesMax);
+    } else {
+      this.#units.touch(chunk);
+    }
+    const offset = chunk.records.length;
+    chunk.records.raw(hash);
+    chunk.records.u16(outcome.length);
+    chunk.records.raw(outcome);
+    generation.bytes += length;
+    generation.index(generation.chunks.length - 1, offset, hash);
+  }
+
+  #recordSession(id: Uint8Array, outcome: Uint8Array, index: number): void {
+    const reader = new ByteReader(id, 1);
+    const session = this.#sessions.get(reader.u53());
+    // The command may have evicted its own session by opening a new one, in which case there is nothing to store.
+    if (session === undefined) return;
+    const sequence = reader.u53();
+    this.#units.touch(session);
+    session.usedAt = index;
+    session.outcomes.set(sequence, outcome.slice());
+    const before = session.highest;
+    session.highest = Math.max(before, sequence);
+    const end = Math.min(before, session.highest - SESSION_WINDOW);
+    for (let old = before - SESSION_WINDOW; old <= end; old++) session.outcomes.delete(old);
+  }
+
+  #rotate(now: number): void {
+    for (const chunk of this.#previous.chunks) this.#units.remove(chunk);
+    this.#previous = this.#current;
+    this.#previous.endedAt = now;
+    this.archive.beginArchiving(this.#previous);
+    this.#current = new Generation(now);
+    this.#currentFrom = this.#takeUnit();
+  }
+
+  /** Opens a session, evicting the least recently used one at the limit. */
+  openSession(index: number): SessionId {
+    if (this.#sessions.size >= SESSIONS_MAX) this.#evict();
+    const id = this.#nextSession as SessionId;
+    this.#nextSession += 1;
+    const session = new Session(id);
+    session.usedAt = index;
+    this.#sessions.set(id, session);
+    this.#units.add(session);
+    return id;
+  }
+
+  #evict(): void {
+    let oldest: Session | undefined;
+    for (const session of this.#sessions.values()) {
+      const older =
+        oldest === undefined ||
+        session.usedAt < oldest.usedAt ||
+        (session.usedAt === oldest.usedAt && session.id < oldest.id);
+      if (older) oldest = session;
+    }
+    if (oldest === undefined) return;
+    this.#sessions.delete(oldest.id);
+    this.#units.remove(oldest);
+  }
+
+  *allUnits(): Iterable<Unit> {
+    yield* this.#previous.chunks;
+    yield* this.#current.chunks;
+    for (const [, session] of sortedEntries(this.#sessions)) yield session;
+  }
+
+  /** Writes the ledger's part of the header unit. */
+  encodeHeader(writer: ByteWriter): void {
+    writer.u48(this.#previous.startedAt);
+    writer.u48(this.#current.startedAt);
+    writer.u53(this.#currentFrom);
+    writer.u53(this.#nextSession);
+  }
+
+  /** Reads the output of `encodeHeader`. It must be called before any chunk is loaded. */
+  decodeHeader(reader: ByteReader): void {
+    this.#previous.startedAt = reader.u48();
+    this.#current.startedAt = reader.u48();
+    this.#currentFrom = reader.u53();
+    this.#nextSession = reader.u53();
+    this.#previous.endedAt = this.#current.startedAt;
+    this.archive.beginArchiving(this.#previous);
+    if (this.#nextSession === 0) reader.fail();
+  }
+
+  /**
+   * Loads a chunk. Chunks must be loaded after the header, in ascending order. Returns false if the unit is malformed.
+   */
+  loadChunk(number: number, bytes: Uint8Array): boolean {
+    if (bytes[0] !== REQUESTS_UNIT_VERSION || bytes.length > CHUNK_BYTES_MAX + 1) return false;
+    const generation = number >= this.#currentFrom ? this.#current : this.#previous;
+    const chunk = new Chunk(number);
+    const records = bytes.subarray(1);
+    chunk.records.raw(records);
+    generation.chunks.push(chunk);
+    const reader = new ByteReader(records);
+    while (reader.remaining > 0 && reader.ok) {
+      const offset = reader.position;
+      const hash = reader.raw(16);
+      reader.skip(reader.u16());
+      if (reader.ok) generation.index(generation.chunks.length - 1, offset, hash);
+    }
+    if (!reader.ok) return false;
+    chunk.saved = true;
+    generation.bytes += records.length;
+    return true;
+  }
+
+  /** Loads a session. Returns false if the unit is malformed. */
+  loadSession(id: SessionId, bytes: Uint8Array): boolean {
+    const reader = new ByteReader(bytes);
+    const session = new Session(id);
+    if (reader.u8() !== SESSION_UNIT_VERSION) return false;
+    session.highest = reader.u53();
+    session.usedAt = reader.u53();
+    if (this.#sessions.size >= SESSIONS_MAX) return false;
+    for (let left = reader.u16(); left > 0; left--) {
+      const sequence = reader.u53();
+      const isKept = sequence <= session.highest && sequence > session.highest - SESSION_WINDOW;
+      if (!isKept) return false;
+      session.outcomes.set(sequence, reader.blob().slice());
+    }
+    if (!reader.ok || reader.remaining > 0 || id >= this.#nextSession) return false;
+    session.saved = true;
+    this.#sessions.set(id, session);
+    return true;
+  }
+}
+
+/** Returns the hash of the mark that would hide a record, if it is the record of a deduplication key. */
+function releaseMarkOf(hash: Uint8Array, record: Uint8Array): Uint8Array | undefined {
+  const message = isKeyHash(hash) ? messageOfRecord(record) : undefined;
+  return message && markHashOf("released", message);
+}

@@ -1,0 +1,101 @@
+/**
+ * The notification plane of a page, which exists once the page holds a copy that is delivered in an SNS envelope, or a
+ * dead letter of a subscription. A row has 8 bytes, and is all zero for any other message:
+ *
+ *     0  subscription, low 32 bits
+ *     1  subscription, high 16 bits | distance << 16
+ */
+
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import type { EnvelopeOrigin } from "../../format/envelopes/shown-record.ts";
+
+/** The number of words per row of the plane. */
+export const NOTIFICATION_WORDS = 2;
+/** The distance of a raw dead letter, whose row only records the subscription for a redrive. */
+export const NO_ENVELOPE = 0xffff;
+const HIGH = 0x1_0000_0000;
+
+/** What the envelope of a copy shows beyond its body record. It follows the copy to every other queue. */
+export interface Notification {
+  readonly subscription: number;
+  /** The copy's origin sequence number minus the sequence number of its publish. It is at least 1. */
+  readonly distance: number;
+}
+
+interface NotificationPage {
+  readonly used: number;
+  readonly rowCount: number;
+  notifications: Uint32Array | undefined;
+  row(slot: number): number;
+  /** It is 0 for a deleted message. */
+  state(slot: number): number;
+}
+
+/** Returns the notification of a message, or undefined if the message has no envelope. */
+export function notificationOf(page: NotificationPage, slot: number): Notification | undefined {
+  const row = notificationRow(page, slot);
+  return row?.distance === NO_ENVELOPE ? undefined : row;
+}
+
+/** Returns the row of a message, or undefined if it is all zero. */
+export function notificationRow(page: NotificationPage, slot: number): Notification | undefined {
+  if (page.notifications === undefined) return undefined;
+  const at = page.row(slot) * NOTIFICATION_WORDS;
+  const word = page.notifications[at + 1] ?? 0;
+  if (word === 0) return undefined;
+  const subscription = (page.notifications[at] ?? 0) + (word & 0xffff) * HIGH;
+  return { subscription, distance: word >>> 16 };
+}
+
+/** Gives a new message its notification, if it has one. */
+export function setNotification(
+  page: NotificationPage,
+  slot: number,
+  value: Notification | undefined,
+): void {
+  if (value === undefined) return;
+  page.notifications ??= new Uint32Array(page.rowCount * NOTIFICATION_WORDS);
+  const at = page.row(slot) * NOTIFICATION_WORDS;
+  page.notifications[at] = value.subscription;
+  page.notifications[at + 1] = Math.floor(value.subscription / HIGH) | (value.distance << 16);
+}
+
+/** Whether a live message of the page has a row in the plane. */
+export function hasNotifications(page: NotificationPage): boolean {
+  for (let slot = 0; slot < page.used && page.notifications !== undefined; slot++)
+    if (page.state(slot) !== 0 && notificationRow(page, slot) !== undefined) return true;
+  return false;
+}
+
+/** Appends a u16 distance, which is 0 for no notification, and otherwise a u48 subscription. */
+export function writeNotification(writer: ByteWriter, value: Notification | undefined): void {
+  writer.u16(value?.distance ?? 0);
+  if (value !== undefined) writer.u48(value.subscription);
+}
+
+/** Reads the notification of the message with this origin sequence number. Invalid fields fail the reader. */
+export function readNotification(
+  reader: ByteReader,
+  originSequence: number,
+): Notification | undefined {
+  const distance = reader.u16();
+  if (distance === 0) return undefined;
+  const subscription = reader.u48();
+  if (subscription === 0 || (distance >= originSequence && distance !== NO_ENVELOPE)) reader.fail();
+  return { subscription, distance };
+}
+
+/** Returns what the envelope of a message is rendered from, or undefined if it has none. */
+export function envelopeOriginOf(
+  page: NotificationPage & Record<"originQueue" | "originSequence", (slot: number) => number>,
+  slot: number,
+): EnvelopeOrigin | undefined {
+  const notification = notificationOf(page, slot);
+  if (notification === undefined) return undefined;
+  const { subscription, distance } = notification;
+  return {
+    topic: page.originQueue(slot),
+    sequence: page.originSequence(slot) - distance,
+    subscription,
+  };
+}

@@ -1,0 +1,131 @@
+/**
+ * The job records of one page. Messages that were sent with the same options share one record, and the times that
+ * differ between them are kept in columns. The page has one timer, for the time to live that ends first. A message
+ * with a time to live therefore needs no object of its own.
+ */
+import type { Job } from "../../format/messages/job-record.ts";
+import { TimerColumn } from "../timers/timer-column.ts";
+
+/** The number of different records that a page offers for sharing. */
+const SHARED_MAX = 8;
+
+/** Estimates of memory in 64-bit V8, without the texts. test/job-memory.test.ts compares them with the real heap. */
+const BYTES = { page: 600, row: 16, record: 150, slot: 170, attempt: 110, followUp: 600 } as const;
+
+/** The job records of a page, by slot. */
+export class PageJobs {
+  /** The number of messages that have a record. */
+  count = 0;
+  /** The `expiresAt` of each message, negated once its timer has been stopped. */
+  expiries: TimerColumn | undefined = undefined;
+  readonly #firstSequence: number;
+  readonly #records: (Job | undefined)[];
+  readonly #shared: Job[] = [];
+  #recordBytes = 0;
+  /** The `ttlMs` of each message, or 0 if its record has the right value. */
+  #ttls: Uint32Array | undefined = undefined;
+
+  constructor(firstSequence: number, size: number) {
+    this.#firstSequence = firstSequence;
+    this.#records = new Array<Job | undefined>(size).fill(undefined);
+  }
+
+  /** The estimated memory of the records, and of their entries in the index of slots. */
+  get bytes(): number {
+    return this.count === 0 ? 0 : BYTES.page + this.#records.length * BYTES.row + this.#recordBytes;
+  }
+
+  /** Returns a message's record without its time to live. Unlike `get`, it never allocates. */
+  options(slot: number): Omit<Job, "ttlMs" | "expiresAt"> | undefined {
+    return this.#records[slot];
+  }
+
+  expiresAt(slot: number): number {
+    return Math.abs(this.expiries?.get(slot) ?? 0);
+  }
+
+  get(slot: number): Job | undefined {
+    const record = this.#records[slot];
+    if (record === undefined) return undefined;
+    const expiresAt = this.expiresAt(slot);
+    const ttlMs = this.#ttls?.[slot] || record.ttlMs;
+    const isExact = expiresAt === record.expiresAt && ttlMs === record.ttlMs;
+    return isExact ? record : { ...record, ttlMs, expiresAt };
+  }
+
+  /** Stores or removes a message's record, and returns the change of `bytes`. */
+  set(slot: number, job: Job | undefined): number {
+    const bytesBefore = this.bytes;
+    const former = this.#records[slot];
+    if (former !== undefined) this.#account(former, -1);
+    const record = job && this.#share(job);
+    if (record !== undefined) this.#account(record, 1);
+    this.#records[slot] = record;
+    if (job?.ttlMs !== record?.ttlMs) this.#ttls ??= new Uint32Array(this.#records.length);
+    if (this.#ttls !== undefined) this.#ttls[slot] = job?.ttlMs ?? 0;
+    const expiresAt = job?.expiresAt ?? 0;
+    if (expiresAt !== this.expiresAt(slot)) this.#setTimer(slot, expiresAt);
+    return this.bytes - bytesBefore;
+  }
+
+  /** Stops a message's timer. The message keeps its `expiresAt`. */
+  stopTimer(slot: number): void {
+    this.#setTimer(slot, -this.expiresAt(slot));
+  }
+
+  #account(record: Job, sign: 1 | -1): void {
+    this.count += sign;
+    if (!this.#shared.includes(record)) this.#recordBytes += sign * bytesOf(record);
+  }
+
+  /** Returns the record to store for `job`, which may have another message's time to live. */
+  #share(job: Job): Job {
+    if (hasOwnState(job) || job.isCancelled) return job;
+    // The encoding recognises the records that have only a priority by their identity.
+    const hasOptions = job.ttlMs > 0 || job.keepResultMs > 0;
+    for (const record of this.#shared) {
+      if (record === job || (hasOptions && hasSameOptions(record, job))) return record;
+    }
+    if (this.#shared.length < SHARED_MAX) this.#shared.push(job);
+    return job;
+  }
+
+  #setTimer(slot: number, time: number): void {
+    this.expiries ??= new TimerColumn(this.#firstSequence, this.#records.length);
+    this.expiries.set(slot, time);
+  }
+}
+
+/** Returns the memory of a text's characters. V8 uses two bytes for each unless all of them fit in one. */
+export function textBytes(text: string): number {
+  return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
+}
+
+function bytesOf({ owner = "", slot, movedSlot, progress, attempts, followUp }: Job): number {
+  let bytes = BYTES.record + owner.length + textBytes(progress);
+  if (slot !== "") bytes += BYTES.slot + slot.length;
+  if (movedSlot !== undefined) bytes += BYTES.slot + movedSlot.name.length;
+  if (followUp !== undefined) bytes += BYTES.followUp;
+  for (const { failure } of attempts) bytes += BYTES.attempt + textBytes(failure);
+  return bytes;
+}
+
+function hasOwnState({ slot, movedSlot, progress, attempts, followUp }: Job): boolean {
+  return (
+    slot !== "" ||
+    movedSlot !== undefined ||
+    progress !== "" ||
+    attempts.length > 0 ||
+    followUp !== undefined
+  );
+}
+
+/** Compares two records that have no attempts, apart from the length and the end of their times to live. */
+function hasSameOptions(a: Job, b: Job): boolean {
+  let field: keyof Job;
+  for (field in b) {
+    if (field === "ttlMs" || field === "expiresAt" || field === "attempts") continue;
+    if (a[field] !== b[field]) return false;
+  }
+  return a.ttlMs > 0 === b.ttlMs > 0;
+}

@@ -1,0 +1,60 @@
+/**
+ * The column of a page that says who last received each message, in queues with history. It follows the slots in the
+ * page's checkpoint unit, as one item for each live message whose receiver differs from that of the previous one.
+ *
+ *     u16 slot · u8 has a receiver · [text worker · u48 wall-clock time]
+ */
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { decodeFlag } from "../../format/queues/job-attributes.ts";
+
+/** The worker and the time of a receive. All messages of the receive share one object. */
+export interface Receiver {
+  readonly worker: string;
+  readonly wallMs: number;
+}
+
+interface ReceiverPage {
+  readonly size: number;
+  readonly used: number;
+  receivers: (Receiver | undefined)[] | undefined;
+  /** It is 0 for a deleted message. */
+  state(slot: number): number;
+}
+
+/** Returns the column of a page, and creates it if necessary. */
+export function receiversOf(page: ReceiverPage): (Receiver | undefined)[] {
+  page.receivers ??= new Array<Receiver | undefined>(page.size).fill(undefined);
+  return page.receivers;
+}
+
+/** Appends the column. It writes nothing if no live message has a receiver. */
+export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
+  let last: Receiver | undefined;
+  for (const [slot, receiver] of page.receivers?.entries() ?? []) {
+    if (slot >= page.used || page.state(slot) === 0 || isSame(receiver, last)) continue;
+    last = receiver;
+    writer.u16(slot);
+    writer.u8(Number(receiver !== undefined));
+    if (receiver === undefined) continue;
+    writer.text(receiver.worker);
+    writer.u48(receiver.wallMs);
+  }
+}
+
+/** Reads the column from the rest of a page's unit. Invalid fields fail the reader. */
+export function decodeReceivers(reader: ByteReader, page: ReceiverPage): void {
+  for (let least = 0; reader.remaining > 0; ) {
+    const slot = reader.u16();
+    const receiver = decodeFlag(reader)
+      ? { worker: reader.text(), wallMs: reader.u48() }
+      : undefined;
+    const isLive = slot >= least && slot < page.used && page.state(slot) !== 0;
+    if (!isLive || isSame(receiver, page.receivers?.[slot])) reader.fail();
+    receiversOf(page).fill(receiver, slot, page.used);
+    least = slot + 1;
+  }
+}
+
+function isSame(one: Receiver | undefined, other: Receiver | undefined): boolean {
+  return one?.wallMs === other?.wallMs && one?.worker === other?.worker;
+}

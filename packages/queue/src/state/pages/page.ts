@@ -1,0 +1,632 @@
+/**
+ * A page of the message index. Slot i holds the message with sequence number `firstSequence + i`. There is no object
+ * per message: a slot is a row of 32-bit words in each of several typed arrays, called planes.
+ *
+ * base plane, 24 bytes, always present:
+ *     0  log index of the body's entry, low 32 bits
+ *     1  offset of the body record in its entry (24 bits) << 8 | flags (8 bits)
+ *     2  visible-at, low 32 bits: the cluster time at which a delay or lease ends
+ *     3  message group (24 bits, 0: none) << 8 | size class of the body record
+ *     4  next message of the group, as a reference into the page pool; not checkpointed
+ *         (in a standard queue: left child in the heap of the group's ready messages)
+ *     5  log index, high 8 bits << 24 | visible-at, high 8 bits << 16 | enqueue time in seconds after the page's base
+ *
+ * chain plane, 4 bytes, in FIFO queues: previous message of the group.
+ *
+ * tree plane, 12 bytes, in pages of standard queues with grouped messages: right child, parent and rank in the heap.
+ *
+ * lease plane, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
+ *
+ * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
+ *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
+ *     3  origin queue, high 16 | origin sequence, high 16 << 16
+ *     4  source queue, high 16 | enqueue second, high 16 << 16
+ *     5  enqueue second, low 32 (biased by 2^40, because it may precede this Raft group's time 0)
+ *     6  receive count on arrival
+ *
+ * notification plane, 8 bytes, in pages that hold a copy with an SNS envelope: see notifications.ts.
+ *
+ * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
+ * References, links and ready bitmaps always use slot numbers.
+ */
+
+import { assert, type ByteWriter } from "@kqueuey/base";
+import { encodeOptionalJob, type Job } from "../../format/messages/job-record.ts";
+import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
+import { writeBaseRows } from "./base-rows.ts";
+import type { FailureReasons } from "./failure-reasons.ts";
+import {
+  baseFor,
+  COUNT_IN_TABLE,
+  FIRST_RECEIVED_WORD,
+  isNear,
+  LEASE_MS_BITS,
+  LEASE_MS_MASK,
+  LEASE_WORDS,
+  type Lease,
+  NEXT_WORD,
+  NO_BASE,
+  PREVIOUS_WORD,
+  TOKEN_WORD,
+  widenColumn,
+} from "./lease-plane.ts";
+import { hasNotifications, notificationRow, writeNotification } from "./notifications.ts";
+import type { Origin } from "./origin.ts";
+import { PageJobs } from "./page-jobs.ts";
+import { encodeReceivers, type Receiver } from "./page-receivers.ts";
+
+/**
+ * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
+ */
+export const STATE = {
+  dead: 0,
+  delayed: 1,
+  fresh: 2,
+  redelivered: 3,
+  leased: 4,
+  outbox: 5,
+} as const;
+
+/** Extracts the state from a slot's flags. */
+export const STATE_MASK = 7;
+/** The slot's lease words are valid: the message has a receive count and possibly a token. */
+export const FLAG_LEASE = 8;
+/** The slot's origin words are valid: the message was moved here, unless its origin queue is 0. */
+export const FLAG_ORIGIN = 16;
+/** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
+export const FLAG_REISSUED = 32;
+/** The message has a failure reason in the queue's `failures` table. */
+export const FLAG_FAILED = 64;
+/** The delay follows an expired lease, which can still be renewed, or else the postponement of a FIFO message. */
+export const FLAG_BACKOFF = 128;
+/** The number of words per row of the base plane. */
+export const BASE_WORDS = 6;
+/** The number of words per row of the origin plane. */
+export const ORIGIN_WORDS = 7;
+/** The smallest page size. Page sizes are powers of two. */
+export const PAGE_SLOTS_MIN = 16;
+/** The largest page size. */
+export const PAGE_SLOTS_MAX = 512;
+/** The number of words per row of the tree plane. */
+export const TREE_WORDS = 3;
+const HIGH = 0x1_0000_0000;
+const SECOND_BIAS = 0x100_0000_0000;
+/** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
+export const PAGE_SECONDS_MAX = 0xffff;
+/** The unit version of a page without failure reasons. */
+export const PAGE_UNIT_VERSION = 2;
+/** The unit version of a page with failure reasons, each of which follows its slot. */
+export const FAILED_PAGE_UNIT_VERSION = 3;
+/** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
+export const JOB_PAGE_UNIT_VERSION = 4;
+/** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
+export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
+
+/** The parts of its queue that a page needs. */
+export interface PageOwner {
+  readonly id: number;
+  /** Receive counts that are too large for a slot, by sequence number. */
+  readonly countsInTable: Map<number, number>;
+  /** The last failure reason of each failed message, by sequence number. */
+  readonly failures: FailureReasons;
+  jobRecordBytes: number;
+}
+
+/** The fixed properties of a new page. */
+export interface PageStart<Owner extends PageOwner = PageOwner> {
+  readonly number: number;
+  readonly queue: Owner;
+  readonly size: number;
+  readonly firstSequence: number;
+  readonly baseSecond: number;
+}
+
+/** The initial arrays of a page: the base plane and the ready bitmaps (fresh, then redelivered). */
+export interface PageMemory {
+  readonly base: Uint32Array;
+  readonly ready: Uint32Array;
+}
+
+/** The metadata of up to 512 consecutive messages of a queue. Each page is one checkpoint unit. */
+export class Page<Owner extends PageOwner = PageOwner> implements Unit {
+  /** The page's index in the pool, used in message references. It differs between replicas. */
+  readonly index: number;
+  readonly key: number;
+  readonly queue: Owner;
+  readonly size: number;
+  readonly firstSequence: number;
+  readonly baseSecond: number;
+  base: Uint32Array;
+  readonly ready: Uint32Array;
+  /** In a packed page, the row of each slot. Slots that were dead at packing share row 0, which is all zero. */
+  rows: Uint8Array | undefined = undefined;
+  /** The live message count at which the page will be packed, or 0 for never. */
+  packAt = 0;
+  lease: Uint32Array | undefined = undefined;
+  /** The base of the lease plane's token offsets. `tokenHighs` replaces it once the column is wide. */
+  tokenBase: number = NO_BASE;
+  tokenHighs: Uint16Array | undefined = undefined;
+  /** The base of the first-receive time offsets. `firstReceivedHighs` replaces it once the column is wide. */
+  firstReceivedBase: number = NO_BASE;
+  firstReceivedHighs: Uint16Array | undefined = undefined;
+  origin: Uint32Array | undefined = undefined;
+  notifications: Uint32Array | undefined = undefined;
+  /** False if no message of the page has an origin queue. It may differ between replicas. */
+  hasMovedMessages = false;
+  /** Only in FIFO queues. */
+  chain: Uint32Array | undefined = undefined;
+  /** Only in standard queues, from the first ready message with a group. */
+  tree: Uint32Array | undefined = undefined;
+  /** The job records by slot, from the first message that has one. Packing does not shrink them. */
+  jobs: PageJobs | undefined = undefined;
+  /** Who last received each message, by slot. Only in queues that keep history. */
+  receivers: (Receiver | undefined)[] | undefined = undefined;
+  /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
+  isInLogOrder = true;
+  /** The number of slots assigned so far. */
+  used = 0;
+  /** The number of slots whose message has not been deleted. */
+  live = 0;
+  freshCount = 0;
+  redeliveredCount = 0;
+  /**
+   * The number of ready messages with a group or a priority in a standard queue. These are not in the ready bitmaps.
+   */
+  groupedReady = 0;
+  /** A lower bound of the enqueue seconds of the live messages. */
+  oldestSecond: number = Number.POSITIVE_INFINITY;
+  /** True once the page is purged: it is no longer part of the state and is waiting to be swept. */
+  purged = false;
+  mark: Mark = MARK.clean;
+  position = 0;
+  saved = false;
+
+  constructor(index: number, start: PageStart<Owner>, memory: PageMemory) {
+    this.index = index;
+    this.key = unitKey(UNIT_KIND.page, start.number);
+    this.queue = start.queue;
+    this.size = start.size;
+    this.firstSequence = start.firstSequence;
+    this.baseSecond = start.baseSecond;
+    this.base = memory.base;
+    this.ready = memory.ready;
+  }
+
+  get full(): boolean {
+    return this.used === this.size;
+  }
+
+  /** Returns the slot's row in the planes. */
+  row(slot: number): number {
+    return this.rows === undefined ? slot : (this.rows[slot] ?? 0);
+  }
+
+  /** The number of rows in each plane. */
+  get rowCount(): number {
+    return this.base.length / BASE_WORDS;
+  }
+
+  flags(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & 0xff;
+  }
+
+  state(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & STATE_MASK;
+  }
+
+  setState(slot: number, state: number): void {
+    const at = this.row(slot) * BASE_WORDS + 1;
+    this.base[at] = ((this.base[at] ?? 0) & ~STATE_MASK) | state;
+  }
+
+  setFlag(slot: number, flag: number): void {
+    const at = this.row(slot) * BASE_WORDS + 1;
+    this.base[at] = (this.base[at] ?? 0) | flag;
+  }
+
+  clearFlag(slot: number, flag: number): void {
+    const at = this.row(slot) * BASE_WORDS + 1;
+    this.base[at] = (this.base[at] ?? 0) & ~flag;
+  }
+
+  entry(slot: number): number {
+    const at = this.row(slot) * BASE_WORDS;
+    return (this.base[at] ?? 0) + ((this.base[at + 5] ?? 0) >>> 24) * HIGH;
+  }
+
+  offset(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) >>> 8;
+  }
+
+  sizeClass(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) & 0xff;
+  }
+
+  /** Returns the number of the message's group within its queue, or 0 if it has none. */
+  group(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) >>> 8;
+  }
+
+  setGroup(slot: number, group: number): void {
+    const at = this.row(slot) * BASE_WORDS + 3;
+    this.base[at] = (group << 8) | ((this.base[at] ?? 0) & 0xff);
+  }
+
+  /** Returns the next message in the group. */
+  next(slot: number): number {
+    return this.base[this.row(slot) * BASE_WORDS + 4] ?? 0;
+  }
+
+  setNext(slot: number, reference: number): void {
+    this.base[this.row(slot) * BASE_WORDS + 4] = reference;
+  }
+
+  /** Returns the previous message in the group. */
+  previous(slot: number): number {
+    return this.chain?.[this.row(slot)] ?? 0;
+  }
+
+  setPrevious(slot: number, reference: number): void {
+    if (this.chain !== undefined) this.chain[this.row(slot)] = reference;
+  }
+
+  setLinks(slot: number, previous: number, next: number): void {
+    this.setPrevious(slot, previous);
+    this.setNext(slot, next);
+  }
+
+  visibleAt(slot: number): number {
+    const at = this.row(slot) * BASE_WORDS;
+    return (this.base[at + 2] ?? 0) + (((this.base[at + 5] ?? 0) >>> 16) & 0xff) * HIGH;
+  }
+
+  setVisibleAt(slot: number, time: number): void {
+    const at = this.row(slot) * BASE_WORDS;
+    assert(time < 0x100 * HIGH, "cluster time exceeds 40 bits");
+    this.base[at + 2] = time;
+    const word = (this.base[at + 5] ?? 0) & 0xff00ffff;
+    this.base[at + 5] = word | (Math.floor(time / HIGH) << 16);
+  }
+
+  /** Returns the cluster second from which retention counts. It may be negative, or in the future. */
+  enqueuedSecond(slot: number): number {
+    if ((this.flags(slot) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
+      const at = this.row(slot) * ORIGIN_WORDS;
+      const high = (this.origin[at + 4] ?? 0) >>> 16;
+      return (this.origin[at + 5] ?? 0) + high * HIGH - SECOND_BIAS;
+    }
+    return this.baseSecond + ((this.base[this.row(slot) * BASE_WORDS + 5] ?? 0) & 0xffff);
+  }
+
+  /** Fills the base words of the next slot and returns that slot. The caller must then set its state. */
+  append(entry: number, offset: number, rest: { sizeClass: number; second: number }): number {
+    // Assert, because a typed array silently ignores writes beyond its end.
+    assert(!this.full, "cannot append to a full page");
+    assert(this.rows === undefined, "cannot append to a packed page");
+    const slot = this.used;
+    const at = slot * BASE_WORDS;
+    const base = this.base;
+    base[at] = entry;
+    base[at + 1] = offset << 8;
+    base[at + 2] = 0;
+    base[at + 3] = rest.sizeClass;
+    base[at + 4] = 0;
+    base[at + 5] = (Math.floor(entry / HIGH) << 24) | (rest.second - this.baseSecond);
+    this.used = slot + 1;
+    this.live += 1;
+    if (rest.second < this.oldestSecond) this.oldestSecond = rest.second;
+    return slot;
+  }
+
+  /** Points a message at another body record. */
+  replaceBody(slot: number, entry: number, offset: number, sizeClass: number): void {
+    const at = this.row(slot) * BASE_WORDS;
+    const { base } = this;
+    this.isInLogOrder = false;
+    base[at] = entry;
+    base[at + 1] = (offset << 8) | this.flags(slot);
+    base[at + 3] = (this.group(slot) << 8) | sizeClass;
+    base[at + 5] = (Math.floor(entry / HIGH) << 24) | ((base[at + 5] ?? 0) & 0xff_ffff);
+  }
+
+  job(slot: number): Job | undefined {
+    return this.jobs?.get(slot);
+  }
+
+  setJob(slot: number, job: Job | undefined): void {
+    if (this.jobs === undefined && job === undefined) return;
+    this.jobs ??= new PageJobs(this.firstSequence, this.size);
+    this.queue.jobRecordBytes += this.jobs.set(slot, job);
+  }
+
+  /** Stops assigning slots. The unused slots are marked as dead. */
+  close(): void {
+    if (this.rows === undefined) this.base.fill(0, this.used * BASE_WORDS);
+    this.used = this.size;
+  }
+
+  token(slot: number): number {
+    const word = this.lease?.[this.row(slot) * LEASE_WORDS + TOKEN_WORD] ?? 0;
+    if (this.tokenHighs !== undefined) return word + (this.tokenHighs[this.row(slot)] ?? 0) * HIGH;
+    return word === 0 ? 0 : this.tokenBase + word;
+  }
+
+  leaseMs(slot: number): number {
+    return this.#leaseMsAndCount(slot) & LEASE_MS_MASK;
+  }
+
+  firstReceived(slot: number): number {
+    const word = this.lease?.[this.row(slot) * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
+    const highs = this.firstReceivedHighs;
+    if (highs !== undefined) return word + (highs[this.row(slot)] ?? 0) * HIGH;
+    return word === 0 ? 0 : this.firstReceivedBase + word;
+  }
+
+  #leaseMsAndCount(slot: number): number {
+    return this.lease?.[this.row(slot) * LEASE_WORDS + 1] ?? 0;
+  }
+
+  /** Returns the number of receives so far, excluding those that were undone. */
+  receiveCount(slot: number): number {
+    if ((this.flags(slot) & FLAG_LEASE) === 0) return 0;
+    const count = this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS;
+    return count < COUNT_IN_TABLE ? count : this.#countInTable(slot);
+  }
+
+  #countInTable(slot: number): number {
+    return this.queue.countsInTable.get(this.firstSequence + slot) ?? COUNT_IN_TABLE;
+  }
+
+  /** Returns the message's last failure reason, or "" if it has none. */
+  failure(slot: number): string {
+    if ((this.flags(slot) & FLAG_FAILED) === 0) return "";
+    return this.queue.failures.get(this.firstSequence + slot) ?? "";
+  }
+
+  setFailure(slot: number, failure: string): void {
+    const sequence = this.firstSequence + slot;
+    if (failure === "") {
+      this.clearFlag(slot, FLAG_FAILED);
+      this.queue.failures.delete(sequence);
+      return;
+    }
+    this.setFlag(slot, FLAG_FAILED);
+    this.queue.failures.set(sequence, failure);
+  }
+
+  /** Returns the number of receives in this queue, excluding those from before the message was moved here. */
+  receivesHere(slot: number): number {
+    const flags = this.flags(slot);
+    if ((flags & FLAG_LEASE) === 0) return 0;
+    const count = this.receiveCount(slot);
+    return (flags & FLAG_ORIGIN) === 0 ? count : count - this.countOnArrival(slot);
+  }
+
+  countOnArrival(slot: number): number {
+    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
+    return this.origin?.[this.row(slot) * ORIGIN_WORDS + 6] ?? 0;
+  }
+
+  /** Writes the lease words except the wheel links, and sets `FLAG_LEASE`. The lease plane must exist. */
+  setLease(slot: number, value: Lease): void {
+    const lease = this.lease;
+    assert(lease !== undefined, "setting a lease requires a lease plane");
+    if (value.count >= COUNT_IN_TABLE) {
+      this.queue.countsInTable.set(this.firstSequence + slot, value.count);
+    } else if (this.queue.countsInTable.size > 0) {
+      this.queue.countsInTable.delete(this.firstSequence + slot);
+    }
+    const at = this.row(slot) * LEASE_WORDS;
+    const count = Math.min(value.count, COUNT_IN_TABLE);
+    const token = value.token - this.tokenBase;
+    const firstReceived = value.firstReceived - this.firstReceivedBase;
+    lease[at + TOKEN_WORD] = isNear(token) ? token : this.#farToken(lease, slot, value.token);
+    lease[at + 1] = value.leaseMs | (count << LEASE_MS_BITS);
+    lease[at + FIRST_RECEIVED_WORD] = isNear(firstReceived)
+      ? firstReceived
+      : this.#farFirstReceived(lease, slot, value.firstReceived);
+    this.setFlag(slot, FLAG_LEASE);
+  }
+
+  /**
+   * Returns the word to store for a token that does not fit as an offset from the base. If there is no base yet, the
+   * token sets it. Otherwise the column is widened.
+   */
+  #farToken(lease: Uint32Array, slot: number, token: number): number {
+    if (this.tokenHighs === undefined) {
+      if (token === 0) return 0;
+      if (this.tokenBase === NO_BASE) {
+        this.tokenBase = baseFor(token);
+        return token - this.tokenBase;
+      }
+      this.tokenHighs = widenColumn(lease, TOKEN_WORD, this.tokenBase);
+      this.tokenBase = NO_BASE;
+    }
+    this.tokenHighs[this.row(slot)] = Math.floor(token / HIGH);
+    return token;
+  }
+
+  #farFirstReceived(lease: Uint32Array, slot: number, firstReceived: number): number {
+    if (this.firstReceivedHighs === undefined) {
+      if (firstReceived === 0) return 0;
+      if (this.firstReceivedBase === NO_BASE) {
+        this.firstReceivedBase = baseFor(firstReceived);
+        return firstReceived - this.firstReceivedBase;
+      }
+      const base = this.firstReceivedBase;
+      this.firstReceivedHighs = widenColumn(lease, FIRST_RECEIVED_WORD, base);
+      this.firstReceivedBase = NO_BASE;
+    }
+    this.firstReceivedHighs[this.row(slot)] = Math.floor(firstReceived / HIGH);
+    return firstReceived;
+  }
+
+  setLeaseMs(slot: number, leaseMs: number): void {
+    if (this.lease === undefined) return;
+    const at = this.row(slot) * LEASE_WORDS + 1;
+    this.lease[at] = ((this.lease[at] ?? 0) & ~LEASE_MS_MASK) | leaseMs;
+  }
+
+  /** The size in bytes of the lease plane and its wide columns. */
+  get leaseBytes(): number {
+    const wide = this.tokenHighs?.byteLength ?? 0;
+    return (this.lease?.byteLength ?? 0) + wide + (this.firstReceivedHighs?.byteLength ?? 0);
+  }
+
+  originQueue(slot: number): number {
+    return this.#originPart(slot, 0, this.#originWord(slot, 3) & 0xffff);
+  }
+
+  originSequence(slot: number): number {
+    return this.#originPart(slot, 1, this.#originWord(slot, 3) >>> 16);
+  }
+
+  sourceQueue(slot: number): number {
+    return this.#originPart(slot, 2, this.#originWord(slot, 4) & 0xffff);
+  }
+
+  #originPart(slot: number, word: number, high: number): number {
+    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
+    return this.#originWord(slot, word) + high * HIGH;
+  }
+
+  #originWord(slot: number, word: number): number {
+    return this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0;
+  }
+
+  /** Writes the origin words and sets `FLAG_ORIGIN`. */
+  setOrigin(slot: number, origin: Origin): void {
+    this.origin ??= new Uint32Array(this.rowCount * ORIGIN_WORDS);
+    const at = this.row(slot) * ORIGIN_WORDS;
+    const second = origin.enqueuedSecond + SECOND_BIAS;
+    this.origin[at] = origin.queue;
+    this.origin[at + 1] = origin.sequence;
+    this.origin[at + 2] = origin.source;
+    this.origin[at + 3] =
+      Math.floor(origin.queue / HIGH) | (Math.floor(origin.sequence / HIGH) << 16);
+    this.origin[at + 4] = Math.floor(origin.source / HIGH) | (Math.floor(second / HIGH) << 16);
+    this.origin[at + 5] = second;
+    this.origin[at + 6] = origin.countOnArrival;
+    this.setFlag(slot, FLAG_ORIGIN);
+    this.hasMovedMessages ||= origin.queue !== 0;
+    if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
+  }
+
+  /** Stores the tag and the target queue of an outbox message, overwriting the lease duration and the wheel links. */
+  setTarget(slot: number, tag: number, queue: number): void {
+    const lease = this.lease;
+    assert(lease !== undefined, "an outbox message requires a lease plane");
+    this.setLeaseMs(slot, tag);
+    lease[this.row(slot) * LEASE_WORDS + NEXT_WORD] = queue;
+    lease[this.row(slot) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
+  }
+
+  targetQueue(slot: number): number {
+    const at = this.row(slot) * LEASE_WORDS;
+    return (this.lease?.[at + NEXT_WORD] ?? 0) + (this.lease?.[at + PREVIOUS_WORD] ?? 0) * HIGH;
+  }
+
+  /** Sets a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap was empty. */
+  setReady(slot: number, redelivered: boolean): boolean {
+    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    this.ready[word] = (this.ready[word] ?? 0) | (1 << (slot & 31));
+    if (redelivered) {
+      this.redeliveredCount += 1;
+      return this.redeliveredCount === 1;
+    }
+    this.freshCount += 1;
+    return this.freshCount === 1;
+  }
+
+  /** Clears a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap is now empty. */
+  clearReady(slot: number, redelivered: boolean): boolean {
+    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    this.ready[word] = (this.ready[word] ?? 0) & ~(1 << (slot & 31));
+    if (redelivered) {
+      this.redeliveredCount -= 1;
+      return this.redeliveredCount === 0;
+    }
+    this.freshCount -= 1;
+    return this.freshCount === 0;
+  }
+
+  isReady(slot: number, redelivered: boolean): boolean {
+    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    return (((this.ready[word] ?? 0) >>> (slot & 31)) & 1) === 1;
+  }
+
+  /** Returns the first slot at or after `from` in the fresh or redelivered bitmap, or -1. */
+  nextReady(from: number, redelivered: boolean): number {
+    const words = this.ready.length >>> 1;
+    const start = redelivered ? words : 0;
+    let word = from >>> 5;
+    if (word >= words) return -1;
+    let bits = (this.ready[start + word] ?? 0) & (-1 << (from & 31));
+    while (bits === 0) {
+      word += 1;
+      if (word >= words) return -1;
+      bits = this.ready[start + word] ?? 0;
+    }
+    return word * 32 + (31 - Math.clz32(bits & -bits));
+  }
+
+  /** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
+  get unitVersion(): number {
+    if (hasNotifications(this)) return NOTIFICATION_PAGE_UNIT_VERSION;
+    if ((this.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
+    for (let slot = 0; slot < this.used && this.queue.failures.size > 0; slot++) {
+      if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0)
+        return FAILED_PAGE_UNIT_VERSION;
+    }
+    return PAGE_UNIT_VERSION;
+  }
+
+  encode(writer: ByteWriter): void {
+    const version = this.unitVersion;
+    writer.u8(version);
+    writer.u48(this.queue.id);
+    writer.u48(this.firstSequence);
+    writer.u48(this.baseSecond);
+    writer.u16(this.size);
+    writer.u16(this.used);
+    writer.u16(this.live);
+    for (let slot = 0; slot < this.used; slot++) {
+      if (this.state(slot) === STATE.dead) continue;
+      const first = slot;
+      // Messages that have only been sent consist of their base rows, so they are written together.
+      const last = version < JOB_PAGE_UNIT_VERSION ? this.used - 1 : slot;
+      while (slot < last && this.flags(slot) === STATE.fresh && isReady(this.state(slot + 1)))
+        slot++;
+      writeBaseRows(writer, this, first, slot);
+      this.#encodeDetails(writer, slot);
+      if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
+      if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(this, slot));
+    }
+    encodeReceivers(writer, this);
+  }
+
+  #encodeDetails(writer: ByteWriter, slot: number): void {
+    const flags = this.flags(slot);
+    if ((flags & FLAG_LEASE) !== 0) {
+      // Write absolute values instead of offsets, so that equal states produce equal bytes.
+      writer.u48(this.token(slot));
+      writer.u32(this.#leaseMsAndCount(slot));
+      writer.u48(this.firstReceived(slot));
+      if (this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
+        writer.u32(this.#countInTable(slot));
+      }
+      if ((flags & STATE_MASK) === STATE.outbox) writer.u48(this.targetQueue(slot));
+    }
+    if ((flags & FLAG_ORIGIN) !== 0) {
+      for (let word = 0; word < ORIGIN_WORDS; word++) {
+        writer.u32(this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0);
+      }
+    }
+    if ((flags & FLAG_FAILED) !== 0) writer.text(this.failure(slot));
+  }
+}
+
+/** Whether a slot state is one of the two ready states, fresh or redelivered. */
+export function isReady(slotState: number): boolean {
+  return slotState === STATE.fresh || slotState === STATE.redelivered;
+}

@@ -1,0 +1,71 @@
+/**
+ * The outbox tag of a copy (see transfer/outbox.ts). It has all that a copy needs beyond the fields of any outbox
+ * message, so a waiting copy has no origin and no job record.
+ *
+ *     bit 0  shipped · bits 1 to 3  purpose · bits 4 to 6  cause, or 0 outside the dead-letter lane
+ *     bit 7  has an envelope · bit 8  survivor · from bit 9  distance from the sequence number of the publish
+ */
+
+import type { Slot } from "../../apply/outbox/outbox.ts";
+import { CAUSES, type UndeliverableCause } from "../../format/topics/undeliverable-cause.ts";
+import type { Envelope } from "../../format/transfers/transfer-commands.ts";
+import { PURPOSES } from "../transfers/transfer-state.ts";
+
+const COPY = PURPOSES.indexOf("copy") * 2;
+const CAUSE_SHIFT = 4;
+const CAUSE_MASK = 7;
+const HAS_ENVELOPE = 128;
+const DISTANCE_SHIFT = 9;
+
+/** Returns the tag of a new copy in the lane to its queue. */
+export function copyTag(distance: number, hasEnvelope: boolean): number {
+  return COPY | (hasEnvelope ? HAS_ENVELOPE : 0) | (distance << DISTANCE_SHIFT);
+}
+
+/** Returns the tag with which a copy enters its dead-letter lane. */
+export function withCause(tag: number, cause: UndeliverableCause): number {
+  return tag | (CAUSES.indexOf(cause) << CAUSE_SHIFT);
+}
+
+/** Returns why a copy is in its dead-letter lane, or undefined if it is in the lane to its queue. */
+export function causeOf({ page, slot }: Slot): UndeliverableCause | undefined {
+  return CAUSES[(page.leaseMs(slot) >>> CAUSE_SHIFT) & CAUSE_MASK];
+}
+
+/** Returns a copy's sequence number minus that of its publish. */
+export function distanceOf({ page, slot }: Slot): number {
+  return page.leaseMs(slot) >>> DISTANCE_SHIFT;
+}
+
+/** Returns the subscription of a copy in either lane. */
+export function subscriptionOf(copy: Slot): number {
+  return copy.page.targetQueue(copy.slot) - (causeOf(copy) === undefined ? 0 : 1);
+}
+
+/** Returns what a copy takes along at a cluster time. Its target is its lane, which the courier replaces. */
+export function envelopeOfCopy(copy: Slot, nowMs: number): Envelope {
+  const { page, slot } = copy;
+  const { queue } = page;
+  const distance = distanceOf(copy);
+  const group = page.group(slot);
+  const hasEnvelope = (page.leaseMs(slot) & HAS_ENVELOPE) !== 0;
+  const isDeadLetter = causeOf(copy) !== undefined;
+  return {
+    target: page.targetQueue(slot),
+    isFifo: queue.fifo !== undefined,
+    originQueue: queue.id,
+    originSequence: page.firstSequence + slot,
+    groupKey: group === 0 ? undefined : queue.groups?.keyOf(group).slice(),
+    sourceQueue: 0,
+    receiveCount: 0,
+    firstReceivedMs: 0,
+    ageMs: Math.max(0, nowMs - page.visibleAt(slot)),
+    failure: "",
+    copy: {
+      distance,
+      isDeadLetter,
+      subscription: isDeadLetter && !hasEnvelope ? subscriptionOf(copy) : undefined,
+    },
+    notification: hasEnvelope ? { subscription: subscriptionOf(copy), distance } : undefined,
+  };
+}

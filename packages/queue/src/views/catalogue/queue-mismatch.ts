@@ -1,0 +1,31 @@
+/**
+ * Compares the queues of a data group with group 0's records of them. States of the same instant always agree. The
+ * replicas on one node's disk may not, if the node had received a change to a queue in only one of the two groups.
+ */
+
+import { losesSchedules } from "../../apply/schedules/handover.ts";
+import type { Core } from "../../state/core.ts";
+
+/** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
+export function findQueueMismatch(metadata: Core, data: Core): string | undefined {
+  const { catalogue } = metadata;
+  for (const { id, name, synced, topic } of data.queues.values()) {
+    const { record, partition } = catalogue.holder(id) ?? {};
+    const remote = record?.remote;
+    const version = synced?.version ?? 0;
+    if (remote === undefined || version > remote.version) return name;
+    // A publish can show a topic a version before the reconciler does. The topic would reject every older one for ever.
+    if ((topic?.version ?? 0) > remote.version) return name;
+    if (version < (partition ?? remote).confirmed) return name;
+    if (losesSchedules(metadata, data, id)) return name;
+  }
+  for (const { group, name, queueId, partitions } of catalogue.activeFrom("")) {
+    const confirmed = catalogue.byId(queueId)?.remote?.confirmed ?? 0;
+    const needed = partitions?.filter(({ stage }) => stage !== "finished");
+    for (const each of needed ?? [{ group, queueId, confirmed }]) {
+      if (each.group === data.group && each.confirmed > 0 && !data.queues.has(each.queueId))
+        return name;
+    }
+  }
+  return undefined;
+}

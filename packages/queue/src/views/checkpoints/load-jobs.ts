@@ -1,0 +1,37 @@
+/** Rebuilds the job control state of a queue from a checkpoint. */
+
+import { ByteReader } from "@kqueuey/base";
+import { wakeAtNextToken } from "../../apply/limits/delivery-limits.ts";
+import { restoreParkedGroups } from "../../apply/limits/parking.ts";
+import type { QueueId } from "../../format/ids.ts";
+import type { Core } from "../../state/core.ts";
+import { HISTORY_CONTENT } from "../../state/history/history-chunk.ts";
+import { jobsOf, type QueueState } from "../../state/queue.ts";
+
+/** Adds a chunk of a record table to its queue. Returns false if it is malformed. */
+export function loadRecordUnit(
+  core: Core,
+  queues: ReadonlyMap<number, QueueState>,
+  number: number,
+  bytes: Uint8Array,
+): boolean {
+  const reader = new ByteReader(bytes, 1);
+  const content = reader.u8();
+  const id = reader.u48() as QueueId;
+  if (core.schedules.owns(content))
+    return (
+      core.catalogue.byId(id) !== undefined && core.schedules.load(id, number, content, reader)
+    );
+  const queue = queues.get(id);
+  if (content === HISTORY_CONTENT) return queue?.history?.load(number, reader) === true;
+  return queue !== undefined && jobsOf(core, queue).load(number, content, reader);
+}
+
+/** Sets the timers of a queue whose messages and groups have been linked. */
+export function restoreJobTimers(core: Core, queue: QueueState): void {
+  restoreParkedGroups(core, queue);
+  const { jobs } = queue;
+  if (jobs === undefined) return;
+  jobs.startTimers();
+  wakeAtNextToken(core, queue);
+}

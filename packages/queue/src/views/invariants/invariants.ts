@@ -1,0 +1,193 @@
+/**
+ * Checks the invariants of the queue state machine by recounting the whole state: every counter, bitmap and index must
+ * agree with the messages. They must hold after every log entry. Tests and the simulator run this check, and so does
+ * every load of a checkpoint.
+ */
+
+import { acceptsMessages, stateName } from "../../apply/messages/state-transitions.ts";
+import { isInReadyHeap } from "../../apply/order/fair.ts";
+import { DUE_MS_MAX } from "../../format/limits.ts";
+import { checkSubscriptions } from "../../state/catalogue/topic-rules.ts";
+import type { Core } from "../../state/core.ts";
+import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
+import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { checkFair } from "./fair-invariants.ts";
+import { checkFifo } from "./fifo-invariants.ts";
+import { checkJobs } from "./job-invariants.ts";
+import { checkTopics } from "./topic-invariants.ts";
+import { checkTransfers } from "./transfer-invariants.ts";
+
+/** Returns a description of the first violated invariant, or undefined if all hold. */
+export function findViolation(core: Core): string | undefined {
+  let timed = 0;
+  let stored = 0;
+  for (const id of [...core.queueOrder, ...core.remnants.keys()]) {
+    const queue = core.outboxOwner(id);
+    if (queue === undefined) return `queue ${id} is in the id list but not in the queue map`;
+    const found = checkQueue(core, queue);
+    if (found !== undefined) return `queue ${id}: ${found}`;
+    timed += queue.inFlight + queue.delayed;
+    stored += queue.stored;
+  }
+  if (core.queues.size !== core.queueOrder.length)
+    return "the id list does not contain every queue";
+  if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
+  // Purged messages stay in the timing wheel and the delay index until their pages are swept.
+  const indexed = core.wheel.size + core.delays.size;
+  if (core.purgedPages.length === 0 && indexed !== timed) {
+    return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
+  }
+  const moving =
+    checkMoves(core) ??
+    checkTransfers(core) ??
+    checkTopics(core) ??
+    checkSubscriptions(core.catalogue);
+  if (moving !== undefined) return moving;
+  const next = core.wheel.nextDeadline();
+  if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";
+  return undefined;
+}
+
+function checkMoves(core: Core): string | undefined {
+  let running = 0;
+  for (const { source, tasks } of core.moves.all()) {
+    const queue = core.queues.get(source);
+    if (queue === undefined) return `move tasks exist for missing queue ${source}`;
+    for (const [i, task] of tasks.entries()) {
+      if (task.status === "running" && i < tasks.length - 1)
+        return "a move task other than the newest is running";
+      if (task.horizon > queue.nextSequence)
+        return "a move task includes unassigned sequence numbers";
+      if (task.steppedAt > core.now) return "a move task's last step is in the future";
+      if (task.status === "running") running += 1;
+    }
+  }
+  return running === core.moves.running.length
+    ? undefined
+    : "the number of running move tasks is wrong";
+}
+
+interface Count {
+  fresh: number;
+  redelivered: number;
+  leased: number;
+  delayed: number;
+  outbox: number;
+  /** Messages whose receive count is in the queue's overflow table. */
+  inTable: number;
+  /** Messages that have a failure reason. */
+  failed: number;
+}
+
+function checkQueue(core: Core, queue: QueueState): string | undefined {
+  const byState = { fresh: 0, redelivered: 0, leased: 0, delayed: 0, outbox: 0 };
+  const count: Count = { ...byState, inTable: 0, failed: 0 };
+  let end = 1;
+  const last = queue.pages.last();
+  for (const page of queue.pages.all()) {
+    if (page.queue !== queue) return "a page belongs to another queue";
+    if (page.firstSequence < end) return "pages are out of order";
+    end = page.firstSequence + page.used;
+    const isOpen = page === last && !page.full;
+    if (page.live === 0 && !isOpen) return "an empty page was not freed";
+    // A page can be too old to accept messages and still be the last page, if all later pages were freed. Such a page
+    // need not end at the next sequence number.
+    const isNext = isOpen && acceptsMessages(page, Math.floor(core.now / 1_000));
+    if (isNext && end !== queue.nextSequence)
+      return "the open page does not end at the next sequence number";
+    const found = checkPage(core, page, count);
+    if (found !== undefined) return found;
+  }
+  if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
+  // Purged messages stay in these tables until their pages are swept.
+  if (core.purgedPages.length === 0 && queue.countsInTable.size !== count.inTable) {
+    return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
+  }
+  if (core.purgedPages.length === 0 && queue.failures.size !== count.failed) {
+    return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
+  }
+  const found = checkCounters(queue, count) ?? checkJobs(core, queue);
+  if (found !== undefined) return found;
+  if (queue.fair !== undefined) return checkFair(queue, queue.fair);
+  return queue.fifo === undefined ? undefined : checkFifo(core, queue, queue.fifo);
+}
+
+function checkCounters(queue: QueueState, count: Count): string | undefined {
+  const ready = count.fresh + count.redelivered;
+  if (ready !== queue.available) return `available is ${queue.available}, counted ${ready}`;
+  if (count.leased !== queue.inFlight)
+    return `inFlight is ${queue.inFlight}, counted ${count.leased}`;
+  if (count.delayed !== queue.delayed)
+    return `delayed is ${queue.delayed}, counted ${count.delayed}`;
+  if (count.outbox !== queue.outbox) return `outbox is ${queue.outbox}, counted ${count.outbox}`;
+  return undefined;
+}
+
+function checkPage(core: Core, page: QueuePage, count: Count): string | undefined {
+  let live = 0;
+  let fresh = 0;
+  let redelivered = 0;
+  let lastEntry = 0;
+  for (let slot = 0; slot < page.used; slot++) {
+    const state = page.state(slot);
+    const isFresh = page.isReady(slot, false);
+    const isRedelivered = page.isReady(slot, true);
+    // In a standard queue, a ready message with a group or a priority is in a heap instead of the bitmaps.
+    const isMarked = page.queue.fifo !== undefined || !isInReadyHeap(page, slot);
+    if (isFresh !== (isMarked && state === STATE.fresh)) {
+      return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
+    }
+    if (isRedelivered !== (isMarked && state === STATE.redelivered)) {
+      return `${nameOf(page, slot)} disagrees with the redelivered bitmap`;
+    }
+    if (state === STATE.dead) continue;
+    // Storage would skip the page when it looks for live bodies, and lose them.
+    if (page.entry(slot) < lastEntry && page.isInLogOrder)
+      return `${nameOf(page, slot)} is out of log order`;
+    lastEntry = page.entry(slot);
+    live += 1;
+    if (isFresh) fresh += 1;
+    if (isRedelivered) redelivered += 1;
+    if (state === STATE.fresh) count.fresh += 1;
+    if (state === STATE.redelivered) count.redelivered += 1;
+    const found = checkSlot(core, page, slot);
+    if (found !== undefined) return `${nameOf(page, slot)} ${found}`;
+    if (page.receiveCount(slot) >= COUNT_IN_TABLE) count.inTable += 1;
+    if (page.failure(slot) !== "") count.failed += 1;
+    if (state === STATE.leased) count.leased += 1;
+    if (state === STATE.delayed) count.delayed += 1;
+    if (state === STATE.outbox) count.outbox += 1;
+  }
+  if (live !== page.live) return `a page has ${page.live} live messages, counted ${live}`;
+  if (fresh !== page.freshCount) return "a page has the wrong count of fresh messages";
+  if (redelivered !== page.redeliveredCount)
+    return "a page has the wrong count of redelivered messages";
+  return undefined;
+}
+
+/**
+ * Describes a message. It is only called for a violation, because the check at startup may visit ten million messages.
+ */
+function nameOf(page: QueuePage, slot: number): string {
+  return `message ${page.firstSequence + slot} (${stateName(page.state(slot))})`;
+}
+
+function checkSlot(core: Core, page: QueuePage, slot: number): string | undefined {
+  const state = page.state(slot);
+  const queue = page.queue;
+  if (page.entry(slot) > core.appliedIndex)
+    return "refers to a log entry that has not been applied";
+  const latest = core.now + ((page.flags(slot) & FLAG_ORIGIN) === 0 ? 0 : DUE_MS_MAX);
+  if (page.enqueuedSecond(slot) * 1_000 > latest) return "was enqueued in the future";
+  if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page's lower bound";
+  if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
+  if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;
+  // An outbox message uses the lease words even if it was never received.
+  if (state !== STATE.outbox && page.receiveCount(slot) < 1)
+    return "has a lease but a receive count of 0";
+  if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
+  if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)
+    return "has a fencing token that has not been issued";
+  return undefined;
+}

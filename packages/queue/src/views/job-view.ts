@@ -1,0 +1,318 @@
+/** The read-only views of job control: counts, results and schedules. */
+
+import { toHex } from "@kqueuey/base";
+import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
+import { isNearLimit } from "../apply/limits/delivery-limits.ts";
+import {
+  firstSequenceOf,
+  idOfMoved,
+  reportsForeignIds,
+  resultKeyOf,
+} from "../apply/messages/job-index.ts";
+import type { StoredMessage } from "../format/commands/outcome.ts";
+import type { QueueId } from "../format/ids.ts";
+import { UNIFORM_LEVEL } from "../format/limits.ts";
+import { hasLimits } from "../format/queues/job-attributes.ts";
+import { definitionOf, type ScheduleDefinition } from "../format/schedules/schedule-commands.ts";
+import type { Core } from "../state/core.ts";
+import { STATE } from "../state/pages/page.ts";
+import { NO_REFERENCE } from "../state/pages/page-pool.ts";
+import type { QueueState } from "../state/queue.ts";
+import type { EndedMessage } from "../state/queue-jobs.ts";
+import {
+  ENDINGS,
+  type ScheduleProgress,
+  type ScheduleRecord,
+} from "../state/results/result-record.ts";
+import type { ScheduleSet } from "../state/schedules/schedule-registry.ts";
+import type { JobEventCounts } from "../state/statistics/job-events.ts";
+import { findById, ownSequence } from "./messages/explain-view.ts";
+import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
+import { RegistryView } from "./schedules/registry-view.ts";
+
+/** The states in which a lookup can find a message. */
+export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
+  "unknown",
+  "waiting",
+  "running",
+  ...ENDINGS,
+];
+
+/** The state or the result of one message. */
+export interface ResultView {
+  readonly status: (typeof RESULT_STATUSES)[number];
+  /** The sequence number under which `drainEnded` reports the message, or 0 if it is not needed or not known. */
+  readonly sequence: number;
+  /** False if the message's end will not be reported, because it was sent without the option to keep its result. */
+  readonly keepsResult: boolean;
+  readonly value: Uint8Array;
+  readonly progress: string;
+  readonly failure: string;
+  /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
+  readonly owner?: string | undefined;
+}
+
+/** What the job features currently hold in a queue. */
+export interface JobCounts {
+  readonly availableHigh: number;
+  readonly availableLow: number;
+  /** The message groups that are parked because of their limit. */
+  readonly limitedGroups: number;
+  /** The FIFO groups whose first message is in flight or delayed. */
+  readonly blockedGroups: number;
+  readonly schedules: number;
+  readonly slots: number;
+  readonly results: number;
+}
+
+/** A schedule and its progress. */
+export interface ScheduleView extends Omit<ScheduleProgress, "lastPartition"> {
+  readonly queueId: QueueId;
+  readonly name: string;
+  /** The encoded definition, which `definitionOf` decodes. The caller must not change it. */
+  readonly encodedDefinition: Uint8Array;
+  readonly definition: ScheduleDefinition;
+}
+
+/** A page of schedules: at most `limit` whose names follow `after`. */
+export interface SchedulePage {
+  readonly after: string;
+  readonly limit: number;
+}
+
+const UNKNOWN: ResultView = {
+  status: "unknown",
+  sequence: 0,
+  keepsResult: false,
+  value: new Uint8Array(0),
+  progress: "",
+  failure: "",
+};
+/** The counts of a queue that uses no job feature. */
+export const NO_JOB_COUNTS: JobCounts = {
+  availableHigh: 0,
+  availableLow: 0,
+  limitedGroups: 0,
+  blockedGroups: 0,
+  schedules: 0,
+  slots: 0,
+  results: 0,
+};
+const NONE_ENDED: readonly EndedMessage[] = [];
+
+/** The job control state of one state machine. */
+export class JobsView {
+  readonly registry: RegistryView;
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.registry = new RegistryView(core);
+  }
+
+  /** Returns the numbers from which the id of the message at a position is derived. A moved message keeps its first. */
+  idAt(position: StoredMessage): StoredMessage {
+    const queue = this.#core.outboxOwner(position.queueId);
+    return (queue && idOfMoved(queue, position.sequence)) ?? position;
+  }
+
+  /** Whether a limit may keep a new message of the queue from being leased at once. */
+  isLimited(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if (queue?.jobs === undefined) return false;
+    return hasLimits(queue.attributes.jobs) || queue.jobs.buckets.size > 0;
+  }
+
+  /** Whether any message group can be at its concurrency limit, or has a hold or a token bucket that is not full. */
+  mayLimitGroups(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if ((queue?.jobs?.buckets.size ?? 0) > 0) return true;
+    if (queue?.inFlight === 0) return false;
+    const { groupLimit, groupOverrides = [] } = queue?.attributes.jobs ?? {};
+    return (
+      (groupLimit?.inFlight ?? 0) > 0 || groupOverrides.some(({ limit }) => limit.inFlight > 0)
+    );
+  }
+
+  /** Whether workers must not prefetch from the queue, because a limit could soon take effect. */
+  isNearLimit(queueId: QueueId): boolean {
+    const queue = this.#core.queues.get(queueId);
+    return queue !== undefined && isNearLimit(this.#core, queue);
+  }
+
+  /** Returns the counts that this group has for a queue, or undefined if it has neither the queue nor its schedules. */
+  counts(queueId: QueueId): JobCounts | undefined {
+    const queue = this.#core.queues.get(queueId);
+    const schedules = this.#schedulesOf(queueId)?.schedules.size ?? 0;
+    if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
+    const { fair, fifo, jobs } = queue;
+    const limitedGroups = fair?.parked.size ?? parkedFifoGroups(queue);
+    return {
+      availableHigh: fair?.readyWith("high") ?? 0,
+      availableLow: fair?.readyWith("low") ?? 0,
+      limitedGroups,
+      blockedGroups: fifo ? fifo.groups.count - fifo.groups.inRound - limitedGroups : 0,
+      schedules,
+      slots: jobs?.slots.size ?? 0,
+      results: jobs?.results.size ?? 0,
+    };
+  }
+
+  /** Estimates the memory of each queue's job state. */
+  memory(): readonly JobMemory[] {
+    return measureJobMemory(this.#core);
+  }
+
+  /** Whether a validated `putSchedule` would add a schedule to the queue, or make one larger. */
+  growsSchedules(queueId: QueueId, command: Uint8Array): boolean {
+    return growsSchedules(this.#schedulesOf(queueId), command);
+  }
+
+  /** Returns the events that this replica has counted in a queue, or undefined if there were none. */
+  events(queueId: QueueId): Readonly<JobEventCounts> | undefined {
+    return this.#core.queues.get(queueId)?.events;
+  }
+
+  /** Looks up the message with this 16-byte id. Returns undefined if the queue does not exist. */
+  result(queueId: QueueId, id: Uint8Array): ResultView | undefined {
+    const core = this.#core;
+    const queue = core.queues.get(queueId);
+    if (queue === undefined) return undefined;
+    const own = ownSequence(core, queue, id);
+    if (own === undefined && !reportsForeignIds(core)) return UNKNOWN;
+    const record = queue.jobs?.results.get(own ?? toHex(id));
+    const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
+    // A message with any other result may have become a dead letter, which can come back.
+    if (kept?.status === "done" || kept?.status === "cancelled") return kept;
+    const found = findById(core, queue, { id, own });
+    const state = found?.page.state(found.slot);
+    const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
+    // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
+    const mayBeElsewhere = reportsForeignIds(core) && (queue.jobs?.followUps ?? 0) > 0;
+    if (found === undefined || sequence === 0 || state === STATE.outbox)
+      return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
+    const job = found.page.job(found.slot);
+    return {
+      status: state === STATE.leased ? "running" : "waiting",
+      sequence,
+      keepsResult: (job?.keepResultMs ?? 0) > 0,
+      value: UNKNOWN.value,
+      progress: job?.progress ?? "",
+      failure: found.page.failure(found.slot),
+      owner: job?.owner,
+    };
+  }
+
+  /** Returns up to `limit` messages that have a result here, but were sent to another queue or partition. */
+  foreignResults(queueId: QueueId, limit: number): readonly StoredMessage[] {
+    const messages: StoredMessage[] = [];
+    for (const message of this.#core.queues.get(queueId)?.jobs?.foreignResults ?? []) {
+      if (messages.push(message) === limit) break;
+    }
+    return messages;
+  }
+
+  /** Whether a queue or partition keeps a result of the message. */
+  hasResult(queueId: QueueId, message: StoredMessage): boolean {
+    const queue = this.#core.queues.get(queueId);
+    const key = queue && resultKeyOf(this.#core, queue, message);
+    return key !== undefined && queue?.jobs?.results.get(key) !== undefined;
+  }
+
+  /** Whether a message of a standard queue was cancelled before the call with this request id began. */
+  wasCancelledBefore(message: StoredMessage, callHash: Uint8Array): boolean {
+    return wasCancelledBefore(this.#core, message, callHash);
+  }
+
+  /** Returns the messages that a standard queue or partition remembers for a deduplication key. */
+  messagesOfKey(queueId: QueueId, keyHash: Uint8Array): readonly StoredMessage[] {
+    const queue = this.#core.queues.get(queueId);
+    return queue === undefined ? [] : messagesOfKey(this.#core, queue, keyHash);
+  }
+
+  /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */
+  drainEnded(): readonly EndedMessage[] {
+    const { jobs } = this.#core;
+    const { ended } = jobs;
+    if (ended.length === 0) return NONE_ENDED;
+    jobs.ended = [];
+    return ended;
+  }
+
+  /** Whether the queue exists, and this is the group that stores its schedules. */
+  ownsSchedules(queueId: QueueId): boolean {
+    const { level, queues, catalogue } = this.#core;
+    return level < UNIFORM_LEVEL
+      ? queues.has(queueId)
+      : catalogue.byId(queueId)?.state === "active";
+  }
+
+  #schedulesOf(queueId: QueueId): ScheduleSet | undefined {
+    const { level, queues, schedules } = this.#core;
+    return level < UNIFORM_LEVEL ? queues.get(queueId)?.jobs : schedules.queues.get(queueId);
+  }
+
+  schedule(queueId: QueueId, name: string): ScheduleView | undefined {
+    const record = this.#schedulesOf(queueId)?.schedules.get(name);
+    return record && viewSchedule(queueId, record);
+  }
+
+  /** Lists schedules by name. Returns undefined if the queue does not exist. */
+  schedules(queueId: QueueId, { after, limit }: SchedulePage): readonly ScheduleView[] | undefined {
+    if (!this.ownsSchedules(queueId)) return undefined;
+    let page: ScheduleRecord[] = [];
+    let last: string | undefined;
+    for (const record of this.#schedulesOf(queueId)?.schedules.values() ?? []) {
+      if (record.key <= after || (last !== undefined && record.key > last)) continue;
+      if (page.push(record) < 2 * limit) continue;
+      page = firstByName(page, limit);
+      last = page.at(-1)?.key;
+    }
+    return firstByName(page, limit).map((record) => viewSchedule(queueId, record));
+  }
+
+  /** A lower bound of the wall-clock time at which a schedule is due or has to be planned, or infinity. */
+  get nextTickMs(): number {
+    return this.#core.jobs.ticks.dueAt;
+  }
+
+  /** Returns up to `limit` schedules that have not been planned or whose next tick is due, earliest first. */
+  dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
+    const { jobs, level, queueOrder, schedules } = this.#core;
+    if (wallMs < jobs.ticks.dueAt) return [];
+    let due: { readonly id: QueueId; readonly record: ScheduleRecord }[] = [];
+    let until = wallMs;
+    jobs.ticks.dueAt = Number.POSITIVE_INFINITY;
+    for (const id of level < UNIFORM_LEVEL ? queueOrder : schedules.queues.keys()) {
+      const own = this.#schedulesOf(id);
+      if (own === undefined) continue;
+      jobs.ticks.dueAt = Math.min(jobs.ticks.dueAt, own.ticks.dueAt);
+      if (own.ticks.dueAt > until) continue;
+      for (const record of own.ticks.dueBy(until, limit)) due.push({ id, record });
+      if (due.length < limit) continue;
+      due = due.sort((a, b) => a.record.dueAt - b.record.dueAt).slice(0, limit);
+      until = (due.at(-1)?.record.dueAt ?? until) - 1;
+    }
+    due.sort((a, b) => a.record.dueAt - b.record.dueAt);
+    return due.map(({ id, record }) => viewSchedule(id, record));
+  }
+}
+
+function firstByName(records: ScheduleRecord[], limit: number): ScheduleRecord[] {
+  return records.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
+}
+
+function viewSchedule(queueId: QueueId, record: ScheduleRecord): ScheduleView {
+  const { key: name, definition: encodedDefinition, progress } = record;
+  const definition = definitionOf(encodedDefinition);
+  return { queueId, name, encodedDefinition, definition, ...progress };
+}
+
+function parkedFifoGroups({ fifo, jobs }: QueueState): number {
+  let count = fifo?.groups.parkedCount ?? 0;
+  for (const group of jobs?.wakeupOf.keys() ?? []) {
+    if (group === 0 || fifo?.groups.has(group) !== true) continue;
+    if (fifo.groups.ticket(group) === 0 && fifo.groups.first(group) !== NO_REFERENCE) count += 1;
+  }
+  return count;
+}

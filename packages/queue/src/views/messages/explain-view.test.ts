@@ -1,0 +1,142 @@
+/** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
+import { groupId, must } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { Driver } from "../../../test/driver.ts";
+import { send } from "../../../test/fixtures.ts";
+import { arriving, deliver } from "../../../test/transfer-commands.ts";
+import { appendMessage, openPage, putReady } from "../../apply/messages/state-transitions.ts";
+import { joinGroup } from "../../apply/order/fifo.ts";
+import { queueId, sequence } from "../../format/ids.ts";
+import { messageId } from "../../format/messages/message-id.ts";
+import { messageIdBytes } from "../../format/messages/message-id-inverse.ts";
+import { Core } from "../../state/core.ts";
+import { FifoState } from "../../state/order/fifo-state.ts";
+import { QueueState } from "../../state/queue.ts";
+import { explain } from "./explain-view.ts";
+
+const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
+const QUEUE = queueId(1);
+const LAST = 10_002;
+
+function idOf(secret: Uint8Array, n: number, queue = QUEUE): Uint8Array {
+  return must(messageIdBytes(messageId(secret, queue, sequence(n))), "an id");
+}
+
+test.each<[string, (n: number) => string]>([
+  ["messages of the same group", () => "a"],
+  ["groups", (n) => `${n}`],
+])(
+  "when more than 10,000 %s are ahead of a FIFO message, explain caps the reported count at 10,000",
+  (_, groupOf) => {
+    const driver = new Driver();
+    driver.run([
+      { op: "init", secret: 1 },
+      { op: "create", queue: QUEUE, attributes: { fifo: FIFO } },
+    ]);
+    for (let from = 1; from <= LAST; from += 1_000) {
+      const messages = Array.from({ length: Math.min(1_000, LAST + 1 - from) }, (__, i) => {
+        return { size: 0, group: groupOf(from + i), deduplicationId: `${from + i}` };
+      });
+      driver.run([{ op: "sendFifo", queue: QUEUE, messages }]);
+    }
+    const { machine } = driver;
+    const secret = must(machine.secret, "a secret");
+    const ahead = [1, 2, 10_000, 10_001, LAST].map((n) => {
+      return machine.explain(QUEUE, idOf(secret, n))?.ahead;
+    });
+    expect(ahead).toEqual([0, 1, 9_999, 10_000, 10_000]);
+  },
+);
+
+test("the number of messages ahead matches the delivery order when a group is noisy", () => {
+  const driver = new Driver();
+  const fairness = { inFlightMin: 2, inFlightPercent: 50 };
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: QUEUE, attributes: { fairness } },
+    send(QUEUE, 20, { group: "noisy" }),
+    { op: "receive", queue: QUEUE, limit: 4 },
+    { op: "release", queue: QUEUE, leases: [[1, 1, 0]] },
+    send(QUEUE, 3, { group: "quiet" }),
+    // These fill whole pages with ungrouped messages.
+    send(QUEUE, 600),
+    send(QUEUE, 2, { group: "noisy" }),
+  ]);
+  const { machine } = driver;
+  const secret = must(machine.secret, "a secret");
+  const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
+  expect(next.length).toBe(622);
+  expect(next[0]?.sequence).toBe(21);
+  const ahead = next.map(
+    (message) => machine.explain(QUEUE, idOf(secret, message.sequence))?.ahead,
+  );
+  expect(ahead).toEqual(next.map((_, index) => index));
+});
+
+test("explain reports a FIFO queue as full at 120,000 in-flight messages", () => {
+  const core = new Core(groupId(0));
+  const secret = new Uint8Array(32).fill(1);
+  core.secret = secret;
+  const queue = new QueueState(QUEUE);
+  queue.fifo = new FifoState(core, queue.id);
+  core.addQueue(queue);
+  const page = openPage(core, queue, 1, 0);
+  for (let sent = 0; sent < 2; sent++) {
+    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    joinGroup(core.pool, page, slot, new Uint32Array([1, 0, 0, 0]));
+    putReady(core, page, slot);
+  }
+  const isFull = [119_999, 120_000].map((inFlight) => {
+    queue.inFlight = inFlight;
+    return [1, 2].map((n) => explain(core, QUEUE, idOf(secret, n))?.isFull);
+  });
+  expect(isFull).toEqual([
+    [false, false],
+    [true, true],
+  ]);
+});
+
+test("explain finds a moved message only within the first 500 origin queues", () => {
+  const driver = new Driver();
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: QUEUE, attributes: {} },
+  ]);
+  const messages = Array.from({ length: 500 }, (_, i) => arriving(QUEUE, { originQueue: i + 2 }));
+  driver.run([deliver(1, ...messages)]);
+  const { machine } = driver;
+  const secret = must(machine.secret, "a secret");
+  // The queue itself counts towards the 500.
+  const isFound = [2, 500, 501].map((source) => {
+    return machine.explain(QUEUE, idOf(secret, 1, queueId(source)))?.message !== undefined;
+  });
+  expect(isFound).toEqual([true, true, false]);
+});
+
+test("explain finds a moved message with any sequence number from a deleted origin queue", () => {
+  const driver = new Driver();
+  // Each restore from a backup makes sequence numbers jump, so such large values occur.
+  const sequences = [1, 2 ** 34 + 1, 2 ** 47];
+  const messages = sequences.map((originSequence) =>
+    arriving(QUEUE, { originQueue: 2, originSequence }),
+  );
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: QUEUE, attributes: {} },
+    deliver(1, ...messages),
+  ]);
+  const { machine } = driver;
+  const secret = must(machine.secret, "a secret");
+  const found = sequences.map((given) => {
+    return machine.explain(QUEUE, idOf(secret, given, queueId(2)))?.message?.originSequence;
+  });
+  expect(found).toEqual(sequences);
+});
+
+test("explain finds no message before the cluster has a secret", () => {
+  const driver = new Driver();
+  driver.run([{ op: "create", queue: QUEUE, attributes: {} }, send(QUEUE, 1)]);
+  const id = idOf(new Uint8Array(32), 1);
+  expect(driver.machine.explain(QUEUE, id)?.message).toBeUndefined();
+  expect(driver.machine.explain(queueId(2), id)).toBeUndefined();
+});

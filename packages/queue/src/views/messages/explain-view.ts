@@ -1,0 +1,272 @@
+/** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
+
+import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
+import { locateSent } from "../../apply/messages/job-index.ts";
+import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
+import type { QueueId, Sequence } from "../../format/ids.ts";
+import { FIFO_IN_FLIGHT_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
+import { PRIORITIES } from "../../format/messages/message-options.ts";
+import type { Core } from "../../state/core.ts";
+import { isReady, STATE } from "../../state/pages/page.ts";
+import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import {
+  decodeFates,
+  FATE_ARCHIVE_ATTRIBUTE,
+  type Fates,
+  observedFates,
+} from "../../state/statistics/fates.ts";
+import { includesId, type SequenceNear } from "../../state/statistics/id-ranges.ts";
+import { type MessageView, viewMessage } from "./peek-view.ts";
+
+/** The maximum number of messages that one scan visits, which takes a few milliseconds. */
+const SCAN_MAX = 1_000_000;
+/**
+ * The maximum number of `sequenceOfId` calls per search. One call is needed for each block of sequence numbers of each
+ * queue from which messages were moved here.
+ */
+const INVERSIONS_MAX = 500;
+/**
+ * The number of sequence numbers that one `sequenceOfId` call covers. The search goes block by block because the
+ * highest sequence number of a deleted queue is unknown.
+ */
+const BLOCK: number = 2 ** 32;
+/** In a FIFO queue, counting the messages or groups ahead stops at this number. */
+const AHEAD_MAX = 10_000;
+/** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
+const PLAIN_RANK: number = PRIORITIES.indexOf("normal") * 2;
+
+/** The state of one message and the reasons why it is waiting. */
+export interface ExplainView {
+  /** Undefined if the message is neither in the queue nor in its dead-letter queue. */
+  readonly message: MessageView | undefined;
+  /** Set if the message is in the dead-letter queue. */
+  readonly deadLetterQueue: QueueId | undefined;
+  /** The earlier message of the same FIFO group that blocks this one. */
+  readonly blocker: MessageView | undefined;
+  /** For a ready message, how many messages come first. This is a lower bound if the count reached its step limit. */
+  readonly ahead: number;
+  /** True if `ahead` counts the FIFO groups that are served first instead of messages. */
+  readonly isAheadInGroups: boolean;
+  /** True if the message's group is noisy, so that other groups are served first. */
+  readonly isNoisy: boolean;
+  /** True if the FIFO queue has reached its in-flight limit. */
+  readonly isFull: boolean;
+  /**
+   * Why a message no longer exists, if this replica knows: it `expired` with the retention period of the queue or its
+   * dead-letter queue, its time to live ended, or it was `removed` in another way (acknowledged, cancelled, purged or
+   * moved).
+   */
+  readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
+  /** Set if a limit or a hold keeps a ready message from being leased now. */
+  readonly restriction?: Restriction;
+}
+
+/** The location of a message. */
+export interface Found {
+  readonly page: QueuePage;
+  readonly slot: number;
+}
+
+/** A 16-byte message id, and its sequence number if the message was sent to the queue that is being searched. */
+interface Sought {
+  readonly id: Uint8Array;
+  readonly own: Sequence | undefined;
+}
+
+const NOT_FOUND: ExplainView = {
+  message: undefined,
+  deadLetterQueue: undefined,
+  blocker: undefined,
+  ahead: 0,
+  isAheadInGroups: false,
+  isNoisy: false,
+  isFull: false,
+};
+
+/** Explains the message with the given 16-byte id. Returns undefined if the queue does not exist. */
+export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainView | undefined {
+  const queue = core.queues.get(queueId);
+  if (queue === undefined) return undefined;
+  const own = ownSequence(core, queue, id);
+  const found = findById(core, queue, { id, own });
+  if (found !== undefined) return explainFound(core, found);
+  const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
+  const deadLetter =
+    deadLetterQueue &&
+    findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
+  if (deadLetter === undefined) return explainGone(core, { id, own }, queue, deadLetterQueue);
+  const message = viewMessage(deadLetter.page, deadLetter.slot);
+  return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
+}
+
+/** Returns the sequence number of the message if it was sent to this queue, rather than moved here. */
+export function ownSequence(
+  { secret }: Core,
+  queue: QueueState,
+  id: Uint8Array,
+): Sequence | undefined {
+  const first = queue.partition?.firstNumber ?? 0;
+  const range = { queue: queue.id, from: first - (first % BLOCK), end: queue.nextSequence };
+  return secret && sequenceOfId(secret, id, range);
+}
+
+/** Expiry can be ruled out only for a message whose whole life was observed and is still on record. */
+function explainGone(
+  core: Core,
+  { id, own }: Sought,
+  queue: QueueState,
+  deadLetterQueue: QueueState | undefined,
+): ExplainView {
+  const sequenceNear = inverterOf(core, id);
+  const has = (of: QueueState | undefined, list: keyof Fates): boolean =>
+    of !== undefined &&
+    [observedFates(of), decodeFates(of.extra.get(FATE_ARCHIVE_ATTRIBUTE))].some((fates) =>
+      includesId(fates[list], sequenceNear),
+    );
+  if (has(queue, "ttlExpired")) return { ...NOT_FOUND, fate: "ttl-expired" };
+  if (has(queue, "expired") || has(deadLetterQueue, "expired"))
+    return { ...NOT_FOUND, fate: "expired" };
+  const hasRemoteDeadLetters =
+    (queue.attributes.deadLetter?.group ?? core.group) !== core.group ||
+    deadLetterQueue?.partition !== undefined;
+  // The brokers of earlier releases do not search a dead-letter queue in another Raft group once they have a fate.
+  if (hasRemoteDeadLetters && core.level < UNIFORM_LEVEL) return NOT_FOUND;
+  const wasSent = own === undefined ? has(queue, "sent") : own >= queue.observedFrom;
+  const wasHere = has(queue, "arrived") || (wasSent && !has(queue, "forwarded"));
+  const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];
+  const isKnown = wasHere && records.every((record) => record?.isComplete ?? true);
+  return isKnown ? { ...NOT_FOUND, fate: "removed" } : NOT_FOUND;
+}
+
+/** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
+export function findById(core: Core, queue: QueueState, { id, own }: Sought): Found | undefined {
+  const found = own === undefined ? undefined : locateSent(queue, own);
+  if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
+  return findMoved(queue, inverterOf(core, id));
+}
+
+/** Inverts an id at most once per block, and for at most `INVERSIONS_MAX` blocks. */
+export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
+  const blocks = new Map<number, Map<number, Sequence | undefined>>();
+  // The caller already used one inversion for the queue itself.
+  let inversions = 1;
+  return (origin, near) => {
+    const from = near - (near % BLOCK);
+    const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
+    if (!known.has(from) && inversions < INVERSIONS_MAX) {
+      inversions += 1;
+      const range = { queue: origin as QueueId, from, end: from + BLOCK };
+      blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));
+    }
+    return known.get(from);
+  };
+}
+
+/** Searches the moved messages. */
+function findMoved(queue: QueueState, sequenceNear: SequenceNear): Found | undefined {
+  let left = SCAN_MAX;
+  for (let at = 0; left > 0; at++) {
+    const page = queue.pages.at(at);
+    if (page === undefined) return undefined;
+    left -= 1;
+    if (!page.hasMovedMessages) continue;
+    left -= page.used;
+    for (let slot = 0; slot < page.used; slot++) {
+      const origin = page.originQueue(slot);
+      if (origin === 0 || page.state(slot) === STATE.dead) continue;
+      const sequence = page.originSequence(slot);
+      if (sequenceNear(origin, sequence) === sequence) return { page, slot };
+    }
+  }
+  return undefined;
+}
+
+function explainFound(core: Core, { page, slot }: Found): ExplainView {
+  const { queue } = page;
+  const message = viewMessage(page, slot);
+  if (message.state !== "ready") return { ...NOT_FOUND, message };
+  const restriction = restrictionOf(core, queue, page.group(slot));
+  const found = { ...NOT_FOUND, message, ...(restriction !== undefined && { restriction }) };
+  if (queue.fifo !== undefined) return explainInGroup(core, found, { page, slot });
+  const noisy = new Set(noisyTenants(queue));
+  const isNoisy = noisy.has(page.group(slot));
+  return { ...found, isNoisy, ahead: countAhead(queue, { page, slot }, noisy) };
+}
+
+/**
+ * Counts the ready messages that are delivered first. The order is: by priority, quiet or ungrouped before noisy, then
+ * redelivered before fresh, then by sequence number. Pages with groups or priorities are scanned slot by slot, up to
+ * `SCAN_MAX`.
+ */
+function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
+  const rankOf = (page: QueuePage, slot: number): number =>
+    PRIORITIES.indexOf(priorityOf(page, slot)) * 2 + Number(noisy.has(page.group(slot)));
+  const rank = rankOf(of.page, of.slot);
+  const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
+  let ahead = 0;
+  let left = SCAN_MAX;
+  for (let at = 0; ; at++) {
+    const page = queue.pages.at(at);
+    if (page === undefined || left < 0) return ahead;
+    const isBefore = page.firstSequence < of.page.firstSequence;
+    if (page === of.page || page.groupedReady > 0) {
+      left -= page.used;
+      for (let slot = 0; slot < page.used; slot++) {
+        const state = page.state(slot);
+        if (!isReady(state)) continue;
+        if (rankOf(page, slot) !== rank) {
+          if (rankOf(page, slot) < rank) ahead += 1;
+          continue;
+        }
+        const wasReceived = state === STATE.redelivered;
+        const isEarlier = isBefore || (page === of.page && slot < of.slot);
+        if (wasReceived === isRedelivered ? isEarlier : wasReceived) ahead += 1;
+      }
+      continue;
+    }
+    // No ready message in this page has a group or a priority.
+    if (rank < PLAIN_RANK) continue;
+    if (rank > PLAIN_RANK) ahead += page.redeliveredCount + page.freshCount;
+    else if (isRedelivered) ahead += isBefore ? page.redeliveredCount : 0;
+    else ahead += page.redeliveredCount + (isBefore ? page.freshCount : 0);
+  }
+}
+
+/** In a FIFO queue, the blocker is the nearest earlier message of the group that is not ready. */
+function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): ExplainView {
+  const { fifo, inFlight } = page.queue;
+  if (fifo === undefined) return found;
+  const isFull = inFlight >= FIFO_IN_FLIGHT_MAX;
+  let ahead = 0;
+  let reference = page.previous(slot);
+  for (; reference !== NO_REFERENCE && ahead < AHEAD_MAX; ahead++) {
+    const before = core.pool.pageOf(reference);
+    const at = slotOf(reference);
+    if (!isReady(before.state(at))) {
+      return { ...found, ahead, blocker: viewMessage(before, at), isFull };
+    }
+    reference = before.previous(at);
+  }
+  if (ahead > 0) return { ...found, ahead, isFull };
+  return { ...found, ...groupsAhead(page, slot), isFull };
+}
+
+/**
+ * Counts the FIFO groups that are served before this message's group. The message must be ready and first in its group.
+ */
+function groupsAhead(
+  page: QueuePage,
+  slot: number,
+): Pick<ExplainView, "ahead" | "isAheadInGroups"> {
+  const groups = page.queue.fifo?.groups;
+  const own = page.group(slot);
+  let ahead = 0;
+  let group = groups?.roundFirst ?? 0;
+  while (group !== 0 && group !== own && ahead < AHEAD_MAX) {
+    ahead += 1;
+    group = groups?.nextInRound(group) ?? 0;
+  }
+  return { ahead, isAheadInGroups: true };
+}

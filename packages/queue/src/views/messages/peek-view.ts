@@ -1,0 +1,290 @@
+/**
+ * Lists the messages of a queue without receiving them. A peek takes a bounded number of steps regardless of the
+ * queue's size: when they run out, it returns a cursor from which the next peek continues.
+ */
+
+import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
+import { isExhausted } from "../../apply/dead-letters/dead-letter.ts";
+import { isSuccessor } from "../../apply/messages/job-index.ts";
+import { noisyTenants } from "../../apply/order/fair.ts";
+import type { EnvelopeOrigin } from "../../format/envelopes/shown-record.ts";
+import type { QueueId, Sequence } from "../../format/ids.ts";
+import type { Job } from "../../format/messages/job-record.ts";
+import { PRIORITIES } from "../../format/messages/message-options.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
+import type { Core } from "../../state/core.ts";
+import { KEY_WORDS, readKey } from "../../state/dedup/key-index.ts";
+import type { FairState } from "../../state/order/fair-state.ts";
+import type { FifoState } from "../../state/order/fifo-state.ts";
+import { envelopeOriginOf } from "../../state/pages/notifications.ts";
+import { isReady, STATE } from "../../state/pages/page.ts";
+import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+
+/** The maximum number of slots and pages that one peek visits, which takes about a millisecond. */
+const STEPS_MAX = 200_000;
+
+/** A peek stops at this total body size, because the caller loads the bodies into memory. */
+const BODY_BYTES_MAX = 4_194_304;
+
+/**
+ * `next` lists messages in the order in which they would be received. The others filter by state, in sequence order.
+ */
+export const PEEK_ORDERS = ["next", "ready", "delayed", "in-flight", "all"] as const;
+/** One of `PEEK_ORDERS`. */
+export type PeekOrder = (typeof PEEK_ORDERS)[number];
+
+/**
+ * The message states that users see. "moving" means that the message is in transit to a queue in another Raft group.
+ */
+export const MESSAGE_STATES = ["ready", "delayed", "in-flight", "moving"] as const;
+/** One of `MESSAGE_STATES`. */
+export type MessageState = (typeof MESSAGE_STATES)[number];
+
+/** The metadata that the index holds for one message. */
+export interface MessageView {
+  readonly sequence: Sequence;
+  readonly state: MessageState;
+  /** With `offset`, the location of the body record in the Raft log. */
+  readonly entry: LogIndex;
+  readonly offset: number;
+  readonly receiveCount: number;
+  /** In wall-clock ms, or 0 if the message was never received. */
+  readonly firstReceivedMs: number;
+  /** When the delay or lease ends. Undefined if the message has neither. */
+  readonly untilMs: ClusterTimeMs | undefined;
+  /** With `originSequence`, where the message was first enqueued. Its id is derived from the two. */
+  readonly originQueue: QueueId;
+  readonly originSequence: Sequence;
+  /** For a dead letter, the queue that it came from. */
+  readonly sourceQueue: QueueId | undefined;
+  /** The last failure reason that a consumer reported, or "" if there is none. */
+  readonly failure: string;
+  /** Absent if the message has no job options and no recorded attempts. */
+  readonly job?: JobView;
+  /** Absent unless the message is a copy with an envelope. */
+  readonly envelope?: EnvelopeOrigin;
+}
+
+/** The job record of a message. `expiresAt` is in cluster time, or 0. */
+export interface JobView
+  extends Pick<Job, "priority" | "slot" | "expiresAt" | "progress" | "attempts"> {
+  readonly keepsResult: boolean;
+  /** True if the message is delayed until the in-flight message of its slot ends, and at least until `untilMs`. */
+  readonly waitsForSlot: boolean;
+}
+
+/** One page of peeked messages. */
+export interface PeekView {
+  readonly messages: readonly MessageView[];
+  /** The `after` value for the next page, or undefined if there are no more messages. */
+  readonly nextAfter: Sequence | undefined;
+}
+
+/** Selects the messages that a peek returns. */
+export interface PeekOptions {
+  readonly order: PeekOrder;
+  /** Only return messages with a higher sequence number; 0 starts at the beginning. Ignored for the order `next`. */
+  readonly after: number;
+  readonly limit: number;
+  /** Only return messages of the group with this 16-byte key. Ignored for the order `next`. */
+  readonly groupKey?: Uint8Array;
+}
+
+/** Lists messages of a queue. Returns undefined if the queue does not exist. */
+export function peek(core: Core, queueId: QueueId, options: PeekOptions): PeekView | undefined {
+  const queue = core.queues.get(queueId);
+  if (queue === undefined) return undefined;
+  if (options.order !== "next") return peekBySequence(queue, options);
+  const collector = new PeekCollector(options.limit);
+  const ready = queue.fifo === undefined ? readyOf(queue) : readyOfGroups(core, queue.fifo);
+  collectNext(core, ready, collector);
+  return { messages: collector.messages, nextAfter: undefined };
+}
+
+/** Collects the messages of a peek up to the count and size limits. */
+class PeekCollector {
+  readonly messages: MessageView[] = [];
+  readonly #limit: number;
+  #bytes = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  get isFull(): boolean {
+    return this.messages.length >= this.#limit || this.#bytes >= BODY_BYTES_MAX;
+  }
+
+  add(page: QueuePage, slot: number): void {
+    this.messages.push(viewMessage(page, slot));
+    this.#bytes += sizeOfClass(page.sizeClass(slot));
+  }
+}
+
+/** Builds the view of the live message in `slot`. */
+export function viewMessage(page: QueuePage, slot: number): MessageView {
+  const state = stateOf(page.state(slot));
+  const count = page.receiveCount(slot);
+  const origin = page.originQueue(slot);
+  const source = page.sourceQueue(slot);
+  const sequence = page.firstSequence + slot;
+  const ends = state === "delayed" || state === "in-flight";
+  const job = viewJob(page, slot);
+  const untilMs = job?.waitsForSlot ? (page.job(slot)?.dueAt ?? 0) : page.visibleAt(slot);
+  const envelope = envelopeOriginOf(page, slot);
+  return {
+    ...(job !== undefined && { job }),
+    ...(envelope !== undefined && { envelope }),
+    sequence: sequence as Sequence,
+    state,
+    entry: page.entry(slot) as LogIndex,
+    offset: page.offset(slot),
+    receiveCount: count,
+    firstReceivedMs: count === 0 ? 0 : page.firstReceived(slot),
+    untilMs: ends ? (untilMs as ClusterTimeMs) : undefined,
+    originQueue: (origin === 0 ? page.queue.id : origin) as QueueId,
+    originSequence: (origin === 0 ? sequence : page.originSequence(slot)) as Sequence,
+    sourceQueue: source === 0 ? undefined : (source as QueueId),
+    failure: page.failure(slot),
+  };
+}
+
+function viewJob(page: QueuePage, at: number): JobView | undefined {
+  const job = page.job(at);
+  if (job === undefined) return undefined;
+  const { priority, slot, expiresAt, progress, attempts } = job;
+  const flags = { keepsResult: job.keepResultMs > 0, waitsForSlot: isSuccessor(page, at) };
+  return { priority, slot, expiresAt, progress, attempts, ...flags };
+}
+
+function stateOf(slotState: number): MessageState {
+  if (slotState === STATE.delayed) return "delayed";
+  if (slotState === STATE.leased) return "in-flight";
+  return slotState === STATE.outbox ? "moving" : "ready";
+}
+
+function readyIn(page: QueuePage): number {
+  return page.freshCount + page.redeliveredCount + page.groupedReady;
+}
+
+/** Returns the number of the message group with this 16-byte key, or 0 if it has no messages. */
+export function findGroup({ fifo, fair }: QueueState, bytes: Uint8Array): number {
+  const key = new Uint32Array(KEY_WORDS);
+  readKey(bytes, 0, key);
+  return (fifo?.groups ?? fair?.tenants)?.find(key) ?? 0;
+}
+
+function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
+  const { order, after, limit } = options;
+  const collector = new PeekCollector(limit);
+  const { messages } = collector;
+  const group = options.groupKey && findGroup(queue, options.groupKey);
+  if (group === 0) return { messages, nextAfter: undefined };
+  let steps = STEPS_MAX;
+  for (let at = queue.pages.positionAfter(after); ; at++) {
+    const page = queue.pages.at(at);
+    if (page === undefined) return { messages, nextAfter: undefined };
+    steps -= 1;
+    const ready = readyIn(page);
+    const wanted = order === "ready" ? ready : order === "all" ? page.live : page.live - ready;
+    if (wanted === 0) continue;
+    for (let slot = Math.max(0, after + 1 - page.firstSequence); slot < page.used; slot++) {
+      steps -= 1;
+      const slotState = page.state(slot);
+      if (slotState === STATE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
+      if (group !== undefined && page.group(slot) !== group) continue;
+      // A follow-up message belongs to another queue, which the caller may not be allowed to read.
+      if (page.job(slot)?.followUp !== undefined) continue;
+      if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
+      collector.add(page, slot);
+    }
+    if (steps > 0) continue;
+    return { messages, nextAfter: (page.firstSequence + page.used - 1) as Sequence };
+  }
+}
+
+function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollector): void {
+  let steps = STEPS_MAX;
+  for (const reference of ready) {
+    if (collector.isFull || steps === 0) return;
+    steps -= 1;
+    const page = core.pool.pageOf(reference);
+    const slot = slotOf(reference);
+    // A receive would dead-letter a message that has reached its maximum receive count instead of delivering it.
+    if (!isExhausted(core, page, slot)) collector.add(page, slot);
+  }
+}
+
+/**
+ * Yields a standard queue's ready messages in receive order: by priority, noisy groups last, redelivered before
+ * fresh, then by sequence. It leaves out the groups that a limit has parked, and ignores the turns of the oldest
+ * message.
+ */
+function* readyOf(queue: QueueState): Iterable<number> {
+  const { fair } = queue;
+  const ungrouped = readyWithoutGroup(queue);
+  if (fair === undefined) {
+    yield* ungrouped;
+    return;
+  }
+  const noisy = new Set(noisyTenants(queue).filter((tenant) => !fair.parked.has(tenant)));
+  for (const priority of PRIORITIES) {
+    const level = fair.level(priority);
+    if (level === undefined) continue;
+    const quiet = level.inOrder(noisy, false);
+    yield* priority === "normal" ? merge(fair, ungrouped, quiet) : quiet;
+    yield* level.inOrder(noisy, true);
+  }
+}
+
+/** Yields the ready messages without a group, in receive order. */
+function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined> {
+  for (const isRedelivered of [true, false]) {
+    for (let at = 0; at < STEPS_MAX; at++) {
+      const page = pages.at(at);
+      if (page === undefined) break;
+      if ((isRedelivered ? page.redeliveredCount : page.freshCount) === 0) continue;
+      let slot = page.nextReady(0, isRedelivered);
+      for (; slot >= 0; slot = page.nextReady(slot + 1, isRedelivered))
+        yield referenceTo(page, slot);
+    }
+  }
+  return undefined;
+}
+
+/** Merges two streams of ready messages that are each in receive order. */
+function* merge(
+  { messages }: FairState,
+  one: Generator<number, undefined>,
+  other: Generator<number, undefined>,
+): Generator<number, undefined> {
+  let a = one.next().value;
+  let b = other.next().value;
+  while (a !== undefined && b !== undefined) {
+    if (messages.isBefore(a, b)) {
+      yield a;
+      a = one.next().value;
+    } else {
+      yield b;
+      b = other.next().value;
+    }
+  }
+  for (; a !== undefined; a = one.next().value) yield a;
+  for (; b !== undefined; b = other.next().value) yield b;
+  return undefined;
+}
+
+/** Yields a FIFO queue's receivable messages: the ready messages at the front of each group, in round-robin order. */
+function* readyOfGroups(core: Core, { groups }: FifoState): Iterable<number> {
+  for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
+    let reference = groups.first(group);
+    while (reference !== NO_REFERENCE) {
+      const page = core.pool.pageOf(reference);
+      const slot = slotOf(reference);
+      if (!isReady(page.state(slot))) break;
+      yield reference;
+      reference = page.next(slot);
+    }
+  }
+}

@@ -1,0 +1,127 @@
+/** Cheap per-queue message counts and cumulative counters, for monitoring many queues at once. */
+
+import type { QueueId } from "../../format/ids.ts";
+import { SETTING_PREFIX } from "../../format/queues/setting-prefix.ts";
+import type { Core } from "../../state/core.ts";
+import { type Page, STATE } from "../../state/pages/page.ts";
+import type { QueueState } from "../../state/queue.ts";
+
+/** The current message counts of a queue. */
+export interface QueueLoad {
+  readonly id: QueueId;
+  readonly name: string;
+  readonly available: number;
+  readonly inFlight: number;
+  readonly delayed: number;
+}
+
+/** A queue's counts plus its counters since creation. Rates are computed from two samples. */
+export interface QueueStats extends QueueLoad {
+  /** Set for a partition, which has the name of this queue. */
+  readonly parent?: QueueId;
+  /** 0 if the queue has no dead-letter queue. */
+  readonly deadLetterQueue: QueueId | 0;
+  /** The number of messages that were enqueued. */
+  readonly taken: number;
+  /** The number of leases that were granted. */
+  readonly granted: number;
+  /** The number of messages that were deleted or moved away. */
+  readonly removed: number;
+}
+
+/** Returns the statistics of all queues, excluding topics and the queues that store cluster settings. */
+export function viewStats({ queues }: Core): QueueStats[] {
+  const stats: QueueStats[] = [];
+  for (const queue of queues.values()) {
+    if (!isHidden(queue)) stats.push(statsOf(queue));
+  }
+  return stats;
+}
+
+function isHidden({ name, topic }: QueueState): boolean {
+  return topic !== undefined || name.startsWith(SETTING_PREFIX);
+}
+
+function statsOf(queue: QueueState): QueueStats {
+  const { id, name, inFlight, delayed, nextSequence, nextToken, stored } = queue;
+  const available = queue.reportedAvailable;
+  const first = queue.partition?.firstNumber ?? 1;
+  // Follow-up messages for other queues only pass through the outbox.
+  const taken = nextSequence - first - (queue.jobs?.followUps ?? 0);
+  const removed = taken - stored + queue.inTransit;
+  const counts = { taken, granted: nextToken - first, removed };
+  const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
+  const stats: QueueStats = { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
+  return queue.partition === undefined ? stats : { parent: queue.partition.parent, ...stats };
+}
+
+/** A page of queues in id order: at most `max` queues with ids above `after`. */
+export interface LoadRange {
+  readonly after: QueueId | 0;
+  readonly max: number;
+}
+
+/** Returns the statistics of the queues in the range, excluding topics and the queues that store cluster settings. */
+export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueStats[] {
+  const loads: QueueStats[] = [];
+  for (const id of queueOrder) {
+    if (loads.length >= max) break;
+    if (id <= after) continue;
+    const queue = queues.get(id);
+    if (queue === undefined || isHidden(queue)) continue;
+    loads.push(statsOf(queue));
+  }
+  return loads;
+}
+
+/** The state of a queue's backlog, beyond its message counts. */
+export interface Backlog {
+  /** The cluster second since which the oldest message that is not delayed has waited, or undefined without one. */
+  readonly waitingSince: number | undefined;
+  /** The number of stored messages that have a failure reason. */
+  readonly failed: number;
+}
+
+/** Limits the pages that one view reads slot by slot, because a queue can hold millions of delayed messages. */
+const PAGES_READ_MAX = 4;
+
+/** Describes the backlog of a queue. A queue that does not exist has none. */
+export function viewBacklog(core: Core, queueId: QueueId): Backlog {
+  const queue = core.queues.get(queueId);
+  if (queue === undefined) return { waitingSince: undefined, failed: 0 };
+  const since = waitingSinceOf(queue);
+  return { waitingSince: Number.isFinite(since) ? since : undefined, failed: queue.failures.size };
+}
+
+/** Beyond the page limit, only the first page with an available message is read, and only if nothing was found yet. */
+function waitingSinceOf({ pages, available, inFlight }: QueueState): number {
+  let since = Number.POSITIVE_INFINITY;
+  if (available + inFlight === 0) return since;
+  for (let position = 0; ; position++) {
+    const page = pages.at(position);
+    if (page === undefined) return since;
+    if (position >= PAGES_READ_MAX) {
+      if (Number.isFinite(since) || available === 0) return since;
+      if (page.freshCount + page.redeliveredCount + page.groupedReady === 0) continue;
+    }
+    if (page.oldestSecond < since) since = Math.min(since, waitingSinceIn(page));
+  }
+}
+
+/**
+ * An available message that was sent with a delay has waited since the delay ended. That time is not checkpointed and a
+ * lease overwrites it, so every other message counts from the time at which it was enqueued.
+ */
+function waitingSinceIn(page: Page): number {
+  let since = Number.POSITIVE_INFINITY;
+  for (let slot = 0; slot < page.used; slot++) {
+    const state = page.state(slot);
+    if (state === STATE.dead || state === STATE.delayed) continue;
+    const enqueued = page.enqueuedSecond(slot);
+    const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
+    since = Math.min(since, Math.max(due, enqueued));
+    // Dead letters, replacements in slots and delayed messages are not stored in the order of their ages.
+    if (since <= page.oldestSecond || (due <= enqueued && page.origin === undefined)) return since;
+  }
+  return since;
+}
