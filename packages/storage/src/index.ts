@@ -4,9 +4,37 @@
  * package uses no promises.
  */
 
-export type { GroupStoreLimits } from "./group/group-deps.ts";
+export type { GroupStoreLimits } from "./api/group-deps.ts";
+export type { GroupStore, GroupStoreStats } from "./api/group-store.ts";
+export type {
+  BodyRepairTarget,
+  EntryRepairTarget,
+  RepairPeers,
+  RepairRequest,
+  RepairResponse,
+  RepairSource,
+  RepairTarget,
+} from "./api/repair-peers.ts";
+export type { SnapshotInstaller, SnapshotSender } from "./api/snapshot-transfer.ts";
+export { SNAPSHOT_CHUNK_BYTES_MAX } from "./api/snapshot-transfer.ts";
+export type {
+  Appended,
+  AppendRequest,
+  BodyFraming,
+  BodyRef,
+  CheckpointMeta,
+  CheckpointSource,
+  CheckpointUnit,
+  Digest,
+  GroupRecovered,
+  LiveBodies,
+  StoragePorts,
+  StoreDone,
+  StoreFailure,
+  StoreResult,
+} from "./api/store-types.ts";
+export { LOST_BODY, newerFailure } from "./api/store-types.ts";
 export { replicaFile, replicaFolder } from "./group/group-folders.ts";
-export type { GroupStore, GroupStoreStats } from "./group/group-store.ts";
 export type {
   ByteRange,
   DirectoryEntry,
@@ -30,15 +58,6 @@ export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
 export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
 export { openNodeStorage } from "./node/node-storage.ts";
-export type {
-  BodyRepairTarget,
-  EntryRepairTarget,
-  RepairPeers,
-  RepairRequest,
-  RepairResponse,
-  RepairSource,
-  RepairTarget,
-} from "./repair/repair-peers.ts";
 export {
   DIGEST_BYTES,
   decodeRoot,
@@ -46,26 +65,7 @@ export {
   type SnapshotChunkLocation,
   type SnapshotRoot,
 } from "./snapshot/snapshot-root.ts";
-export type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";
-export { SNAPSHOT_CHUNK_BYTES_MAX } from "./snapshot/types.ts";
 export { UnitExtractor } from "./snapshot/unit-extractor.ts";
-export type {
-  Appended,
-  AppendRequest,
-  BodyFraming,
-  BodyRef,
-  CheckpointMeta,
-  CheckpointSource,
-  CheckpointUnit,
-  Digest,
-  GroupRecovered,
-  LiveBodies,
-  StoragePorts,
-  StoreDone,
-  StoreFailure,
-  StoreResult,
-} from "./store-types.ts";
-export { LOST_BODY, newerFailure } from "./store-types.ts";
 export { decodeHeader, groupBytes, HEADER_BYTES } from "./wal/format.ts";
 export { openWal, quarantineWal } from "./wal/open.ts";
 export type { Placement } from "./wal/placements.ts";

@@ -2,10 +2,10 @@
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { expect } from "vitest";
+import type { RepairPeers, RepairResponse, RepairTarget } from "../src/api/repair-peers.ts";
+import type { BodyRef } from "../src/api/store-types.ts";
 import { BodyRepairer, type BodyRepairerDeps } from "../src/repair/body-repair.ts";
-import type { RepairPeers, RepairResponse, RepairTarget } from "../src/repair/repair-peers.ts";
 import { createRepairSource } from "../src/repair/repair-source.ts";
-import type { BodyRef } from "../src/store-types.ts";
 import { BodyFixture, body } from "../src/testing/body-fixture.ts";
 import { TOY_FRAMING } from "../src/testing/toy-machine.ts";
 

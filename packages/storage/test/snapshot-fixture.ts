@@ -2,14 +2,19 @@
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
+import { DEFAULT_LIMITS, type GroupDeps } from "../src/api/group-deps.ts";
+import type { SnapshotInstaller, SnapshotSender } from "../src/api/snapshot-transfer.ts";
+import type {
+  CheckpointMeta,
+  StoreDone,
+  StoreFailure,
+  StoreResult,
+} from "../src/api/store-types.ts";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
 import type { LoadedGeneration } from "../src/checkpoint/load-generation.ts";
-import { DEFAULT_LIMITS, type GroupDeps } from "../src/group/group-deps.ts";
-import { Pacer } from "../src/group/pacer.ts";
+import { Pacer } from "../src/io/pacer.ts";
 import { SnapshotProvider } from "../src/snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../src/snapshot/snapshot-receiver.ts";
-import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";
-import type { CheckpointMeta, StoreDone, StoreFailure, StoreResult } from "../src/store-types.ts";
 import type { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { TOY_FRAMING } from "../src/testing/toy-machine.ts";
 import { CheckpointFixture, GROUP, unitsOf } from "./checkpoint-fixture.ts";

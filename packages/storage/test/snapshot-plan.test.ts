@@ -5,6 +5,7 @@
 import { crc32 } from "node:zlib";
 import { assert, groupId, logIndex, must, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { CheckpointUnit } from "../src/api/store-types.ts";
 import { encodeBlockTable } from "../src/bodies/body-block.ts";
 import { EntryMap } from "../src/bodies/entry-map.ts";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
@@ -18,7 +19,6 @@ import {
   type SnapshotFile,
 } from "../src/snapshot/snapshot-root.ts";
 import { UnitExtractor } from "../src/snapshot/unit-extractor.ts";
-import type { CheckpointUnit } from "../src/store-types.ts";
 import { CheckpointFixture, GROUP } from "./checkpoint-fixture.ts";
 import { chunksOf, resultOf, Sender } from "./snapshot-fixture.ts";
 

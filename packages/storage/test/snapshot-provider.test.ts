@@ -2,10 +2,10 @@
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
+import type { SnapshotSender } from "../src/api/snapshot-transfer.ts";
 import { bodySegmentRef, isBodySegment, segmentNumber } from "../src/bodies/segment-ledger.ts";
 import { Generation } from "../src/checkpoint/generation.ts";
 import { decodeRoot } from "../src/snapshot/snapshot-root.ts";
-import type { SnapshotSender } from "../src/snapshot/types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { GROUP } from "./checkpoint-fixture.ts";
 import { type ReceivedState, Receiver, Sender, sumOf } from "./snapshot-fixture.ts";

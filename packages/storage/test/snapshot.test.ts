@@ -2,6 +2,7 @@
 import { crc32 } from "node:zlib";
 import { assert, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { CheckpointMeta, StoreResult } from "../src/api/store-types.ts";
 import type { DiskError } from "../src/io/disk.ts";
 import {
   DIGEST_BYTES,
@@ -9,7 +10,6 @@ import {
   encodeRoot,
   SnapshotChunkList,
 } from "../src/snapshot/snapshot-root.ts";
-import type { CheckpointMeta, StoreResult } from "../src/store-types.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { FOLDER, GROUP } from "./checkpoint-fixture.ts";
 import { chunksOf, depsOf, Receiver, Sender, send } from "./snapshot-fixture.ts";

@@ -1,8 +1,8 @@
 /** Test helpers that bring a Raft group's store into the states that its tests start from. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
-import type { GroupStoreLimits } from "../src/group/group-deps.ts";
-import type { BodyRef } from "../src/store-types.ts";
+import type { GroupStoreLimits } from "../src/api/group-deps.ts";
+import type { BodyRef } from "../src/api/store-types.ts";
 import { body } from "../src/testing/body-fixture.ts";
 import { ToyNode } from "../src/testing/toy-node.ts";
 

@@ -6,14 +6,14 @@
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
-import type { BodyRepairer } from "../repair/body-repair.ts";
 import {
   type BodyFraming,
   type BodyRef,
   LOST_BODY,
   type StoreDone,
   type StoreFailure,
-} from "../store-types.ts";
+} from "../api/store-types.ts";
+import type { BodyRepairer } from "../repair/body-repair.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryLocation, EntryMap } from "./entry-map.ts";
 import { type Found, findRecord, type Missing, type ReadLookup } from "./record-finder.ts";

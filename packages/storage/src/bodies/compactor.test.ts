@@ -2,8 +2,8 @@
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { BodyRef, StoreFailure } from "../api/store-types.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
-import type { BodyRef, StoreFailure } from "../store-types.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { blockTableBytes } from "./body-block.ts";

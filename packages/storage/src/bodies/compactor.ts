@@ -12,6 +12,7 @@
  * manifest.
  */
 import { assert, type Crc32, type GroupId, logIndex, must } from "@kqueuey/base";
+import type { BodyFraming, LiveBodies, StoreFailure } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import {
@@ -22,7 +23,6 @@ import {
   type StepDone,
 } from "../io/files.ts";
 import type { BodyRepairer } from "../repair/body-repair.ts";
-import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
 import { LiveOffsets } from "./live-offsets.ts";

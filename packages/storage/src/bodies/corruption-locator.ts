@@ -7,7 +7,7 @@
  * survive, and so does the entry's effect on the state machine, which does not depend on body contents.
  */
 import { type Crc32, must } from "@kqueuey/base";
-import type { BodyFraming } from "../store-types.ts";
+import type { BodyFraming } from "../api/store-types.ts";
 import { BlockTable, decodeBlockTable, type OffsetRecord } from "./body-block.ts";
 import type { EntryLocation } from "./entry-map.ts";
 import type { VerifiedRead } from "./record-finder.ts";

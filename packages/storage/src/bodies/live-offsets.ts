@@ -7,7 +7,7 @@
  * repeated for an entry whose live count has changed, so that released bodies are not copied.
  */
 import { logIndex, must } from "@kqueuey/base";
-import type { LiveBodies } from "../store-types.ts";
+import type { LiveBodies } from "../api/store-types.ts";
 import type { BodyEntry, EntryMap } from "./entry-map.ts";
 
 /** Maximum number of live bodies that a scan collects in advance. */

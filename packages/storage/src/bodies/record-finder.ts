@@ -3,7 +3,7 @@
  * be read first. It does no I/O: the caller reads the missing bytes and calls again.
  */
 import type { Crc32 } from "@kqueuey/base";
-import type { BodyFraming, BodyRef } from "../store-types.ts";
+import type { BodyFraming, BodyRef } from "../api/store-types.ts";
 import type { BlockTable } from "./body-block.ts";
 import type { EntryLocation } from "./entry-map.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";

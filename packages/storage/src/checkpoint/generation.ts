@@ -4,9 +4,9 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
+import type { CheckpointMeta } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { numberedName } from "../io/file-header.ts";
-import type { CheckpointMeta } from "../store-types.ts";
 import type { Manifest, ManifestFile } from "./manifest.ts";
 import { type UnitDelta, UnitTable } from "./unit-table.ts";
 

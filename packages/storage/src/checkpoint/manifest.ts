@@ -19,8 +19,8 @@ import {
   term,
 } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
+import type { CheckpointMeta, DecodeProblem } from "../api/store-types.ts";
 import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
-import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
 import { type UnitDelta, type UnitLocation, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const UNIT_BYTES = 24;

@@ -5,7 +5,7 @@
  *     record length u32 | CRC-32 of the rest u32 | unit kind u8 | key u53 | the unit's bytes
  */
 import { assert, ByteReader, ByteWriter, type Crc32 } from "@kqueuey/base";
-import type { CheckpointUnit } from "../store-types.ts";
+import type { CheckpointUnit } from "../api/store-types.ts";
 
 /** `machine` units belong to the state machine; `map` units are entry map chunks. Their codes must not change. */
 export type UnitKind = "machine" | "map";

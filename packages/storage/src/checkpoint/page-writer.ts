@@ -3,6 +3,7 @@
  * issues one write at a time and fsyncs every few MiB, so that no single fsync takes long.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
+import type { CheckpointUnit } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader, numberedName } from "../io/file-header.ts";
 import {
@@ -12,7 +13,6 @@ import {
   type SpaceReserve,
   type StepDone,
 } from "../io/files.ts";
-import type { CheckpointUnit } from "../store-types.ts";
 import type { ManifestFile } from "./manifest.ts";
 import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./page-format.ts";
 import type { StreamedUnit } from "./unit-stream.ts";

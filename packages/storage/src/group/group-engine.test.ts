@@ -10,8 +10,8 @@ import {
   sparse,
   started,
 } from "../../test/store-fixture.ts";
-import type { RepairPeers } from "../repair/repair-peers.ts";
-import type { BodyRef, StoreResult } from "../store-types.ts";
+import type { RepairPeers } from "../api/repair-peers.ts";
+import type { BodyRef, StoreResult } from "../api/store-types.ts";
 import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 

@@ -13,6 +13,22 @@ import {
   type Term,
 } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
+import type { GroupDeps } from "../api/group-deps.ts";
+import type { GroupStore, GroupStoreStats } from "../api/group-store.ts";
+import type { SnapshotInstaller, SnapshotSender } from "../api/snapshot-transfer.ts";
+import type {
+  Appended,
+  AppendRequest,
+  BodyRef,
+  CheckpointMeta,
+  CheckpointSource,
+  CheckpointUnit,
+  GroupRecovered,
+  LiveBodies,
+  StoreDone,
+  StoreFailure,
+  StoreResult,
+} from "../api/store-types.ts";
 import { BodyReader } from "../bodies/body-reader.ts";
 import { Compactor } from "../bodies/compactor.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
@@ -28,23 +44,7 @@ import { BodyRepairer } from "../repair/body-repair.ts";
 import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
-import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
-import type {
-  Appended,
-  AppendRequest,
-  BodyRef,
-  CheckpointMeta,
-  CheckpointSource,
-  CheckpointUnit,
-  GroupRecovered,
-  LiveBodies,
-  StoreDone,
-  StoreFailure,
-  StoreResult,
-} from "../store-types.ts";
-import type { GroupDeps } from "./group-deps.ts";
 import { type OpenedGroup, writeCorruptionMarker } from "./group-open.ts";
-import type { GroupStore, GroupStoreStats } from "./group-store.ts";
 import { LogTail } from "./log-tail.ts";
 
 /** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */

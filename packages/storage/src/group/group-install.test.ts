@@ -5,13 +5,13 @@
 import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { RepairPeers } from "../repair/repair-peers.ts";
-import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
-import type { BodyRef, CheckpointMeta, StoreResult } from "../store-types.ts";
+import type { GroupStoreLimits } from "../api/group-deps.ts";
+import type { RepairPeers } from "../api/repair-peers.ts";
+import type { SnapshotInstaller, SnapshotSender } from "../api/snapshot-transfer.ts";
+import type { BodyRef, CheckpointMeta, StoreResult } from "../api/store-types.ts";
 import { body } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
 import { ToyNode } from "../testing/toy-node.ts";
-import type { GroupStoreLimits } from "./group-deps.ts";
 
 const VOTED = {
   ...{ term: term(3), vote: nodeId(2) },

@@ -18,6 +18,14 @@ import {
   term,
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
+import type { GroupDeps } from "../api/group-deps.ts";
+import {
+  corruptionFailure,
+  diskFailure,
+  type GroupRecovered,
+  type StoreDone,
+  type StoreFailure,
+} from "../api/store-types.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
 import { isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
@@ -34,16 +42,8 @@ import {
   writeWholeFile,
 } from "../io/files.ts";
 import { repairLog } from "../repair/log-repair.ts";
-import {
-  corruptionFailure,
-  diskFailure,
-  type GroupRecovered,
-  type StoreDone,
-  type StoreFailure,
-} from "../store-types.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import type { LogPoint, RecoveredGroup, TermRun } from "../wal/types.ts";
-import type { GroupDeps } from "./group-deps.ts";
 import { type LogStart, locationFrom } from "./log-tail.ts";
 
 /** Everything that a group's store starts with. */

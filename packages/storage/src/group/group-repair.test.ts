@@ -5,9 +5,9 @@
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { RepairPeers } from "../repair/repair-peers.ts";
-import type { SnapshotSender } from "../snapshot/types.ts";
-import type { BodyRef, StoreResult } from "../store-types.ts";
+import type { RepairPeers } from "../api/repair-peers.ts";
+import type { SnapshotSender } from "../api/snapshot-transfer.ts";
+import type { BodyRef, StoreResult } from "../api/store-types.ts";
 import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 

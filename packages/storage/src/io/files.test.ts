@@ -1,6 +1,6 @@
 /** Tests atomic file writes, `FileAppender`, and file names and paths. */
 import { describe, expect, test } from "vitest";
-import type { StoreFailure, StoreResult } from "../store-types.ts";
+import type { StoreFailure, StoreResult } from "../api/store-types.ts";
 import { type DiskRequest, MemoryDisk } from "../testing/memory-disk.ts";
 import { assertDiskPath } from "./disk.ts";
 import { numberedName, numberInName } from "./file-header.ts";

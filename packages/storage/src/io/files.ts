@@ -5,7 +5,7 @@ import {
   diskFailure,
   type StoreDone,
   type StoreFailure,
-} from "../store-types.ts";
+} from "../api/store-types.ts";
 import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
 
 /** Completion callback that receives the failure, or undefined on success. */

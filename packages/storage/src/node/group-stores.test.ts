@@ -2,10 +2,10 @@
 import { crc32 } from "node:zlib";
 import { type GroupId, groupId, incarnation, logIndex, must, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { GroupStore } from "../api/group-store.ts";
+import type { CheckpointMeta, StoreFailure } from "../api/store-types.ts";
 import { replicaFile } from "../group/group-folders.ts";
-import type { GroupStore } from "../group/group-store.ts";
 import { writeWholeFile } from "../io/files.ts";
-import type { CheckpointMeta, StoreFailure } from "../store-types.ts";
 import { openFilesOf } from "../testing/open-files.ts";
 import { encodeToyEntry, ToyMachine } from "../testing/toy-machine.ts";
 import { ToyNode } from "../testing/toy-node.ts";

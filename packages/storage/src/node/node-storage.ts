@@ -3,16 +3,9 @@
  * validates that this node may use the data directory, and runs recovery.
  */
 import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import { DEFAULT_LIMITS, type GroupStoreLimits } from "../group/group-deps.ts";
-import type { GroupEngine } from "../group/group-engine.ts";
-import { type GroupFolders, listGroupFolders } from "../group/group-folders.ts";
-import { writeCorruptionMarker } from "../group/group-open.ts";
-import type { GroupStore } from "../group/group-store.ts";
-import { Pacer } from "../group/pacer.ts";
-import { DrainingDisk } from "../io/draining-disk.ts";
-import { runSteps, type StepDone } from "../io/files.ts";
-import { ReserveFile } from "../io/reserve-file.ts";
-import type { RepairPeers } from "../repair/repair-peers.ts";
+import { DEFAULT_LIMITS, type GroupStoreLimits } from "../api/group-deps.ts";
+import type { GroupStore } from "../api/group-store.ts";
+import type { RepairPeers } from "../api/repair-peers.ts";
 import {
   type BodyFraming,
   corruptionFailure,
@@ -20,7 +13,14 @@ import {
   type StoragePorts,
   type StoreDone,
   type StoreFailure,
-} from "../store-types.ts";
+} from "../api/store-types.ts";
+import type { GroupEngine } from "../group/group-engine.ts";
+import { type GroupFolders, listGroupFolders } from "../group/group-folders.ts";
+import { writeCorruptionMarker } from "../group/group-open.ts";
+import { DrainingDisk } from "../io/draining-disk.ts";
+import { runSteps, type StepDone } from "../io/files.ts";
+import { Pacer } from "../io/pacer.ts";
+import { ReserveFile } from "../io/reserve-file.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";

@@ -5,6 +5,7 @@
  * recorded as lost and retried periodically, because a peer that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
+import type { BodyRef, LiveBodies, StoreFailure } from "../api/store-types.ts";
 import type { OffsetRecord } from "../bodies/body-block.ts";
 import { intactRecords } from "../bodies/corruption-locator.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
@@ -15,7 +16,6 @@ import {
   type SegmentRef,
   segmentNumber,
 } from "../bodies/segment-ledger.ts";
-import type { BodyRef, LiveBodies, StoreFailure } from "../store-types.ts";
 import { EntryRepairer, type EntryRepairerDeps } from "./entry-repair.ts";
 import { readVerified } from "./repair-source.ts";
 import { RepairedBodyWriter, type RepairedBodyWriterDeps } from "./repaired-body-writer.ts";

@@ -3,12 +3,12 @@
  * length and checksum are known, so only the original data can be accepted and written.
  */
 import type { LogIndex } from "@kqueuey/base";
+import type { RepairPeers } from "../api/repair-peers.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import type { VerifiedRead } from "../bodies/record-finder.ts";
 import { IN_MEMORY, isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import { entryKindOf } from "../wal/placements.ts";
 import type { SegmentId, Wal } from "../wal/types.ts";
-import type { RepairPeers } from "./repair-peers.ts";
 import { type RepairSourceDeps, readVerified } from "./repair-source.ts";
 
 /** Dependencies of `EntryRepairer`. */

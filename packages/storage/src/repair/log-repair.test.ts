@@ -2,16 +2,21 @@
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { DEFAULT_LIMITS, type GroupDeps } from "../api/group-deps.ts";
+import type {
+  RepairPeers,
+  RepairResponse,
+  RepairSource,
+  RepairTarget,
+} from "../api/repair-peers.ts";
+import type { StoreResult } from "../api/store-types.ts";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
-import { DEFAULT_LIMITS, type GroupDeps } from "../group/group-deps.ts";
-import { Pacer } from "../group/pacer.ts";
-import type { StoreResult } from "../store-types.ts";
+import { Pacer } from "../io/pacer.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import type { Wal } from "../wal/types.ts";
 import { repairLog } from "./log-repair.ts";
-import type { RepairPeers, RepairResponse, RepairSource, RepairTarget } from "./repair-peers.ts";
 
 /** The checkpoint covers the first three of the six entries. */
 const STATE_INDEX = logIndex(3);

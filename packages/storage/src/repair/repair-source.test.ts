@@ -2,15 +2,15 @@
 import { crc32 } from "node:zlib";
 import { logIndex, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { RepairResponse, RepairTarget } from "../api/repair-peers.ts";
+import type { BodyRef } from "../api/store-types.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
-import type { BodyRef } from "../store-types.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { entryKindCode } from "../wal/placements.ts";
 import { EntryRepairer } from "./entry-repair.ts";
-import type { RepairResponse, RepairTarget } from "./repair-peers.ts";
 import { createRepairSource } from "./repair-source.ts";
 
 const COVERED = 2;

@@ -3,6 +3,12 @@
  * the entry cache or from disk, and only verified data is returned.
  */
 
+import type {
+  BodyRepairTarget,
+  EntryRepairTarget,
+  RepairResponse,
+  RepairSource,
+} from "../api/repair-peers.ts";
 import type { VerifyDeps } from "../bodies/corruption-locator.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
@@ -10,12 +16,6 @@ import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
 import { intactRead, verifyRead } from "../bodies/run-cache.ts";
 import { IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import type {
-  BodyRepairTarget,
-  EntryRepairTarget,
-  RepairResponse,
-  RepairSource,
-} from "./repair-peers.ts";
 
 /** Dependencies for reading and verifying local entries. */
 export interface RepairSourceDeps extends VerifyDeps {

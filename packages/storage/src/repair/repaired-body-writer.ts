@@ -3,15 +3,15 @@
  * segment (a file that holds only message bodies), one block per Raft log entry.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
+import type { GroupStoreLimits } from "../api/group-deps.ts";
+import type { StoreDone } from "../api/store-types.ts";
 import { encodeBlock, type OffsetRecord } from "../bodies/body-block.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import type { GroupStoreLimits } from "../group/group-deps.ts";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../io/files.ts";
-import type { StoreDone } from "../store-types.ts";
 
 /** Dependencies of `RepairedBodyWriter`. */
 export interface RepairedBodyWriterDeps {

@@ -4,11 +4,11 @@
  * which chunks have arrived: after a restart they are read back and compared with their digests.
  */
 import { assert, equalBytes } from "@kqueuey/base";
+import type { GroupDeps } from "../api/group-deps.ts";
+import { diskFailure, type StoreDone, type StoreFailure } from "../api/store-types.ts";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import type { GroupDeps } from "../group/group-deps.ts";
 import type { DiskDone, FileHandle } from "../io/disk.ts";
 import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../io/files.ts";
-import { diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
 import {
   DIGEST_BYTES,
   SnapshotChunkList,

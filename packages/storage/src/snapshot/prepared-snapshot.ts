@@ -8,6 +8,14 @@
  * later corruption. Corrupt entries are reported to the caller, which repairs them and prepares the snapshot again.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
+import type { GroupDeps } from "../api/group-deps.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
+import {
+  type CheckpointMeta,
+  corruptionFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../api/store-types.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
@@ -15,15 +23,8 @@ import type { Generation } from "../checkpoint/generation.ts";
 import { encodeManifest, type ManifestFile } from "../checkpoint/manifest.ts";
 import { UnitStream } from "../checkpoint/unit-stream.ts";
 import { UnitDelta, type UnitRows } from "../checkpoint/unit-table.ts";
-import type { GroupDeps } from "../group/group-deps.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import { readFileRange } from "../io/files.ts";
-import {
-  type CheckpointMeta,
-  corruptionFailure,
-  type StoreDone,
-  type StoreFailure,
-} from "../store-types.ts";
 import { BodyPlan, plannedFile, type UnrepairableEntries } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";
 import {
@@ -33,7 +34,6 @@ import {
   SnapshotChunkList,
   type SnapshotFile,
 } from "./snapshot-root.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Chunks of the entry map that are planned in one step. */
 const MAP_CHUNKS_PER_STEP = 16;

@@ -4,11 +4,11 @@
  * the same chunks. If preparation finds corrupt bodies, they are repaired and the snapshot is prepared again.
  */
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
-import type { GroupDeps } from "../group/group-deps.ts";
+import type { GroupDeps } from "../api/group-deps.ts";
+import type { SnapshotSender } from "../api/snapshot-transfer.ts";
+import type { StoreDone, StoreFailure } from "../api/store-types.ts";
 import type { BodyRepairer } from "../repair/body-repair.ts";
-import type { StoreDone, StoreFailure } from "../store-types.ts";
 import { PreparedSnapshot, SNAPSHOT_RELEASED, type SnapshotState } from "./prepared-snapshot.ts";
-import type { SnapshotSender } from "./types.ts";
 
 /** Maximum number of requests that may wait for one preparation. */
 const WAITING_MAX = 64;

@@ -8,21 +8,21 @@
  * crash after that point leaves the new state.
  */
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
-import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import { type LoadedGeneration, loadGeneration } from "../checkpoint/load-generation.ts";
-import type { GroupDeps } from "../group/group-deps.ts";
-import { writeCurrent } from "../group/group-open.ts";
-import { numberInName } from "../io/file-header.ts";
-import { readWholeFile, type StepDone } from "../io/files.ts";
+import type { GroupDeps } from "../api/group-deps.ts";
+import type { SnapshotInstaller } from "../api/snapshot-transfer.ts";
 import {
   type CheckpointMeta,
   corruptionFailure,
   type StoreDone,
   type StoreFailure,
-} from "../store-types.ts";
+} from "../api/store-types.ts";
+import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
+import { type LoadedGeneration, loadGeneration } from "../checkpoint/load-generation.ts";
+import { writeCurrent } from "../group/group-open.ts";
+import { numberInName } from "../io/file-header.ts";
+import { readWholeFile, type StepDone } from "../io/files.ts";
 import { IncomingSnapshot, snapshotId } from "./incoming-snapshot.ts";
 import { decodeRoot, type SnapshotRoot } from "./snapshot-root.ts";
-import type { SnapshotInstaller } from "./types.ts";
 
 /** The group's store, as the snapshot receiver needs it. */
 export interface SnapshotReceiverDeps {

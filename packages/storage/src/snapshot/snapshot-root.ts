@@ -6,6 +6,8 @@
  *     file header | metadata | file count u32 | files: kind u8, number u32, length u53 | 16 bytes per chunk | CRC-32
  */
 import { assert, ByteReader, ByteWriter, type Crc32, type GroupId, must } from "@kqueuey/base";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
+import type { CheckpointMeta, DecodeProblem } from "../api/store-types.ts";
 import { decodeMeta, encodeMeta } from "../checkpoint/manifest.ts";
 import {
   checkFileHeader,
@@ -13,8 +15,6 @@ import {
   FILE_HEADER_BYTES,
   numberedName,
 } from "../io/file-header.ts";
-import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Length of a chunk digest. */
 export const DIGEST_BYTES = 16;

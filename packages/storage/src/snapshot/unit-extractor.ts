@@ -3,10 +3,10 @@
  * order. A backup uses this to count queues and messages without storing the snapshot.
  */
 import { type Crc32, type GroupId, groupId } from "@kqueuey/base";
+import type { CheckpointUnit } from "../api/store-types.ts";
 import { decodeManifest } from "../checkpoint/manifest.ts";
 import { checkUnitRecord } from "../checkpoint/page-format.ts";
 import type { UnitLocation } from "../checkpoint/unit-table.ts";
-import type { CheckpointUnit } from "../store-types.ts";
 import type { SnapshotChunkLocation } from "./snapshot-root.ts";
 
 interface PartialUnit extends UnitLocation {

@@ -15,7 +15,7 @@ import type {
   CheckpointSource,
   CheckpointUnit,
   LiveBodies,
-} from "../store-types.ts";
+} from "../api/store-types.ts";
 
 /** Bytes before a record's contents. */
 const PREFIX_BYTES = 8;

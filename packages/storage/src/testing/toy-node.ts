@@ -16,14 +16,14 @@ import {
   term,
 } from "@kqueuey/base";
 import type { Entry, EntryKind } from "@kqueuey/raft";
-import type { GroupStore } from "../group/group-store.ts";
+import type { GroupStore } from "../api/group-store.ts";
+import type { BodyRef, CheckpointMeta, StoreFailure, StoreResult } from "../api/store-types.ts";
 import {
   type NodeStorage,
   type NodeStorageConfig,
   type OpenNodeResult,
   openNodeStorage,
 } from "../node/node-storage.ts";
-import type { BodyRef, CheckpointMeta, StoreFailure, StoreResult } from "../store-types.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";
 

@@ -12,7 +12,7 @@
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { Disk } from "../io/disk.ts";
-import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
+import type { SnapshotInstaller, SnapshotSender } from "./snapshot-transfer.ts";
 import type {
   Appended,
   AppendRequest,
@@ -23,7 +23,7 @@ import type {
   GroupRecovered,
   LiveBodies,
   StoreDone,
-} from "../store-types.ts";
+} from "./store-types.ts";
 
 /** Statistics of a group's store, used for metrics and to decide when to checkpoint. */
 export interface GroupStoreStats {

@@ -13,8 +13,8 @@ import {
   type Term,
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
-import type { Disk, DiskError } from "./io/disk.ts";
-import type { LogPoint, TermRun } from "./wal/types.ts";
+import type { Disk, DiskError } from "../io/disk.ts";
+import type { LogPoint, TermRun } from "../wal/types.ts";
 
 /** A collision-resistant hash function that returns at least 16 bytes. Only the first 16 are used. */
 export type Digest = (bytes: Uint8Array) => Uint8Array;

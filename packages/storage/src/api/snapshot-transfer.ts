@@ -1,5 +1,5 @@
 /** The interfaces through which a replica sends and installs a snapshot, which is a group's complete state. */
-import type { CheckpointMeta, StoreDone } from "../store-types.ts";
+import type { CheckpointMeta, StoreDone } from "./store-types.ts";
 
 /** Maximum size of a snapshot chunk, in bytes. */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number = 1024 * 1024;
