@@ -1,7 +1,4 @@
-/**
- * The `Raft` class, the package's entry point. It holds one node's state and dispatches each event to the handlers of
- * the current role, which are in the file named after that role.
- */
+/** The `Raft` class, the package's entry point. It holds one node's state and passes each event to its handler. */
 import {
   assert,
   type LogIndex,
@@ -11,30 +8,15 @@ import {
   type Random,
   type Term,
   term,
-  unreachable,
 } from "@kqueuey/base";
-import { handlePreVoteResponse, handleTimeoutNow, handleVoteResponse } from "./candidate.ts";
 import type { RaftConfig } from "./config.ts";
-import {
-  countOwnVote,
-  handlePreVoteRequest,
-  handleVoteRequest,
-  repeatRejectedPreVotes,
-  startPreVote,
-} from "./election.ts";
+import { handleMessage } from "./dispatch.ts";
+import { countOwnVote, repeatRejectedPreVotes, startPreVote } from "./election.ts";
 import { failoverDelayMs } from "./failover-rank.ts";
-import {
-  acknowledgeDurable,
-  handleAppendRequest,
-  handleHeartbeat,
-  handleReadmit,
-} from "./follower.ts";
+import { acknowledgeDurable } from "./follower.ts";
 import {
   beginReads,
   changeMembership,
-  handleAppendAccepted,
-  handleAppendRejected,
-  handleHeartbeatResponse,
   handlePeerDisconnected,
   maybeCommit,
   propose,
@@ -58,12 +40,10 @@ import type {
   StepDownReason,
   TransferResult,
 } from "./results.ts";
-import { becomeFollower, followLeader, sendWhenDurable } from "./role.ts";
 import { beginInstall, finishInstall } from "./snapshot-install.ts";
 import { extendTimeoutsAfterStall } from "./stall.ts";
 import {
   createCore,
-  hasRecentLeader,
   type LeaderState,
   provenRecords,
   type RaftCore,
@@ -72,11 +52,6 @@ import {
 import { statusOf } from "./status.ts";
 import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } from "./types.ts";
 
-/**
- * A term above this limit in a peer's message must be corrupt: reaching it takes 8,900 years at one election per
- * millisecond.
- */
-const TERM_MAX = 2 ** 48;
 /** A match record stores the boot number in 48 bits. A node with a higher boot number gets no record. */
 export const RECORDED_BOOT_MAX: number = 2 ** 48 - 1;
 
@@ -139,16 +114,8 @@ export class Raft {
 
   /** Processes a message from a peer. It never throws, whatever the message contains. */
   step(nowMs: MonotonicMs, message: RaftMessage): void {
-    const core = this.#core;
     this.#advanceClock(nowMs);
-    if (message.to !== core.config.id || message.from === core.config.id) return;
-    if (message.term > TERM_MAX) return;
-    if (message.term > core.term && !this.#enterTerm(message)) return;
-    if (message.term < core.term && message.kind !== "pre-vote-response") {
-      this.#handleStaleTerm(message);
-      return;
-    }
-    this.#dispatch(message);
+    handleMessage(this.#core, message);
   }
 
   /** Reports that bytes arrived from `id`, such as part of a snapshot or frame. They show that a leader is alive. */
@@ -433,111 +400,6 @@ export class Raft {
 
   #advanceClock(nowMs: MonotonicMs): void {
     this.#core.nowMs = Math.max(this.#core.nowMs, nowMs) as MonotonicMs;
-  }
-
-  /** Handles the higher term of a message. Returns false if the message and its term must be ignored. */
-  #enterTerm(message: RaftMessage): boolean {
-    const core = this.#core;
-    switch (message.kind) {
-      case "pre-vote-request":
-        return true;
-      case "pre-vote-response":
-        // A granted pre-vote carries the requested term, whereas a rejection carries the sender's real term.
-        if (message.granted) return true;
-        break;
-      case "vote-request":
-        // A node that cannot hear the leader must not be able to depose it (dissertation §4.2.3).
-        if (hasRecentLeader(core) && !message.transfer) return false;
-        break;
-      case "append-request":
-      case "heartbeat":
-      case "timeout-now":
-      case "readmit":
-        becomeFollower(core, message.term, message.from);
-        return true;
-      case "vote-response":
-      case "append-accepted":
-      case "append-rejected":
-      case "heartbeat-response":
-        break;
-    }
-    becomeFollower(core, message.term, 0);
-    return true;
-  }
-
-  /** Responds to a stale leader or candidate with the current term, and drops other messages from earlier terms. */
-  #handleStaleTerm(message: RaftMessage): void {
-    const core = this.#core;
-    switch (message.kind) {
-      case "pre-vote-request":
-        handlePreVoteRequest(core, message);
-        return;
-      case "vote-request":
-        handleVoteRequest(core, message);
-        return;
-      case "append-request":
-      case "heartbeat":
-        sendWhenDurable(core, {
-          kind: "heartbeat-response",
-          from: core.config.id,
-          to: message.from,
-          term: core.term,
-          round: 0,
-          identity: core.identity,
-        });
-        return;
-      case "pre-vote-response":
-      case "vote-response":
-      case "append-accepted":
-      case "append-rejected":
-      case "heartbeat-response":
-      case "timeout-now":
-      case "readmit":
-        return;
-    }
-    unreachable(message);
-  }
-
-  #dispatch(message: RaftMessage): void {
-    const core = this.#core;
-    const { role } = core;
-    switch (message.kind) {
-      case "pre-vote-request":
-        handlePreVoteRequest(core, message);
-        return;
-      case "pre-vote-response":
-        handlePreVoteResponse(core, message);
-        return;
-      case "vote-request":
-        handleVoteRequest(core, message);
-        return;
-      case "vote-response":
-        handleVoteResponse(core, message);
-        return;
-      case "append-request":
-      case "heartbeat":
-      case "readmit":
-        // A term has only one leader, so a leader ignores any other node that claims its term.
-        if (role.kind === "leader") return;
-        followLeader(core, message.from);
-        if (message.kind === "append-request") handleAppendRequest(core, message);
-        else if (message.kind === "heartbeat") handleHeartbeat(core, message);
-        else handleReadmit(core, message);
-        return;
-      case "timeout-now":
-        if (role.kind !== "leader" && core.installing === undefined) handleTimeoutNow(core);
-        return;
-      case "append-accepted":
-        if (role.kind === "leader") handleAppendAccepted(core, role.lead, message);
-        return;
-      case "append-rejected":
-        if (role.kind === "leader") handleAppendRejected(core, role.lead, message);
-        return;
-      case "heartbeat-response":
-        if (role.kind === "leader") handleHeartbeatResponse(core, role.lead, message);
-        return;
-    }
-    unreachable(message);
   }
 
   #currentSoftState(): SoftState {

@@ -7,10 +7,10 @@ import {
   describeMembership,
   describeMessage,
   describeRecord,
-  type MemberChange,
-  type Membership,
   type Raft,
 } from "../src/index.ts";
+import type { MemberChange } from "../src/results.ts";
+import type { Membership } from "../src/types.ts";
 import { messageOf, positionOf } from "./injected-messages.ts";
 import type { InteractionEnv, MessageFilter } from "./interaction-env.ts";
 import { copyDisk, createDisk, type SimNode, vectorData } from "./sim-node.ts";

@@ -1,7 +1,8 @@
 /** Parses the messages that a script injects with `say`, to simulate delayed, duplicated or stale messages. */
 import { incarnation, logIndex, must, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
-import type { Entry, Identity, LogPosition, RaftMessage } from "../src/index.ts";
+import type { RaftMessage } from "../src/message.ts";
+import type { Entry, Identity, LogPosition } from "../src/types.ts";
 import type { InteractionEnv } from "./interaction-env.ts";
 
 /** Parses `n2->n1 vote-request term=2 log=1/4`. Names follow `describeMessage`, and positions are term/index. */

@@ -8,9 +8,9 @@ import {
   describeMessage,
   describeReady,
   type RaftConfig,
-  type RaftMessage,
   raftConfig,
 } from "../src/index.ts";
+import type { RaftMessage } from "../src/message.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 import { type Checkpoint, createDisk, type Disk, SimNode } from "./sim-node.ts";
 

@@ -1,13 +1,9 @@
 /** Feeds random messages to a Raft node to check that invalid input cannot crash it. */
 import { incarnation, logIndex, monotonic, nodeId, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import {
-  bootstrapMembership,
-  type Entry,
-  type Identity,
-  type RaftMessage,
-  raftConfig,
-} from "../src/index.ts";
+import { bootstrapMembership, raftConfig } from "../src/index.ts";
+import type { RaftMessage } from "../src/message.ts";
+import type { Entry, Identity } from "../src/types.ts";
 import { createDisk, SimNode } from "./sim-node.ts";
 
 /** Returns mostly small numbers, so that random messages are nearly valid, and occasionally a huge one. */

@@ -11,7 +11,8 @@
  * everything that was committed when it was requested.
  */
 import { equalBytes, type NodeId } from "@kqueuey/base";
-import type { Entry, ReadState, Ready } from "../src/index.ts";
+import type { ReadState, Ready } from "../src/ready.ts";
+import type { Entry } from "../src/types.ts";
 import type { SimNode } from "./sim-node.ts";
 
 /** Thrown when a safety property is violated. */

@@ -10,7 +10,8 @@ import {
   term,
 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { bootstrapMembership, type Entry, raftConfig } from "../src/index.ts";
+import { bootstrapMembership, raftConfig } from "../src/index.ts";
+import type { Entry } from "../src/types.ts";
 import { createDisk, SimNode } from "./sim-node.ts";
 
 const ME = nodeId(1);

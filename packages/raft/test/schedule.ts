@@ -4,16 +4,11 @@
  * determines the run. After the fault phase everything heals, and the group must make progress again.
  */
 import { encodeUtf8, logIndex, monotonic, must, type NodeId, nodeId, Prng } from "@kqueuey/base";
-import {
-  bootstrapMembership,
-  type Entry,
-  type MemberChange,
-  type RaftConfig,
-  type RaftMessage,
-  type ReadState,
-  type Ready,
-  raftConfig,
-} from "../src/index.ts";
+import { bootstrapMembership, type RaftConfig, raftConfig } from "../src/index.ts";
+import type { RaftMessage } from "../src/message.ts";
+import type { ReadState, Ready } from "../src/ready.ts";
+import type { MemberChange } from "../src/results.ts";
+import type { Entry } from "../src/types.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 import {
   type Checkpoint,

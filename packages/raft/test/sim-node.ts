@@ -15,23 +15,19 @@ import {
   type Prng,
   term,
 } from "@kqueuey/base";
-import {
-  type EntriesRequest,
-  type Entry,
-  type HardState,
-  type LogPosition,
-  type Membership,
-  Raft,
-  type RaftConfig,
-  type RaftInitial,
-  type RaftMessage,
-  type ReadState,
-  type Ready,
-  type RecordedMatch,
-  type SnapshotMeta,
-  type SnapshotRequest,
-  type TermRun,
-} from "../src/index.ts";
+import { Raft, type RaftConfig } from "../src/index.ts";
+import type { RaftMessage } from "../src/message.ts";
+import type { EntriesRequest, ReadState, Ready, SnapshotRequest } from "../src/ready.ts";
+import type {
+  Entry,
+  HardState,
+  LogPosition,
+  Membership,
+  RaftInitial,
+  RecordedMatch,
+  SnapshotMeta,
+  TermRun,
+} from "../src/types.ts";
 
 /** A durable checkpoint. It has no state, because the safety checker tracks the applied entries. */
 export type Checkpoint = SnapshotMeta;

@@ -14,14 +14,9 @@ import {
 } from "@kqueuey/base";
 import { parseScript } from "@kqueuey/base/testing";
 import { expect, test } from "vitest";
-import {
-  bootstrapMembership,
-  Raft,
-  type RaftInitial,
-  type RaftStatus,
-  type RecordedMatch,
-  raftConfig,
-} from "../src/index.ts";
+import { bootstrapMembership, Raft, raftConfig } from "../src/index.ts";
+import type { RaftStatus } from "../src/results.ts";
+import type { RaftInitial, RecordedMatch } from "../src/types.ts";
 import { runCommand } from "./commands.ts";
 import { InteractionEnv } from "./interaction-env.ts";
 import type { Disk } from "./sim-node.ts";

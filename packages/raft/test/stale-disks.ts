@@ -3,12 +3,8 @@
  * only if a majority of the other voters has recorded that the node was further ahead. See `docs/guarantees.md`.
  */
 import { must, type NodeId } from "@kqueuey/base";
-import {
-  decodeMembership,
-  type Membership,
-  majoritySize,
-  type RecordedMatch,
-} from "../src/index.ts";
+import { decodeMembership, majoritySize } from "../src/index.ts";
+import type { Membership, RecordedMatch } from "../src/types.ts";
 import type { Disk, SimNode } from "./sim-node.ts";
 
 /** Returns the nodes whose disk copy in `copies` is provably stale. */
