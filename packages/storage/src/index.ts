@@ -29,11 +29,8 @@ export type {
   GroupRecovered,
   LiveBodies,
   StoragePorts,
-  StoreDone,
-  StoreFailure,
-  StoreResult,
 } from "./api/store-types.ts";
-export { LOST_BODY, newerFailure } from "./api/store-types.ts";
+export { LOST_BODY } from "./api/store-types.ts";
 export { replicaFile, replicaFolder } from "./group/group-folders.ts";
 export type {
   ByteRange,
@@ -54,6 +51,8 @@ export {
   type StepDone,
   writeWholeFile,
 } from "./io/files.ts";
+export type { StoreDone, StoreFailure, StoreResult } from "./io/store-result.ts";
+export { newerFailure } from "./io/store-result.ts";
 export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
 export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";

@@ -4,13 +4,7 @@
  */
 import { crc32 } from "node:zlib";
 import { assert, type GroupId, groupId, logIndex, must, term } from "@kqueuey/base";
-import type {
-  CheckpointMeta,
-  CheckpointSource,
-  CheckpointUnit,
-  StoreFailure,
-  StoreResult,
-} from "../src/api/store-types.ts";
+import type { CheckpointMeta, CheckpointSource, CheckpointUnit } from "../src/api/store-types.ts";
 import { encodeBlockTable } from "../src/bodies/body-block.ts";
 import { EntryMap } from "../src/bodies/entry-map.ts";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
@@ -23,6 +17,7 @@ import {
   loadUnits,
 } from "../src/checkpoint/load-generation.ts";
 import { encodeFileHeader } from "../src/io/file-header.ts";
+import type { StoreFailure, StoreResult } from "../src/io/store-result.ts";
 import type { MemoryDisk } from "../src/testing/memory-disk.ts";
 import type { WalConfig } from "../src/wal/types.ts";
 import { openedFixture, type WalFixture } from "./wal-fixture.ts";

@@ -5,13 +5,13 @@
 import { crc32 } from "node:zlib";
 import { assert, type Crc32, groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { StoreFailure } from "../src/api/store-types.ts";
 import { Generation } from "../src/checkpoint/generation.ts";
 import { loadUnits } from "../src/checkpoint/load-generation.ts";
 import { PageWriter } from "../src/checkpoint/page-writer.ts";
 import { type StreamedUnit, UnitStream } from "../src/checkpoint/unit-stream.ts";
 import { UnitTable } from "../src/checkpoint/unit-table.ts";
 import type { StepDone } from "../src/io/files.ts";
+import type { StoreFailure } from "../src/io/store-result.ts";
 import { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { resultOf } from "./snapshot-fixture.ts";

@@ -4,15 +4,11 @@ import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
 import { DEFAULT_LIMITS, type GroupDeps } from "../src/api/group-deps.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/api/snapshot-transfer.ts";
-import type {
-  CheckpointMeta,
-  StoreDone,
-  StoreFailure,
-  StoreResult,
-} from "../src/api/store-types.ts";
+import type { CheckpointMeta } from "../src/api/store-types.ts";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
 import type { LoadedGeneration } from "../src/checkpoint/load-generation.ts";
 import { Pacer } from "../src/io/pacer.ts";
+import type { StoreDone, StoreFailure, StoreResult } from "../src/io/store-result.ts";
 import { SnapshotProvider } from "../src/snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../src/snapshot/snapshot-receiver.ts";
 import type { MemoryDisk } from "../src/testing/memory-disk.ts";

@@ -2,8 +2,9 @@
 import { crc32 } from "node:zlib";
 import { assert, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { CheckpointMeta, StoreResult } from "../src/api/store-types.ts";
+import type { CheckpointMeta } from "../src/api/store-types.ts";
 import type { DiskError } from "../src/io/disk.ts";
+import type { StoreResult } from "../src/io/store-result.ts";
 import {
   DIGEST_BYTES,
   decodeRoot,

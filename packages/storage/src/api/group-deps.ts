@@ -6,9 +6,10 @@ import type { BufferPool, Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../io/disk.ts";
 import type { SpaceReserve } from "../io/files.ts";
 import type { Pacer } from "../io/pacer.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import type { Wal } from "../wal/types.ts";
 import type { RepairPeers } from "./repair-peers.ts";
-import type { BodyFraming, Digest, StoreFailure } from "./store-types.ts";
+import type { BodyFraming, Digest } from "./store-types.ts";
 
 /** Limits of a group's store. `DEFAULT_LIMITS` has a default for each. */
 export interface GroupStoreLimits {

@@ -12,6 +12,7 @@
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import type { Disk } from "../io/disk.ts";
+import type { StoreDone } from "../io/store-result.ts";
 import type { SnapshotInstaller, SnapshotSender } from "./snapshot-transfer.ts";
 import type {
   Appended,
@@ -22,7 +23,6 @@ import type {
   CheckpointUnit,
   GroupRecovered,
   LiveBodies,
-  StoreDone,
 } from "./store-types.ts";
 
 /** Statistics of a group's store, used for metrics and to decide when to checkpoint. */

@@ -1,5 +1,7 @@
 /** The interfaces through which a replica sends and installs a snapshot, which is a group's complete state. */
-import type { CheckpointMeta, StoreDone } from "./store-types.ts";
+
+import type { StoreDone } from "../io/store-result.ts";
+import type { CheckpointMeta } from "./store-types.ts";
 
 /** Maximum size of a snapshot chunk, in bytes. */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number = 1024 * 1024;

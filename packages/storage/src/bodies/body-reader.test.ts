@@ -2,7 +2,8 @@
 import { crc32 } from "node:zlib";
 import { equalBytes, type LogIndex, logIndex, must, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { type BodyRef, LOST_BODY, type StoreResult } from "../api/store-types.ts";
+import { type BodyRef, LOST_BODY } from "../api/store-types.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING, toyBodies } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";

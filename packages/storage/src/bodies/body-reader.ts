@@ -6,17 +6,12 @@
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
-import {
-  type BodyFraming,
-  type BodyRef,
-  LOST_BODY,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
-import type { BodyRepairer } from "../repair/body-repair.ts";
+import { type BodyFraming, type BodyRef, LOST_BODY } from "../api/store-types.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryLocation, EntryMap } from "./entry-map.ts";
 import { type Found, findRecord, type Missing, type ReadLookup } from "./record-finder.ts";
+import type { Repairer } from "./repairer.ts";
 import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
@@ -39,7 +34,7 @@ export interface BodyReaderDeps {
   readonly source: SegmentSource;
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
-  readonly repairer: Pick<BodyRepairer, "repair" | "heldRecord" | "isStopped">;
+  readonly repairer: Repairer;
 }
 
 interface Request {

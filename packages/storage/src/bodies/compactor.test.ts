@@ -2,8 +2,9 @@
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { BodyRef, StoreFailure } from "../api/store-types.ts";
+import type { BodyRef } from "../api/store-types.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { blockTableBytes } from "./body-block.ts";

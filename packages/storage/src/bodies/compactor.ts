@@ -12,7 +12,7 @@
  * manifest.
  */
 import { assert, type Crc32, type GroupId, logIndex, must } from "@kqueuey/base";
-import type { BodyFraming, LiveBodies, StoreFailure } from "../api/store-types.ts";
+import type { BodyFraming, LiveBodies } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import {
@@ -22,11 +22,12 @@ import {
   type SpaceReserve,
   type StepDone,
 } from "../io/files.ts";
-import type { BodyRepairer } from "../repair/body-repair.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
 import { LiveOffsets } from "./live-offsets.ts";
 import { findRecord, type VerifiedRead } from "./record-finder.ts";
+import type { Repairer } from "./repairer.ts";
 import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
@@ -63,7 +64,7 @@ export interface CompactorDeps {
   readonly readsPast: (number: number) => boolean;
   /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   readonly nextSequence: () => number;
-  readonly repairer: Pick<BodyRepairer, "repair" | "heldRecord">;
+  readonly repairer: Pick<Repairer, "repair" | "heldRecord">;
   readonly failed: (failure: StoreFailure) => void;
 }
 

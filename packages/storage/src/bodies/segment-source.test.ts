@@ -2,9 +2,9 @@
 import { crc32 } from "node:zlib";
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { StoreResult } from "../api/store-types.ts";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import { writeWholeFile } from "../io/files.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";

@@ -4,16 +4,16 @@
  * it is being read or a snapshot needs it.
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
+import type { Disk, FileHandle } from "../io/disk.ts";
+import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
+import { FILE_CLOSED, readExactly } from "../io/files.ts";
 import {
   corruptionFailure,
   diskFailure,
   type StoreDone,
   type StoreFailure,
   type StoreResult,
-} from "../api/store-types.ts";
-import type { Disk, FileHandle } from "../io/disk.ts";
-import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
-import { FILE_CLOSED, readExactly } from "../io/files.ts";
+} from "../io/store-result.ts";
 import type { SegmentId, Wal } from "../wal/types.ts";
 import { isBodySegment, type SegmentRef, segmentNumber } from "./segment-ledger.ts";
 

@@ -14,12 +14,7 @@
  * been moved but the state machine has not changed.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
-import type {
-  CheckpointMeta,
-  CheckpointSource,
-  StoreDone,
-  StoreFailure,
-} from "../api/store-types.ts";
+import type { CheckpointMeta, CheckpointSource } from "../api/store-types.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
 import type { Disk } from "../io/disk.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
@@ -31,6 +26,7 @@ import {
   type SpaceReserve,
   type StepDone,
 } from "../io/files.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { Generation } from "./generation.ts";
 import { encodeManifest, type ManifestFile } from "./manifest.ts";
 import { PageWriter } from "./page-writer.ts";

@@ -4,19 +4,19 @@
  * as corruption.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import {
-  type CheckpointUnit,
-  corruptionFailure,
-  diskFailure,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
+import type { CheckpointUnit } from "../api/store-types.ts";
 import { EntryMap } from "../bodies/entry-map.ts";
 import { isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import { SegmentSource } from "../bodies/segment-source.ts";
 import type { DirectoryEntry, Disk } from "../io/disk.ts";
 import { numberedName, numberInName } from "../io/file-header.ts";
 import { readWholeFile } from "../io/files.ts";
+import {
+  corruptionFailure,
+  diskFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../io/store-result.ts";
 import type { Wal } from "../wal/types.ts";
 import { Generation } from "./generation.ts";
 import { decodeManifest, type Manifest } from "./manifest.ts";

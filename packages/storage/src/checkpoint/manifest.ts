@@ -19,8 +19,9 @@ import {
   term,
 } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
-import type { CheckpointMeta, DecodeProblem } from "../api/store-types.ts";
+import type { CheckpointMeta } from "../api/store-types.ts";
 import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
+import type { DecodeProblem } from "../io/store-result.ts";
 import { type UnitDelta, type UnitLocation, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const UNIT_BYTES = 24;

@@ -3,15 +3,15 @@
  * bounded batches, and every unit is verified against its checksum.
  */
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
+import type { Disk, FileHandle } from "../io/disk.ts";
+import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
+import { FILE_CLOSED, readExactly } from "../io/files.ts";
 import {
   corruptionFailure,
   diskFailure,
   type StoreDone,
   type StoreResult,
-} from "../api/store-types.ts";
-import type { Disk, FileHandle } from "../io/disk.ts";
-import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
-import { FILE_CLOSED, readExactly } from "../io/files.ts";
+} from "../io/store-result.ts";
 import { checkUnitRecord, type UnitKind } from "./page-format.ts";
 import type { UnitLocation, UnitRows } from "./unit-table.ts";
 

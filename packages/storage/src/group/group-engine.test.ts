@@ -11,7 +11,8 @@ import {
   started,
 } from "../../test/store-fixture.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
-import type { BodyRef, StoreResult } from "../api/store-types.ts";
+import type { BodyRef } from "../api/store-types.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 

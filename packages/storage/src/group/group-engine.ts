@@ -25,9 +25,6 @@ import type {
   CheckpointUnit,
   GroupRecovered,
   LiveBodies,
-  StoreDone,
-  StoreFailure,
-  StoreResult,
 } from "../api/store-types.ts";
 import { BodyReader } from "../bodies/body-reader.ts";
 import { Compactor } from "../bodies/compactor.ts";
@@ -40,11 +37,13 @@ import type { Generation } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
+import type { StoreDone, StoreFailure, StoreResult } from "../io/store-result.ts";
 import { BodyRepairer } from "../repair/body-repair.ts";
 import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
-import { type OpenedGroup, writeCorruptionMarker } from "./group-open.ts";
+import { writeCorruptionMarker } from "./corruption-reset.ts";
+import type { OpenedGroup } from "./log-recovery.ts";
 import { LogTail } from "./log-tail.ts";
 
 /** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */

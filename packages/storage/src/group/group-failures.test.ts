@@ -2,7 +2,8 @@
 import { incarnation, logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { areReadable, beginCheckpoint, sparse, started } from "../../test/store-fixture.ts";
-import type { CheckpointMeta, StoreResult } from "../api/store-types.ts";
+import type { CheckpointMeta } from "../api/store-types.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { body } from "../testing/body-fixture.ts";
 import { openFilesOf } from "../testing/open-files.ts";
 import type { ToyNode } from "../testing/toy-node.ts";

@@ -1,8 +1,8 @@
 /** The folders of the groups in a data directory, and the files that replicas keep beside their stores. */
 import { type GroupId, groupId } from "@kqueuey/base";
-import { diskFailure, type StoreDone } from "../api/store-types.ts";
 import { groupFolder } from "../checkpoint/generation.ts";
 import type { Disk } from "../io/disk.ts";
+import { diskFailure, type StoreDone } from "../io/store-result.ts";
 
 /** The parent of all groups' folders. */
 export const GROUPS_FOLDER = "groups";

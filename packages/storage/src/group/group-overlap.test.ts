@@ -3,8 +3,9 @@ import { crc32 } from "node:zlib";
 import { assert, logIndex, monotonic, must, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { SnapshotInstaller, SnapshotSender } from "../api/snapshot-transfer.ts";
-import type { BodyRef, StoreResult } from "../api/store-types.ts";
+import type { BodyRef } from "../api/store-types.ts";
 import { CHUNK_ENTRIES } from "../bodies/map-chunk.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 
 /** A snapshot plans 16 chunks of the entry map per tick, so planning this many takes three ticks. */

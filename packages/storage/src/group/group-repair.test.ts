@@ -7,7 +7,8 @@ import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { RepairPeers } from "../api/repair-peers.ts";
 import type { SnapshotSender } from "../api/snapshot-transfer.ts";
-import type { BodyRef, StoreResult } from "../api/store-types.ts";
+import type { BodyRef } from "../api/store-types.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
 

@@ -13,17 +13,12 @@ import {
   type Term,
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
-import {
-  type Appended,
-  type AppendRequest,
-  corruptionFailure,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
+import type { Appended, AppendRequest } from "../api/store-types.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import { IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
+import { corruptionFailure, type StoreDone, type StoreFailure } from "../io/store-result.ts";
 import type { EntryRepairer } from "../repair/entry-repair.ts";
 import { entryKindCode, entryKindOf, type Placements } from "../wal/placements.ts";
 import type { LogPoint, TermRun, Wal } from "../wal/types.ts";

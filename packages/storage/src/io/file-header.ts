@@ -3,7 +3,7 @@
  * number, so that a misplaced file or a newer format is detected.
  */
 import { ByteReader, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
-import type { DecodeProblem } from "../api/store-types.ts";
+import type { DecodeProblem } from "./store-result.ts";
 
 /** Bytes of the header: magic u32, format u16, group u16, number u32, CRC-32 of those. */
 export const FILE_HEADER_BYTES = 16;

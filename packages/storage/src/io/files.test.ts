@@ -1,10 +1,10 @@
 /** Tests atomic file writes, `FileAppender`, and file names and paths. */
 import { describe, expect, test } from "vitest";
-import type { StoreFailure, StoreResult } from "../api/store-types.ts";
 import { type DiskRequest, MemoryDisk } from "../testing/memory-disk.ts";
 import { assertDiskPath } from "./disk.ts";
 import { numberedName, numberInName } from "./file-header.ts";
 import { FileAppender, folderOf, readFileRange, readWholeFile, writeWholeFile } from "./files.ts";
+import type { StoreFailure, StoreResult } from "./store-result.ts";
 
 const IO_ERROR = { code: "io", message: "I/O error" } as const;
 

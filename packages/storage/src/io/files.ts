@@ -1,12 +1,12 @@
 /** File operations built on the `Disk` port: atomic whole-file writes, append-only files and exact-length reads. */
 import { assert, must } from "@kqueuey/base";
+import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
 import {
   corruptionFailure,
   diskFailure,
   type StoreDone,
   type StoreFailure,
-} from "../api/store-types.ts";
-import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
+} from "./store-result.ts";
 
 /** Completion callback that receives the failure, or undefined on success. */
 export type StepDone = (failure: StoreFailure | undefined) => void;
@@ -269,4 +269,20 @@ export class FileAppender {
     this.close(closing);
     done(FILE_CLOSED);
   }
+}
+
+/** Creates the directory and fsyncs all of its ancestors. */
+export function makeFolder(disk: Disk, folder: string, done: StepDone): void {
+  const parents = folder.split("/").map((_, at, parts) => parts.slice(0, at).join("/"));
+  runSteps(
+    [
+      (next) => disk.makeDirectory(folder, (made) => next(failureOf(made, folder))),
+      ...parents.map(
+        (parent) =>
+          (next: StepDone): void =>
+            disk.syncDirectory(parent, (synced) => next(failureOf(synced, parent))),
+      ),
+    ],
+    done,
+  );
 }

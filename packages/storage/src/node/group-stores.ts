@@ -11,13 +11,13 @@
 import { assert, type GroupId, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
-import type { StoreDone, StoreFailure } from "../api/store-types.ts";
 import { groupFolder } from "../checkpoint/generation.ts";
 import { GroupEngine } from "../group/group-engine.ts";
 import { droppedFolder, GROUPS_FOLDER } from "../group/group-folders.ts";
 import { type OpenContext, openGroup } from "../group/group-open.ts";
 import { failureOf, runSteps, type StepDone } from "../io/files.ts";
 import { RevocableDisk } from "../io/revocable-disk.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 
 /** The pause before a drop is retried on a full disk. */
 const RETRY_MS = 1_000;

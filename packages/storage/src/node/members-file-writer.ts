@@ -3,7 +3,7 @@
  * runs at a time, and the latest value wins.
  */
 
-import type { StoreFailure } from "../api/store-types.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import {
   type KnownMembers,
   type MemberAddress,

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { StoreFailure } from "../api/store-types.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import { type DiskRequest, MemoryDisk } from "../testing/memory-disk.ts";
 import {
   decodeMembers,

@@ -16,9 +16,9 @@
  */
 import type { Crc32, NewerFormat, NodeId, Random, ByteWriter as Writer } from "@kqueuey/base";
 import { ByteReader, ByteWriter, equalBytes, nodeId } from "@kqueuey/base";
-import type { StoreDone } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { readWholeFile, type StepDone, writeWholeFile } from "../io/files.ts";
+import type { StoreDone } from "../io/store-result.ts";
 
 const PATH = "members";
 /** "KQMB". */

@@ -16,9 +16,9 @@ import {
   nodeId,
   type Random,
 } from "@kqueuey/base";
-import { diskFailure, type StoreFailure } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { readWholeFile, type SpaceReserve, writeWholeFile } from "../io/files.ts";
+import { diskFailure, type StoreFailure } from "../io/store-result.ts";
 import {
   type KnownMembers,
   type MemberAddress,

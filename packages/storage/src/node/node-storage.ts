@@ -6,21 +6,20 @@ import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kque
 import { DEFAULT_LIMITS, type GroupStoreLimits } from "../api/group-deps.ts";
 import type { GroupStore } from "../api/group-store.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
-import {
-  type BodyFraming,
-  corruptionFailure,
-  newerFailure,
-  type StoragePorts,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
+import type { BodyFraming, StoragePorts } from "../api/store-types.ts";
+import { writeCorruptionMarker } from "../group/corruption-reset.ts";
 import type { GroupEngine } from "../group/group-engine.ts";
 import { type GroupFolders, listGroupFolders } from "../group/group-folders.ts";
-import { writeCorruptionMarker } from "../group/group-open.ts";
 import { DrainingDisk } from "../io/draining-disk.ts";
 import { runSteps, type StepDone } from "../io/files.ts";
 import { Pacer } from "../io/pacer.ts";
 import { ReserveFile } from "../io/reserve-file.ts";
+import {
+  corruptionFailure,
+  newerFailure,
+  type StoreDone,
+  type StoreFailure,
+} from "../io/store-result.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";

@@ -5,17 +5,19 @@
  * recorded as lost and retried periodically, because a peer that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
-import type { BodyRef, LiveBodies, StoreFailure } from "../api/store-types.ts";
+import type { BodyRef, LiveBodies } from "../api/store-types.ts";
 import type { OffsetRecord } from "../bodies/body-block.ts";
 import { intactRecords } from "../bodies/corruption-locator.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
+import type { Repairer } from "../bodies/repairer.ts";
 import {
   IN_MEMORY,
   isBodySegment,
   type SegmentRef,
   segmentNumber,
 } from "../bodies/segment-ledger.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import { EntryRepairer, type EntryRepairerDeps } from "./entry-repair.ts";
 import { readVerified } from "./repair-source.ts";
 import { RepairedBodyWriter, type RepairedBodyWriterDeps } from "./repaired-body-writer.ts";
@@ -59,7 +61,7 @@ interface CollectedRecords {
 }
 
 /** Repairs the corrupt bodies of one group from its peers, and tracks those that are lost. */
-export class BodyRepairer {
+export class BodyRepairer implements Repairer {
   readonly entries: EntryRepairer;
   readonly #deps: BodyRepairerDeps;
   readonly #writer: RepairedBodyWriter;

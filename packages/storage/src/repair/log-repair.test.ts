@@ -9,9 +9,9 @@ import type {
   RepairSource,
   RepairTarget,
 } from "../api/repair-peers.ts";
-import type { StoreResult } from "../api/store-types.ts";
 import { bodySegmentRef } from "../bodies/segment-ledger.ts";
 import { Pacer } from "../io/pacer.ts";
+import type { StoreResult } from "../io/store-result.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
 import { LOG_START } from "../wal/group-log.ts";

@@ -11,10 +11,10 @@
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
-import { corruptionFailure, type StoreDone } from "../api/store-types.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
 import { isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
+import { corruptionFailure, type StoreDone } from "../io/store-result.ts";
 import type { RecoveredGroup } from "../wal/types.ts";
 import { EntryRepairer } from "./entry-repair.ts";
 import { createRepairSource } from "./repair-source.ts";

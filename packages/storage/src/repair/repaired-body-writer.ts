@@ -4,7 +4,6 @@
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { GroupStoreLimits } from "../api/group-deps.ts";
-import type { StoreDone } from "../api/store-types.ts";
 import { encodeBlock, type OffsetRecord } from "../bodies/body-block.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
@@ -12,6 +11,7 @@ import type { SegmentSource } from "../bodies/segment-source.ts";
 import type { Disk } from "../io/disk.ts";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../io/files.ts";
+import type { StoreDone } from "../io/store-result.ts";
 
 /** Dependencies of `RepairedBodyWriter`. */
 export interface RepairedBodyWriterDeps {

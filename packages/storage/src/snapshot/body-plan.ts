@@ -6,12 +6,12 @@
  * about 44 bytes per entry for the lifetime of the snapshot.
  */
 import { assert, type Crc32, must } from "@kqueuey/base";
-import type { StoreDone, StoreFailure } from "../api/store-types.ts";
 import { blockTableBytes, encodeBlockTable } from "../bodies/body-block.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { isBodySegment, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 
 /** A planned body segment is closed once it reaches this size. */
 const FILE_BYTES = 64 * 1024 * 1024;

@@ -5,10 +5,10 @@
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
-import { diskFailure, type StoreDone, type StoreFailure } from "../api/store-types.ts";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
 import type { DiskDone, FileHandle } from "../io/disk.ts";
 import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../io/files.ts";
+import { diskFailure, type StoreDone, type StoreFailure } from "../io/store-result.ts";
 import {
   DIGEST_BYTES,
   SnapshotChunkList,

@@ -10,12 +10,7 @@
 import { assert, equalBytes, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
-import {
-  type CheckpointMeta,
-  corruptionFailure,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
+import type { CheckpointMeta } from "../api/store-types.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
@@ -25,6 +20,7 @@ import { UnitStream } from "../checkpoint/unit-stream.ts";
 import { UnitDelta, type UnitRows } from "../checkpoint/unit-table.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
 import { readFileRange } from "../io/files.ts";
+import { corruptionFailure, type StoreDone, type StoreFailure } from "../io/store-result.ts";
 import { BodyPlan, plannedFile, type UnrepairableEntries } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";
 import {

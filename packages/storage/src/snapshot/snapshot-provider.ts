@@ -6,7 +6,7 @@
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import type { SnapshotSender } from "../api/snapshot-transfer.ts";
-import type { StoreDone, StoreFailure } from "../api/store-types.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { BodyRepairer } from "../repair/body-repair.ts";
 import { PreparedSnapshot, SNAPSHOT_RELEASED, type SnapshotState } from "./prepared-snapshot.ts";
 

@@ -10,17 +10,13 @@
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import type { SnapshotInstaller } from "../api/snapshot-transfer.ts";
-import {
-  type CheckpointMeta,
-  corruptionFailure,
-  type StoreDone,
-  type StoreFailure,
-} from "../api/store-types.ts";
+import type { CheckpointMeta } from "../api/store-types.ts";
+import { writeCurrent } from "../checkpoint/current-generation.ts";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadGeneration } from "../checkpoint/load-generation.ts";
-import { writeCurrent } from "../group/group-open.ts";
 import { numberInName } from "../io/file-header.ts";
 import { readWholeFile, type StepDone } from "../io/files.ts";
+import { corruptionFailure, type StoreDone, type StoreFailure } from "../io/store-result.ts";
 import { IncomingSnapshot, snapshotId } from "./incoming-snapshot.ts";
 import { decodeRoot, type SnapshotRoot } from "./snapshot-root.ts";
 

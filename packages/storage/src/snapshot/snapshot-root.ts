@@ -7,7 +7,7 @@
  */
 import { assert, ByteReader, ByteWriter, type Crc32, type GroupId, must } from "@kqueuey/base";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
-import type { CheckpointMeta, DecodeProblem } from "../api/store-types.ts";
+import type { CheckpointMeta } from "../api/store-types.ts";
 import { decodeMeta, encodeMeta } from "../checkpoint/manifest.ts";
 import {
   checkFileHeader,
@@ -15,6 +15,7 @@ import {
   FILE_HEADER_BYTES,
   numberedName,
 } from "../io/file-header.ts";
+import type { DecodeProblem } from "../io/store-result.ts";
 
 /** Length of a chunk digest. */
 export const DIGEST_BYTES = 16;

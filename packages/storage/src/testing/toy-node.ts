@@ -17,7 +17,8 @@ import {
 } from "@kqueuey/base";
 import type { Entry, EntryKind } from "@kqueuey/raft";
 import type { GroupStore } from "../api/group-store.ts";
-import type { BodyRef, CheckpointMeta, StoreFailure, StoreResult } from "../api/store-types.ts";
+import type { BodyRef, CheckpointMeta } from "../api/store-types.ts";
+import type { StoreFailure, StoreResult } from "../io/store-result.ts";
 import {
   type NodeStorage,
   type NodeStorageConfig,
