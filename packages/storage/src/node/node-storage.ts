@@ -69,6 +69,8 @@ export type OpenNodeResult =
 
 /** A node's open data directory. */
 export interface NodeStorage {
+  /** The directory's format, which follows the cluster's feature level. */
+  readonly format: number;
   /** True if this directory has never held cluster data. */
   readonly fresh: boolean;
   /**
@@ -404,6 +406,10 @@ class OpenStorage implements NodeStorage {
 
   updateMembers(members: readonly MemberAddress[], index: number): void {
     if (!this.#lifecycle.isClosed) this.#members.update(members, index);
+  }
+
+  get format(): number {
+    return this.#format;
   }
 
   requireFormat(format: number): void {
