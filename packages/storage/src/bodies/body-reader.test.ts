@@ -8,7 +8,7 @@ import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING, toyBodies } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
-import { RUN_BYTES_MAX } from "./run-cache.ts";
+import { RANGE_BYTES_MAX } from "./range-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
 const KIB = 1024;
@@ -136,7 +136,7 @@ describe("reading bodies from disk", () => {
     harness.expectRead(refs);
     expect(harness.fixture.reads.map(({ segment }) => segment)).toEqual([1, 1, 1, 1, 2, 2, 2, 3]);
     for (const { segment, length } of harness.fixture.reads)
-      if (segment === 1) expect(length).toBeLessThanOrEqual(RUN_BYTES_MAX);
+      if (segment === 1) expect(length).toBeLessThanOrEqual(RANGE_BYTES_MAX);
   });
 
   test("scattered bodies are read eight at a time, regardless of their number and size", () => {

@@ -10,9 +10,9 @@ import { type BodyFraming, type BodyRef, LOST_BODY } from "../api/store-types.ts
 import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryLocation, EntryMap } from "./entry-map.ts";
+import { CachedRange, RANGE_BYTES_MAX, RangeCache } from "./range-cache.ts";
 import { type Found, findRecord, type Missing, type ReadLookup } from "./record-finder.ts";
 import type { Repairer } from "./repairer.ts";
-import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
@@ -44,7 +44,7 @@ interface Request {
   /** Positions in `refs` whose record has not been found yet. */
   pending: number[];
   /** The data read for this request, kept here in case the shared cache evicts it. */
-  runs: SegmentRun[];
+  ranges: CachedRange[];
   /** Entries whose repair has been attempted. Bodies in them that are still corrupt are lost. */
   readonly repaired: Set<LogIndex>;
 }
@@ -58,7 +58,7 @@ interface EntrySource {
 /** Serves body reads for one group and tracks which are in flight. */
 export class BodyReader {
   readonly #deps: BodyReaderDeps;
-  readonly #recent = new RunCache();
+  readonly #recent = new RangeCache();
   /** In-flight requests by sequence number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
@@ -103,7 +103,7 @@ export class BodyReader {
   /** Invalidates all cached reads, because the data on disk has changed. */
   forget(): void {
     this.#recent.clear();
-    for (const request of this.#active.values()) request.runs = [];
+    for (const request of this.#active.values()) request.ranges = [];
   }
 
   /**
@@ -121,7 +121,7 @@ export class BodyReader {
     }
     this.#lastNumber += 1;
     const number = this.#lastNumber;
-    const request: Request = { refs, records, done, pending, runs: [], repaired: new Set() };
+    const request: Request = { refs, records, done, pending, ranges: [], repaired: new Set() };
     this.#active.set(number, request);
     this.#advance(number, request);
   }
@@ -253,9 +253,9 @@ export class BodyReader {
   #inMemory(request: Request, location: EntryLocation): ReturnType<ReadLookup> {
     const { segment, position } = location;
     const end = position + location.length;
-    const own = request.runs.find((run) => run.covers(segment, position, end));
-    const run = own ?? this.#recent.find(segment, position, end);
-    return run === undefined ? "missing" : run.take(location, this.#deps);
+    const own = request.ranges.find((range) => range.covers(segment, position, end));
+    const range = own ?? this.#recent.find(segment, position, end);
+    return range === undefined ? "missing" : range.take(location, this.#deps);
   }
 
   /** Reads the first few ranges and then re-evaluates the request, since read-ahead may cover the rest. */
@@ -274,9 +274,9 @@ export class BodyReader {
           this.#fail(number, request, result.failure);
           return;
         }
-        const run = new SegmentRun(segment, start, result.value);
-        request.runs.push(run);
-        this.#recent.add(run);
+        const cached = new CachedRange(segment, start, result.value);
+        request.ranges.push(cached);
+        this.#recent.add(cached);
         if (open === 0) this.#advance(number, request);
       });
     }
@@ -293,7 +293,7 @@ export class BodyReader {
       const location = this.#deps.map.locate(index + step);
       if (location === undefined) continue;
       const entryEnd = location.position + location.length;
-      if (location.segment !== segment || entryEnd - start > RUN_BYTES_MAX) break;
+      if (location.segment !== segment || entryEnd - start > RANGE_BYTES_MAX) break;
       // An entry has no disk location until it is durable, so read-ahead never covers bytes that may change.
       ahead = Math.max(ahead, entryEnd);
     }
@@ -312,7 +312,7 @@ export class BodyReader {
   }
 }
 
-/** Sorts the ranges and merges nearby ranges into reads of at most `RUN_BYTES_MAX`. */
+/** Sorts the ranges and merges nearby ranges into reads of at most `RANGE_BYTES_MAX`. */
 function mergeMissing(missing: readonly Missing[]): Missing[] {
   const sorted = [...missing].sort((a, b) => a.segment - b.segment || a.start - b.start);
   const merged: Missing[] = [];
@@ -322,7 +322,7 @@ function mergeMissing(missing: readonly Missing[]): Missing[] {
       last !== undefined &&
       last.segment === range.segment &&
       range.start - last.end <= MERGE_GAP &&
-      range.end - last.start <= Math.max(RUN_BYTES_MAX, last.end - last.start);
+      range.end - last.start <= Math.max(RANGE_BYTES_MAX, last.end - last.start);
     if (joins) merged[merged.length - 1] = { ...last, end: Math.max(last.end, range.end) };
     else merged.push(range);
   }

@@ -26,9 +26,9 @@ import type { StoreFailure } from "../io/store-result.ts";
 import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
 import { LiveOffsets } from "./live-offsets.ts";
+import { verifyRead } from "./range-cache.ts";
 import { findRecord, type VerifiedRead } from "./record-finder.ts";
 import type { Repairer } from "./repairer.ts";
-import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef, isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 

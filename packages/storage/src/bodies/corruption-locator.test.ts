@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeToyEntry, TOY_FRAMING, toyRecordAt } from "../testing/toy-machine.ts";
 import { encodeBlockTable } from "./body-block.ts";
 import { findCorruptRecords, intactRecords } from "./corruption-locator.ts";
-import { verifyRead } from "./run-cache.ts";
+import { verifyRead } from "./range-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
 const DEPS = { framing: TOY_FRAMING, crc32 };

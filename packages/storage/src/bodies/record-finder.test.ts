@@ -5,8 +5,8 @@ import { expect, test, vi } from "vitest";
 import { body } from "../testing/body-fixture.ts";
 import { encodeToyEntry, TOY_FRAMING } from "../testing/toy-machine.ts";
 import { encodeBlock, encodeBlockTable } from "./body-block.ts";
+import { verifyRead } from "./range-cache.ts";
 import { findRecord } from "./record-finder.ts";
-import { verifyRead } from "./run-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
 const DEPS = { framing: TOY_FRAMING, crc32 };

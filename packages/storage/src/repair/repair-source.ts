@@ -12,8 +12,8 @@ import type {
 import type { VerifyDeps } from "../bodies/corruption-locator.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
+import { intactRead, verifyRead } from "../bodies/range-cache.ts";
 import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
-import { intactRead, verifyRead } from "../bodies/run-cache.ts";
 import { IN_MEMORY, isBodySegment } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 

@@ -14,8 +14,8 @@ import {
 import type { RepairPeers, RepairRequest, RepairTarget } from "../api/repair-peers.ts";
 import type { BodyRef } from "../api/store-types.ts";
 import { EntryMap } from "../bodies/entry-map.ts";
+import { verifyRead } from "../bodies/range-cache.ts";
 import { findRecord } from "../bodies/record-finder.ts";
-import { verifyRead } from "../bodies/run-cache.ts";
 import { SegmentSource } from "../bodies/segment-source.ts";
 import type { DiskError, FileHandle } from "../io/disk.ts";
 import type { SegmentPosition, SegmentRange, Wal, WalResult } from "../wal/types.ts";

@@ -1,38 +1,38 @@
 /**
- * Tests `RunCache`, the cache of recently read segment ranges ("runs"): eviction, lookup and detection of sequential
+ * Tests `RangeCache`, the cache of recently read segment ranges: eviction, lookup and detection of sequential
  * reads.
  */
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
-import { RunCache, SegmentRun } from "./run-cache.ts";
+import { CachedRange, RangeCache } from "./range-cache.ts";
 
 const MIB = 1024 * 1024;
 
-function run(segment: number, start: number, bytes: number): SegmentRun {
-  return new SegmentRun(segment, start, new Uint8Array(bytes));
+function range(segment: number, start: number, bytes: number): CachedRange {
+  return new CachedRange(segment, start, new Uint8Array(bytes));
 }
 
-test("the cache keeps the newest runs, limited by count and by bytes", () => {
-  const cache = new RunCache();
-  for (let at = 0; at < 20; at++) cache.add(run(1, at * 100, 100));
+test("the cache keeps the newest ranges, limited by count and by bytes", () => {
+  const cache = new RangeCache();
+  for (let at = 0; at < 20; at++) cache.add(range(1, at * 100, 100));
   const found = Array.from({ length: 20 }, (_, at) => cache.find(1, at * 100, at * 100 + 100));
   expect(found.map((each) => each !== undefined)).toEqual(found.map((_, at) => at >= 4));
   expect(cache.bytes).toBe(1_600);
-  for (let at = 0; at < 4; at++) cache.add(run(2, at * 4 * MIB, 4 * MIB));
+  for (let at = 0; at < 4; at++) cache.add(range(2, at * 4 * MIB, 4 * MIB));
   expect(cache.bytes).toBe(8 * MIB);
-  cache.add(run(2, 20 * MIB, 1));
+  cache.add(range(2, 20 * MIB, 1));
   expect(cache.bytes).toBe(4 * MIB + 1);
-  cache.add(run(3, 0, 9 * MIB));
+  cache.add(range(3, 0, 9 * MIB));
   expect(cache.find(3, 0, 9 * MIB)).toBeDefined();
   expect(cache.bytes).toBe(9 * MIB);
   cache.clear();
   expect(cache.bytes).toBe(0);
 });
 
-test("a run is found only for ranges that it covers in its own segment", () => {
-  const cache = new RunCache();
-  cache.add(run(1, 1_000, 500));
+test("a cached range is found only for reads that it covers in its own segment", () => {
+  const cache = new RangeCache();
+  cache.add(range(1, 1_000, 500));
   const asked = [
     [1, 1_000, 1_500],
     [1, 1_200, 1_300],
@@ -49,9 +49,9 @@ test("a run is found only for ranges that it covers in its own segment", () => {
   ]);
 });
 
-test("a read is sequential if it starts in or shortly after a cached run", () => {
-  const cache = new RunCache();
-  cache.add(run(1, 1_000, 500));
+test("a read is sequential if it starts in or shortly after a cached range", () => {
+  const cache = new RangeCache();
+  cache.add(range(1, 1_000, 500));
   const asked = [
     [1, 1_000],
     [1, 1_500],
@@ -84,10 +84,10 @@ test("an entry is checksummed once, however many of its records are read", () =>
     kind: 1,
     crc: crc32(bytes.slice(10, 30)),
   };
-  const segmentRun = new SegmentRun(1, 100, bytes);
+  const cachedRange = new CachedRange(1, 100, bytes);
   const deps = { framing: TOY_FRAMING, crc32: counting };
-  const read = segmentRun.take(location, deps);
+  const read = cachedRange.take(location, deps);
   expect(read).toMatchObject({ bytes: bytes.subarray(10, 30), isIntact: true, corrupt: new Set() });
-  expect(segmentRun.take(location, deps)).toBe(read);
+  expect(cachedRange.take(location, deps)).toBe(read);
   expect(sums).toBe(1);
 });

@@ -1,7 +1,7 @@
 /**
- * Caches a few MiB of recently read segment ranges ("runs"). Queues are consumed in log order, so the next read usually
+ * Caches a few MiB of recently read segment ranges. Queues are consumed in log order, so the next read usually
  * follows the previous one. Cached bytes change on disk only through repair, which clears the whole cache. Segment
- * numbers are never reused, so nothing else can make a run stale.
+ * numbers are never reused, so nothing else can make a range stale.
  */
 import { BlockTable, decodeBlockTable } from "./body-block.ts";
 import { findCorruptRecords, type VerifyDeps } from "./corruption-locator.ts";
@@ -10,7 +10,7 @@ import type { VerifiedRead } from "./record-finder.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 
 /** A contiguous range of one segment, held in memory. */
-export class SegmentRun {
+export class CachedRange {
   readonly segment: SegmentRef;
   readonly start: number;
   readonly bytes: Uint8Array;
@@ -28,7 +28,7 @@ export class SegmentRun {
     return this.segment === segment && inside;
   }
 
-  /** Returns the verified data at a location that the run covers. Each entry is checksummed only once. */
+  /** Returns the verified data at a location that the range covers. Each entry is checksummed only once. */
   take(location: EntryLocation, deps: VerifyDeps): VerifiedRead {
     const known = this.#checked.get(location.position);
     if (known !== undefined) return known;
@@ -59,45 +59,48 @@ export function intactRead(bytes: Uint8Array, table?: BlockTable): VerifiedRead 
   return { bytes, isIntact: true, corrupt: NONE, table, verifiedBatches: new Set() };
 }
 
-/** Maximum number of cached runs, and their total size. The newest run is kept even if it is larger. */
-const RUNS_MAX = 16;
+/** Maximum number of cached ranges, and their total size. The newest range is kept even if it is larger. */
+const RANGES_MAX = 16;
 const BYTES_MAX = 8 * 1024 * 1024;
 /** Maximum size of a merged read or a read-ahead. */
-export const RUN_BYTES_MAX: number = 256 * 1024;
-/** A read that starts within this distance after a cached run counts as sequential. */
+export const RANGE_BYTES_MAX: number = 256 * 1024;
+/** A read that starts within this distance after a cached range counts as sequential. */
 const SEQUENTIAL_GAP = 64 * 1024;
 
-/** A small first-in, first-out cache of segment runs. */
-export class RunCache {
+/** A small first-in, first-out cache of segment ranges. */
+export class RangeCache {
   /** Most recently read last. */
-  #runs: SegmentRun[] = [];
+  #ranges: CachedRange[] = [];
 
   get bytes(): number {
-    return this.#runs.reduce((sum, run) => sum + run.bytes.length, 0);
+    return this.#ranges.reduce((sum, range) => sum + range.bytes.length, 0);
   }
 
-  /** Returns a cached run that covers the segment from `start` to `end`, if there is one. */
-  find(segment: SegmentRef, start: number, end: number): SegmentRun | undefined {
-    return this.#runs.findLast((run) => run.covers(segment, start, end));
+  /** Returns a cached range that covers the segment from `start` to `end`, if there is one. */
+  find(segment: SegmentRef, start: number, end: number): CachedRange | undefined {
+    return this.#ranges.findLast((range) => range.covers(segment, start, end));
   }
 
   /** Whether a read at `position` continues an earlier read. */
   isSequential(segment: SegmentRef, position: number): boolean {
-    return this.#runs.some((run) => {
-      const end = run.start + run.bytes.length;
-      const near = position >= run.start && position <= end + SEQUENTIAL_GAP;
-      return run.segment === segment && near;
+    return this.#ranges.some((range) => {
+      const end = range.start + range.bytes.length;
+      const near = position >= range.start && position <= end + SEQUENTIAL_GAP;
+      return range.segment === segment && near;
     });
   }
 
-  add(run: SegmentRun): void {
-    this.#runs.push(run);
-    while (this.#runs.length > RUNS_MAX || (this.#runs.length > 1 && this.bytes > BYTES_MAX)) {
-      this.#runs.shift();
+  add(range: CachedRange): void {
+    this.#ranges.push(range);
+    while (
+      this.#ranges.length > RANGES_MAX ||
+      (this.#ranges.length > 1 && this.bytes > BYTES_MAX)
+    ) {
+      this.#ranges.shift();
     }
   }
 
   clear(): void {
-    this.#runs = [];
+    this.#ranges = [];
   }
 }
