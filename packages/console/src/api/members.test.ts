@@ -8,9 +8,12 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Runs a call against a node whose leader has the given version, and returns its result or error. */
-async function outcomeOf(call: () => Promise<unknown>, respond: () => Response, version = "0.3.0") {
-  const status = { leader: 2, nodes: [{ id: 2, clientUrl: "http://leader:9324", version }] };
+/** Runs a call against a node that is not the leader, and returns its result or error. */
+async function outcomeOf(call: () => Promise<unknown>, respond: () => Response) {
+  const status = {
+    leader: 2,
+    nodes: [{ id: 2, clientUrl: "http://leader:9324", version: "0.6.0" }],
+  };
   vi.stubGlobal("location", { origin: "http://console" });
   vi.stubGlobal("fetch", async (url: URL) =>
     url.pathname.endsWith("/Status") ? Response.json(status) : respond(),
@@ -46,10 +49,9 @@ test("a membership request whose responses are lost has an unknown outcome", asy
   expect(await outcomeOf(() => planRemoval(2), lose)).toMatchObject({ isOutcomeUnknown: false });
 });
 
-test("the list names the console of a leader that is too old for forwarding", async () => {
+test("the list is unavailable, and not rejected, while the cluster has no leader", async () => {
   const list = () => listMembers(new AbortController().signal);
-  expect(await outcomeOf(list, unavailable("not the leader"), "0.1.0")).toMatchObject({
-    kind: "elsewhere",
-    leaderUrl: "http://leader:9324",
+  expect(await outcomeOf(list, unavailable("the cluster has no leader"))).toEqual({
+    kind: "unavailable",
   });
 });

@@ -28,19 +28,12 @@ export interface NextLevel {
   readonly missing: readonly number[];
 }
 
-type FailedResponse =
-  /** This node could not forward the request. `leaderUrl` is undefined if there is no leader. */
-  | {
-      readonly kind: "elsewhere";
-      readonly leaderUrl: string | undefined;
-      readonly message: string;
-    }
-  | { readonly kind: "rejected"; readonly message: string };
-
 /** The member list, or the reason why this node does not provide it. */
 export type MembersResponse =
   | { readonly kind: "members"; readonly members: readonly Member[]; readonly level: NextLevel }
-  | FailedResponse;
+  /** The leader cannot be reached at the moment. */
+  | { readonly kind: "unavailable" }
+  | { readonly kind: "rejected"; readonly message: string };
 
 /** A change that the console can request for a member. */
 export type MemberRequest =
@@ -55,11 +48,9 @@ export async function listMembers(signal: AbortSignal): Promise<MembersResponse>
     return { kind: "members", members: nodes, level: { next, missing } };
   } catch (error) {
     if (!KQueueyError.is(error) || signal.aborted) throw error;
-    const message = sentence(error.message);
-    if (!error.retryable) return { kind: "rejected", message };
-    const { nodeUrl } = error.details;
-    const isLink = typeof nodeUrl === "string" && /^https?:/.test(nodeUrl);
-    return { kind: "elsewhere", leaderUrl: isLink ? nodeUrl : undefined, message };
+    return error.retryable
+      ? { kind: "unavailable" }
+      : { kind: "rejected", message: sentence(error.message) };
   }
 }
 

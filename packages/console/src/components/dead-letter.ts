@@ -3,7 +3,8 @@ import type { PeekedMessage } from "@kqueuey/contract";
 
 /**
  * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
- * dead-letters a message. On older clusters a worker sends a copy instead, which carries the source in an attribute.
+ * dead-letters a message. Data from earlier releases may have copies that a worker sent, which carry the source in an
+ * attribute.
  */
 export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");

@@ -1,7 +1,6 @@
 /** A list of messages with the controls to select them, and to change them singly or in bulk. */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, type RefObject, useRef, useState } from "react";
-import { useCanCancelRunning, useWhyNoJobControl } from "../jobs/availability.ts";
 import { BULK_ACTIONS, type BulkAction, type BulkControls } from "../jobs/bulk-change.ts";
 import { count, plural } from "../text/format.ts";
 import { Confirm } from "./confirm.tsx";
@@ -31,8 +30,6 @@ export function SelectableList({
   bulk,
   onMore,
 }: SelectableListProps): ReactNode {
-  const whyNot = useWhyNoJobControl();
-  const canCancelRunning = useCanCancelRunning();
   const [rows, setRows] = useState(ROWS_PER_PAGE);
   const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
   const [pending, setPending] = useState<Choice>({ action: "delete", ids: [] });
@@ -41,7 +38,7 @@ export function SelectableList({
   const start = (choice: Choice): void => {
     const started = new Set(choice.ids);
     setMarked(new Set([...marked].filter((id) => !started.has(id))));
-    bulk.start({ queue, canCancelRunning, ...choice });
+    bulk.start({ queue, ...choice });
     // The focused button is about to be disabled or removed.
     selectAll.current?.focus({ preventScroll: true });
   };
@@ -55,7 +52,7 @@ export function SelectableList({
     setRows(rows + ROWS_PER_PAGE);
   };
   const controls = { isBusy: bulk.progress !== undefined, actions, marked, setMarked, onChoose };
-  const isSelectable = whyNot === undefined && actions.length > 0;
+  const isSelectable = actions.length > 0;
   const { verb, noun, warning = "" } = BULK_ACTIONS[pending.action];
   return (
     <div>
@@ -70,9 +67,6 @@ export function SelectableList({
         <button type="button" className="button" onClick={showMore}>
           Show more
         </button>
-      )}
-      {whyNot !== undefined && (
-        <p className="quiet panel__foot">Single messages cannot be changed. {whyNot}</p>
       )}
       <Confirm
         isOpen={isConfirming}

@@ -48,15 +48,10 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
 }
 
 /** Returns how many more nodes may fail. It is negative if a quorum is already lost. */
-export function spareNodesOf({ failuresTolerated, groups, nodes }: StatusResponse): number {
-  if (failuresTolerated !== undefined) {
-    return groups.every(({ hasQuorum, isFounding }) => hasQuorum || isFounding)
-      ? failuresTolerated
-      : -1;
-  }
-  // Older nodes do not report the number.
-  const voters = votersAmong(nodes);
-  return voters.filter(canVote).length - quorumOf(voters.length);
+export function spareNodesOf({ failuresTolerated = 0, groups }: StatusResponse): number {
+  return groups.every(({ hasQuorum, isFounding }) => hasQuorum || isFounding)
+    ? failuresTolerated
+    : -1;
 }
 
 function groupFindings(status: StatusResponse): readonly Finding[] {

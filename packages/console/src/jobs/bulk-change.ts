@@ -59,8 +59,6 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
 /** What to do with which messages of a queue. */
 export interface BulkChange {
   readonly action: BulkAction;
-  /** Whether a cancellation also applies to the messages that are in flight. */
-  readonly canCancelRunning?: boolean;
   readonly queue: string;
   readonly ids: readonly string[];
 }
@@ -80,7 +78,7 @@ const CALLS_AT_ONCE = 3;
  * repeat for every message. Calls in flight are never aborted, so that the report is exact.
  */
 export async function changeAll(
-  { action, queue, ids, canCancelRunning = false }: BulkChange,
+  { action, queue, ids }: BulkChange,
   signal: AbortSignal,
   onProgress: (attempted: number) => void,
 ): Promise<BulkReport> {
@@ -91,7 +89,7 @@ export async function changeAll(
     return jobApi.cancelMessage({
       queue,
       target,
-      running: action === "cancel" && canCancelRunning,
+      running: action === "cancel",
     });
   };
   const outcomes: string[] = [];

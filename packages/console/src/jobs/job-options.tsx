@@ -7,7 +7,7 @@ import {
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Duration, Field, optionalDurationIn, textIn } from "../components/form.tsx";
-import { useWhyNoJobControl, whyUnavailable } from "./availability.ts";
+import { whyUnavailable } from "./availability.ts";
 
 /** The job options that the form sets. */
 export interface NewJobOptions {
@@ -26,7 +26,6 @@ interface JobOptionFieldsProps {
 
 /** Renders the fields in a section that is collapsed unless the message has job options. */
 export function JobOptionFields(props: JobOptionFieldsProps): ReactNode {
-  const whyNot = useWhyNoJobControl();
   const { description, message } = props;
   const hasOwnGroupField = isFifoQueueName(description.queue);
   const isUsed = message?.job !== undefined || (!hasOwnGroupField && Boolean(message?.groupId));
@@ -44,7 +43,7 @@ export function JobOptionFields(props: JobOptionFieldsProps): ReactNode {
             />
           </Field>
         )}
-        {whyNot === undefined ? <Fields {...props} /> : <p className="quiet">{whyNot}</p>}
+        <Fields {...props} />
       </div>
     </details>
   );
@@ -100,10 +99,7 @@ const DURATIONS = [
   ["keepResultMs", "keep-result", "The time to keep the result"],
 ] as const;
 
-/**
- * Returns the fields to add to a message, or an error message. A message without options gets no `job`, so that a
- * cluster without job control accepts it.
- */
+/** Returns the fields to add to a message, or an error message. A message without options gets no `job`. */
 export function jobOptionsIn(form: FormData): { job?: NewJobOptions; groupId?: string } | string {
   const job: { -readonly [Name in keyof NewJobOptions]: NewJobOptions[Name] } = {};
   for (const [option, name, label] of DURATIONS) {

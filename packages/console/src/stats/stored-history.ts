@@ -8,8 +8,8 @@ import { historyOf, mergeHistories, type Point, storedPointsOf } from "./history
 const RELOAD_MS = 60_000;
 
 /**
- * Returns the node's samples of a queue merged with the live ones. If the node returns none, for example because it
- * runs an older version, the chart starts when the page opens.
+ * Returns the node's samples of a queue merged with the live ones. If the node returns none, the chart starts
+ * when the page opens.
  */
 export function useHistory(queue: string): readonly Point[] {
   const load = useCallback(

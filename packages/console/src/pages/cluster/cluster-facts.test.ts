@@ -8,8 +8,8 @@ import { ClusterFacts } from "./cluster-facts.tsx";
 test("a node that blocks the next feature level is described as outdated or unreachable", () => {
   const level = { next: undefined, missing: [2] };
   const page = markupOf(ClusterFacts, {
-    status: create(StatusResponseSchema, { level: 1 }),
+    status: create(StatusResponseSchema, { level: 6 }),
     members: { kind: "members", members: [], level },
   });
-  expect(page).toContain("1: node 2 runs an older version or is unreachable");
+  expect(page).toContain("6: node 2 runs an older version or is unreachable");
 });

@@ -22,9 +22,7 @@ export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode 
         <Fact name="Leader">
           {leader === undefined ? "no leader" : `node ${leader}, in term ${count(Number(term))}`}
         </Fact>
-        {failuresTolerated !== undefined && (
-          <Fact name="Node failures tolerated now">{failuresTolerated}</Fact>
-        )}
+        <Fact name="Node failures tolerated now">{failuresTolerated}</Fact>
         <Fact name="Feature level">
           <Level level={level} next={next} />
         </Fact>
@@ -42,8 +40,6 @@ interface LevelProps {
 }
 
 function Level({ level, next }: LevelProps): ReactNode {
-  // Older nodes do not report the level.
-  if (level === 0) return "unknown";
   if (next?.next !== undefined) {
     return (
       <>

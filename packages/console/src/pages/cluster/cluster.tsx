@@ -62,7 +62,7 @@ function Actions({ id, members, onChange }: ActionsProps): ReactNode {
   return <MemberActions member={member} members={members} onChange={onChange} />;
 }
 
-/** Explains where members are managed. A leader of an older version accepts changes only in its own console. */
+/** Explains where members are managed. */
 function ManagementHint({
   response,
 }: {
@@ -77,14 +77,8 @@ function ManagementHint({
           replaces one.
         </p>
       );
-    case "elsewhere":
-      if (response.leaderUrl === undefined) return null;
-      return (
-        <p className="quiet">
-          Drain or remove nodes in{" "}
-          <a href={`${response.leaderUrl}/console/cluster`}>the leader’s console</a>.
-        </p>
-      );
+    case "unavailable":
+      return null;
     case "rejected":
       return <p className="quiet">Nodes cannot be drained or removed here: {response.message}</p>;
   }

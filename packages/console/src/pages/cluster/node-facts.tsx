@@ -10,7 +10,7 @@ interface NodeFactsProps {
   readonly leading: NodeStatus | undefined;
 }
 
-/** Shows what a node reports about itself. Older versions report fewer fields, and an unreachable node reports none. */
+/** Shows what a node reports about itself. An unreachable node reports nothing. */
 export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
   const { certificateEndsAtMs, clientUrl, conditions, peerAddress, version, zone } = node;
   return (

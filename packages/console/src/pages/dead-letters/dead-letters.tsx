@@ -13,7 +13,7 @@ import { goTo } from "../../routes.ts";
 import { count, plural, timestamp } from "../../text/format.ts";
 import { type Peek, type PeekControls, usePeek } from "../queue/peek.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
-import { allComeFrom, redriveFrom } from "./redrive-check.ts";
+import { allComeFrom } from "./redrive-check.ts";
 import { scanDeadLetters } from "./scan.ts";
 
 interface DeadLettersProps {
@@ -95,7 +95,8 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
         toasts.add({ title: "Redrive not started", description, type: "rejected" });
         return;
       }
-      if (queue !== where && destination === undefined) await redriveFrom(queue, where);
+      if (queue !== where && destination === undefined)
+        await queueApi.startMoveTask({ queue: where, source: queue });
       else await queueApi.startMoveTask({ queue: where, destination });
       toasts.add({ title: "Redrive started" });
     } catch (error) {

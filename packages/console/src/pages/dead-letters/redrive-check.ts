@@ -2,8 +2,7 @@
  * Checks that all dead letters in a queue have the same source before they are redriven to that source. The page shows
  * only the first messages, but a redrive moves all of them.
  */
-import { inspectApi, queueApi } from "../../api/clients.ts";
-import { problemOf } from "../../api/problem.ts";
+import { inspectApi } from "../../api/clients.ts";
 import { sourceOf } from "../../components/dead-letter.ts";
 
 const PAGE_SIZE = 100;
@@ -23,15 +22,4 @@ export async function allComeFrom(destination: string, queue: string): Promise<b
     after = nextAfter;
   }
   return false;
-}
-
-/** Redrives only the dead letters in `queue` that came from `source`. */
-export async function redriveFrom(source: string, queue: string): Promise<void> {
-  try {
-    await queueApi.startMoveTask({ queue, source });
-  } catch (error) {
-    // Below feature level 6 a task cannot select messages, which matters only if there are others.
-    if (problemOf(error).kind !== "unsupported" || !(await allComeFrom(source, queue))) throw error;
-    await queueApi.startMoveTask({ queue });
-  }
 }

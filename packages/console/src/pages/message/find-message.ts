@@ -13,7 +13,7 @@ interface Found {
 /** Everything that the cluster tells the user about a message. */
 export interface Lookup extends Found {
   readonly explained: ExplainMessageResponse;
-  /** Undefined if the message still exists, the key may not read results, or the cluster has no job control. */
+  /** Undefined if the message still exists or the key may not read results. */
   readonly result: GetResultResponse | undefined;
 }
 
@@ -45,9 +45,9 @@ async function readResult(
   try {
     return await jobApi.getResult({ queue, messageId }, { signal });
   } catch (error) {
-    // The explanation is still worth showing if this user or cluster has no results.
+    // The explanation is still worth showing if the result cannot be read.
     const { kind } = problemOf(error);
-    if (kind === "denied" || kind === "unsupported" || kind === "no-queue") return undefined;
+    if (kind === "denied" || kind === "no-queue") return undefined;
     throw error;
   }
 }

@@ -9,7 +9,6 @@ import { Confirm } from "../../components/confirm.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
-import { useCanCancelRunning } from "../../jobs/availability.ts";
 import { whyUnchanged } from "../../jobs/outcomes.ts";
 import { goTo } from "../../routes.ts";
 import type { MessageChoices } from "./message-choices.ts";
@@ -111,7 +110,7 @@ function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
 function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
-  const running = useCanCancelRunning() && choices.isRunning === true;
+  const running = choices.isRunning === true;
   const [verb, done] =
     choices.source === undefined ? ["Cancel", "cancelled"] : ["Delete", "deleted"];
   const cancel = async (): Promise<string | undefined> => {

@@ -2,19 +2,17 @@
 import { create } from "@bufbuild/protobuf";
 import { ExplainMessageResponseSchema, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { whyNoJobControl } from "../../jobs/availability.ts";
 import { choicesOf } from "./message-choices.ts";
 
 /** Returns the choices of a user who gets only the explanation. */
-function choicesFor(explanation: { reason: string; deadLetterQueue?: string }, level = 5) {
+function choicesFor(explanation: { reason: string; deadLetterQueue?: string }) {
   const explained = create(ExplainMessageResponseSchema, explanation);
-  return choicesOf("orders", { explained, message: undefined }, whyNoJobControl(level));
+  return choicesOf("orders", { explained, message: undefined });
 }
 
-test("the actions of a message are disabled with the reason while it runs or the cluster lacks job control", () => {
+test("the actions of a message are disabled with the reason while it runs", () => {
   expect(choicesFor({ reason: "delayed" })).toEqual({ queue: "orders" });
   expect(choicesFor({ reason: "in_flight" })?.disabledReason).toContain("A worker is processing");
-  expect(choicesFor({ reason: "delayed" }, 4)?.disabledReason).toContain("kqueuey cluster upgrade");
   expect(choicesFor({ reason: "gone" })).toBeUndefined();
 });
 
@@ -22,7 +20,7 @@ test("a dead letter can be retried from the page of its source and of its dead-l
   expect(choicesFor({ reason: "dead_letter", deadLetterQueue: "dead" })?.source).toBe("orders");
   const explained = create(ExplainMessageResponseSchema, { reason: "ready" });
   const message = create(PeekedMessageSchema, { state: "ready", deadLetterSource: "orders" });
-  expect(choicesOf("dead", { explained, message }, undefined)).toEqual({
+  expect(choicesOf("dead", { explained, message })).toEqual({
     queue: "dead",
     source: "orders",
   });

@@ -9,7 +9,7 @@ export interface MessageChoices {
   /** For a dead letter, the queue to which a retry returns it. */
   readonly source: string | undefined;
   readonly disabledReason: string | undefined;
-  /** A running message cannot be rescheduled, but a cluster at the newest feature level can cancel it. */
+  /** A running message cannot be rescheduled, but it can be cancelled. */
   readonly isRunning?: true;
 }
 
@@ -17,7 +17,6 @@ export interface MessageChoices {
 export function choicesOf(
   queue: string,
   { explained, message }: Pick<Lookup, "explained" | "message">,
-  whyNoJobControl: string | undefined,
 ): MessageChoices | undefined {
   if (explained.reason === "gone") return undefined;
   // A key that may not read the message still gets the explanation.
@@ -27,6 +26,6 @@ export function choicesOf(
     ...(state === "in_flight" && { isRunning: true }),
     queue,
     source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
-    disabledReason: whyNoJobControl ?? (isHeld ? whyUnchanged(state) : undefined),
+    disabledReason: isHeld ? whyUnchanged(state) : undefined,
   };
 }

@@ -5,7 +5,6 @@ import { Link } from "../../components/link.tsx";
 import { MessageBody } from "../../components/message-body.tsx";
 import { MessageFacts } from "../../components/message-list.tsx";
 import { Loading } from "../../components/notice.tsx";
-import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
 import { Attempts, Result } from "./job-panels.tsx";
@@ -22,7 +21,6 @@ interface MessageProps {
 export function Message({ queue, id }: MessageProps): ReactNode {
   const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
   const { value, problem, refresh } = usePolling(load);
-  const whyNoJobControl = useWhyNoJobControl();
   const above = (
     <>
       <Link to={{ page: "queues" }}>Queues</Link>
@@ -38,7 +36,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
     );
   }
   const { explained, message, receivesMax, result, denial } = value;
-  const choices = choicesOf(queue, value, whyNoJobControl);
+  const choices = choicesOf(queue, value);
   const { blockedBy } = explained;
   return (
     <Page title="Message" breadcrumbs={above}>

@@ -5,7 +5,6 @@ import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Form } from "../../components/form.tsx";
-import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { JobAttributeFields } from "../../jobs/job-attribute-fields.tsx";
 import { jobChangesIn } from "../../jobs/job-attributes.ts";
 
@@ -16,17 +15,16 @@ interface JobSettingsProps {
   readonly onChange: () => void;
 }
 
-/** Shows the form, or the reason why the cluster offers no job control. */
+/** Shows the form in a dialog. */
 export function JobSettings({ isOpen, ...rest }: JobSettingsProps): ReactNode {
-  const whyNot = useWhyNoJobControl();
   return (
     <Dialog
       isOpen={isOpen}
       onClose={rest.onClose}
       title={`Retries and limits of ${rest.description.queue}`}
-      text={whyNot ?? "Leave a field empty to turn its feature off."}
+      text="Leave a field empty to turn its feature off."
     >
-      {whyNot === undefined && <JobSettingsForm {...rest} />}
+      <JobSettingsForm {...rest} />
     </Dialog>
   );
 }

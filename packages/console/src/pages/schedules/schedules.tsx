@@ -6,7 +6,6 @@ import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
-import { useWhyNoJobControl } from "../../jobs/availability.ts";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
 
@@ -17,18 +16,8 @@ interface SchedulesProps {
   readonly onChange: () => void;
 }
 
-/** Lists a queue's schedules, or says why it cannot have any. */
-export function Schedules(props: SchedulesProps): ReactNode {
-  const whyNot = useWhyNoJobControl();
-  if (whyNot === undefined) return <ScheduleList {...props} />;
-  return (
-    <Empty title="Schedules are not available">
-      <p>{whyNot}</p>
-    </Empty>
-  );
-}
-
-function ScheduleList({ description, onChange }: SchedulesProps): ReactNode {
+/** Lists a queue's schedules. */
+export function Schedules({ description, onChange }: SchedulesProps): ReactNode {
   const { queue } = description;
   const [isCreating, setCreating] = useState(false);
   const [typed, setTyped] = useState("");
