@@ -6,7 +6,6 @@
 import {
   KQueueyError,
   type MoveTask as MoveTaskMessage,
-  PARTITIONS_LEVEL,
   type QueuePartition as PartitionMessage,
   type RpcRequestInit,
   type RpcResponse,
@@ -25,8 +24,9 @@ import type {
   StartMoveTaskOptions,
 } from "../api/client-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { jobCountsOf } from "../jobs/job-details.ts";
-import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -52,8 +52,8 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     };
-    const feature = jobFeatureOf(request.attributes);
-    const result = this.exchange("createQueue", request, options, feature);
+    const requirement = requirementOf(request.attributes);
+    const result = this.exchange("createQueue", request, options, { requirement });
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
@@ -132,10 +132,12 @@ export class Admin {
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     };
-    const feature = jobFeatureOf(request.attributes);
-    await this.exchange("setQueueAttributes", request, options, feature).catch((error: unknown) => {
-      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
-    });
+    const requirement = requirementOf(request.attributes);
+    await this.exchange("setQueueAttributes", request, options, { requirement }).catch(
+      (error: unknown) => {
+        throw withScopeAdvice(error, queue, SCOPE_ADVICE);
+      },
+    );
     await this.#confirmPartitions(queue, changes.partitions, options);
   }
 
@@ -145,9 +147,9 @@ export class Admin {
     count: number | undefined,
     options: CallOptions,
   ): Promise<void> {
-    if ((count ?? 1) === 1 || this.#rpc.featureLevel >= PARTITIONS_LEVEL) return;
+    if ((count ?? 1) === 1 || offers(this.#rpc.featureLevel, "partitions")) return;
     if ((await this.describeQueue(queue, options)).partitions !== undefined) return;
-    const text = `queue ${queue} has all given attributes except partitions, which the server does not support: upgrade all nodes, then run kqueuey cluster upgrade`;
+    const text = `queue ${queue} has all given attributes except partitions, which the server does not support: ${UPGRADE_ADVICE}`;
     throw new KQueueyError("UNSUPPORTED", text, { details: { attribute: "partitions" } });
   }
 
@@ -178,8 +180,10 @@ export class Admin {
       source === undefined
         ? {}
         : {
-            jobFeature: `redriving only the dead letters of queue ${source}`,
-            protocolMin: UNIFORM_PROTOCOL_VERSION,
+            requirement: requires(
+              "redriveBySource",
+              `redriving only the dead letters of queue ${source}`,
+            ),
           },
     );
     return { taskId };
@@ -241,15 +245,14 @@ export class Admin {
   }
 }
 
-function jobFeatureOf(attributes: RpcRequestInit<"createQueue">["attributes"]): CallOverrides {
-  const newer = (["attempts", "historyMs"] as const).find(
-    (name) => (attributes?.jobs?.[name] ?? 0) > 0,
-  );
-  if (newer !== undefined)
-    return { jobFeature: `the attribute ${newer}`, protocolMin: UNIFORM_PROTOCOL_VERSION };
-  return attributes?.jobs === undefined
-    ? {}
-    : { jobFeature: "the job control attributes of a queue" };
+function requirementOf(
+  attributes: RpcRequestInit<"createQueue">["attributes"],
+): Requirement | undefined {
+  if (attributes?.jobs === undefined) return undefined;
+  const { attempts = 0, historyMs = 0 } = attributes.jobs;
+  if (attempts > 0) return requires("attempts", "the attribute attempts");
+  if (historyMs > 0) return requires("history", "the attribute historyMs");
+  return requires("jobControl", "the job control attributes of a queue");
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

@@ -1,4 +1,5 @@
 /** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
+
 import {
   type HistoryCoverage,
   type PeekedMessage as PeekedMessageMessage,
@@ -17,8 +18,8 @@ import type {
   QueueStatsPage,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { requires } from "../compatibility/requirements.ts";
 import { jobDetailsOf } from "../jobs/job-details.ts";
-import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -67,7 +68,7 @@ export class Inspector {
       { queue, state, after: BigInt(after), limit, bodyBytes },
       options,
       state === "finished"
-        ? { jobFeature: "the history of finished messages", protocolMin: UNIFORM_PROTOCOL_VERSION }
+        ? { requirement: requires("history", "the history of finished messages") }
         : {},
     );
     const { nextAfter } = response;
@@ -125,7 +126,7 @@ export class Inspector {
     const options = checkOptions("queueHistory", given, HISTORY);
     const queue = options.queue === undefined ? "" : checkQueueName(options.queue);
     // Every replica keeps the history, so the call is not routed to the leader of the queue.
-    const overrides = { queue: "", jobFeature: "queueHistory" };
+    const overrides = { queue: "", requirement: requires("jobControl", "queueHistory") };
     const { samples } = await this.#admin.exchange(
       "getQueueHistory",
       { queue },

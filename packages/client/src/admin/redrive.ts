@@ -20,7 +20,7 @@ export async function redriveDeadLetters(
   const { taskId } = await admin
     .startMoveTask(queue, options, source)
     .catch(async (error: unknown) => {
-      // Below feature level 6 a task cannot select messages, which matters only in a shared dead-letter queue.
+      // An earlier server cannot select messages, which matters only in a shared dead-letter queue.
       const isTooOld = KQueueyError.is(error) && error.code === "UNSUPPORTED";
       if (!isTooOld || (await isShared(admin, { queue, source }, options))) throw error;
       return admin.startMoveTask(queue, options);

@@ -308,7 +308,7 @@ export type Handler<Data = unknown> = (
 export interface CancelOptions extends CallOptions {
   /**
    * Also cancels a message that a worker holds. Its handler's signal is aborted within about six seconds, and the
-   * message is never retried. For a slot, it cancels both messages. It needs feature level 6. Default: `false`.
+   * message is never retried. For a slot, it cancels both messages. Default: `false`.
    */
   readonly running?: boolean | undefined;
 }

@@ -1,4 +1,4 @@
-/** Public types for the job control settings and state of queues and messages. They need feature level 5. */
+/** Public types for the job control settings and state of queues and messages. */
 
 /** The job control attributes of a queue. A description has only the attributes that are in effect. */
 export interface JobAttributes {

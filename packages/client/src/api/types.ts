@@ -20,7 +20,7 @@ export interface Sent {
    * sequence are then those of the other message. The client's own retries do not count as duplicates.
    */
   readonly duplicate?: boolean;
-  /** Present and `true` if this message replaced the waiting message of its `slot`. It needs feature level 6. */
+  /** Present and `true` if this message replaced the waiting message of its `slot`. */
   readonly replaced?: boolean;
 }
 
@@ -124,12 +124,11 @@ export interface Message<Data = unknown> {
   readonly firstReceivedAtMs: number;
   /** How many times the message has been received, including this delivery. */
   readonly receiveCount: number;
-  /** Whether the queue's attempts are used up if this one fails. It is undefined below feature level 6. */
+  /** Whether the queue's attempts are used up if this one fails. Older servers do not report it. */
   readonly isLastAttempt?: boolean | undefined;
   /**
    * Why the previous attempt to process the message failed, in up to 256 bytes. The text is kept when the message is
-   * dead-lettered. It is `undefined` on the first attempt, after a worker was killed, and in a cluster created by
-   * version 0.1.0 until `kqueuey cluster upgrade` has been run.
+   * dead-lettered. It is `undefined` on the first attempt and after a worker was killed.
    */
   readonly lastError?: string | undefined;
   /**
@@ -166,15 +165,15 @@ export interface Message<Data = unknown> {
 
 /** Options of {@link Message.release} and {@link JobQueue.release}. */
 export interface ReleaseOptions extends CallOptions {
-  /** The delay before the redelivery, up to 2,592,000,000 ms (30 days), or 900,000 ms below feature level 5. */
+  /** The delay before the redelivery, up to 2,592,000,000 ms (30 days). */
   readonly delayMs?: number;
-  /** Suspends deliveries of the message's group for up to 86,400,000 ms. It needs feature level 5. */
+  /** Suspends deliveries of the message's group for up to 86,400,000 ms. */
   readonly holdGroupMs?: number | undefined;
   /** Whether the queue's retry policy, if it has one, replaces `delayMs`. Default: `false`. */
   readonly useRetryPolicy?: boolean | undefined;
   /**
-   * If `true`, this delivery does not count as an attempt. It excludes `error` and `useRetryPolicy`, and needs feature
-   * level 6. Default: `false`.
+   * If `true`, this delivery does not count as an attempt. It excludes `error` and `useRetryPolicy`.
+   * Default: `false`.
    */
   readonly postpone?: boolean | undefined;
   /** Why processing failed. The next consumer reads the first 256 bytes as `lastError`. */
@@ -183,7 +182,7 @@ export interface ReleaseOptions extends CallOptions {
 
 /** Options of {@link Message.extend} and {@link JobQueue.extend}. */
 export interface ExtendOptions extends CallOptions {
-  /** The progress to show in the message's result, in up to 256 bytes. It needs feature level 5. */
+  /** The progress to show in the message's result, in up to 256 bytes. */
   readonly progress?: string | undefined;
 }
 
@@ -238,8 +237,8 @@ export interface WorkOptions {
    */
   readonly retry?: RetryDelays;
   /**
-   * Returns the retry delay in milliseconds for a failed message. A delay above 30 days, or above 15 minutes below
-   * feature level 5, is shortened to that limit and reported to `onError`. Use either this option or `retry`.
+   * Returns the retry delay in milliseconds for a failed message. A delay above 30 days is shortened to that limit
+   * and reported to `onError`. Use either this option or `retry`.
    */
   readonly retryDelayMs?: (message: Message, error: unknown) => number;
   /**

@@ -1,11 +1,7 @@
 /** A received message: a lazy view of the response bytes, with methods to acknowledge, extend and release it. */
+
 import { inspect } from "node:util";
-import {
-  type HotAttribute,
-  type HotReceivedMessage,
-  KQueueyError,
-  UNIFORM_LEVEL,
-} from "@kqueuey/contract";
+import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type {
   CallOptions,
@@ -15,6 +11,7 @@ import type {
   ReleaseOptions,
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
@@ -204,7 +201,8 @@ export class DeliveredMessage implements Message, Leased {
 
   get isLastAttempt(): boolean | undefined {
     return (
-      this.#isLastAttempt ?? (this.#context.featureLevel() < UNIFORM_LEVEL ? undefined : false)
+      this.#isLastAttempt ??
+      (offers(this.#context.featureLevel(), "lastAttempt") ? false : undefined)
     );
   }
 

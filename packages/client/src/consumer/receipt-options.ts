@@ -1,6 +1,7 @@
 /** Converts the public options of `release` and `extend` to the arguments of receipt operations. */
-import { JOBS_LEVEL } from "@kqueuey/contract";
+
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
+import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 import { failureText } from "./failure-text.ts";
 import type { OperationArguments } from "./receipts.ts";
@@ -19,17 +20,9 @@ export function extendArguments(
 ): OperationArguments {
   const progress = textOf("progress", options.progress);
   // The level is 0 until the client has connected.
-  if (progress !== undefined && featureLevel > 0 && featureLevel < JOBS_LEVEL)
+  if (progress !== undefined && featureLevel > 0 && !offers(featureLevel, "progress"))
     warnProgressUnsupported();
   return { ms, progress };
-}
-
-/** Progress causes a warning and no error below feature level 5, because an error would cost the caller its lease. */
-export function warnProgressUnsupported(): void {
-  warnOnce(
-    `progress needs feature level ${JOBS_LEVEL} and is not stored`,
-    () => "upgrade all nodes, then run kqueuey cluster upgrade",
-  );
 }
 
 /** Releases before 0.5.0 ignored these options with a warning, so a value that has no text is still ignored. */

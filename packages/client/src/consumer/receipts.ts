@@ -23,7 +23,7 @@ import {
 import type { CallOptions, ReceiptOutcome, ReleaseOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Call, RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
@@ -98,10 +98,10 @@ interface BatchResponse {
 }
 
 const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
-/** The options behind the actions that a node of an earlier release may not support. */
-const JOB_FEATURES: Partial<Record<ReceiptAction, string>> = {
-  hold: "holdGroupMs",
-  postpone: "postpone",
+/** The actions that a node of an earlier release may not support. */
+const REQUIREMENTS: Partial<Record<ReceiptAction, Requirement>> = {
+  hold: requires("jobControl", "holdGroupMs"),
+  postpone: requires("postpone"),
 };
 const BATCH_MAX = RELAXED_LIMITS.batchEntries.max;
 /** The maximum number of batches in flight per batcher. */
@@ -352,8 +352,7 @@ export class Receipts {
       partitionKey: receipts[0] === undefined ? 0 : groupOf(receipts[0]),
       mutates: true,
       isLongPoll: false,
-      jobFeature: JOB_FEATURES[action],
-      protocolMin: action === "postpone" ? UNIFORM_PROTOCOL_VERSION : undefined,
+      requirement: REQUIREMENTS[action],
       write: (writer) => {
         if (action === "tombstone") writeTombstones(writer, head, receipts);
         else writeRequest(writer, action, head, operations());

@@ -1,15 +1,16 @@
 /** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
+
 import { isFifoQueueName, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
+import { requires } from "../compatibility/requirements.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
 import { jsonOf } from "../validation/data-schema.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
 import { textOrData, toProtobufMessage } from "./protobuf-message.ts";
-import { TOPICS_FEATURE } from "./required-level.ts";
 
 /** A validated message and the name of its queue or topic. */
 interface FollowUp {
@@ -113,8 +114,8 @@ export async function complete(
     message: toProtobufMessage(message),
   }));
   const request = { receiptHandle, messages, ...stored, ...calls.head() };
-  const feature = all.some(({ kind }) => kind === "topic") ? TOPICS_FEATURE : undefined;
-  const { outcome } = await calls.execute("complete", request, options, feature);
+  const requirement = all.some(({ kind }) => kind === "topic") ? requires("topics") : undefined;
+  const { outcome } = await calls.execute("complete", request, options, requirement);
   return knownOutcome(outcome, ["effective", "gone", "stale"]);
 }
 

@@ -1,12 +1,6 @@
 /** Tests job control against a node that introduces itself as release 0.4.0, and would ignore unknown fields. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import {
-  decodeFrame,
-  FRAME_KIND,
-  JOBS_LEVEL,
-  JOBS_PROTOCOL_VERSION,
-  StreamWelcomeSchema,
-} from "@kqueuey/contract";
+import { decodeFrame, FRAME_KIND, StreamWelcomeSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { createClient, RetryLater, type Transport } from "../index.ts";
@@ -15,8 +9,8 @@ function asEarlierRelease(bytes: Uint8Array): Uint8Array {
   const { kind, payloadStart } = decodeFrame(bytes);
   if (kind !== FRAME_KIND.welcome) return bytes;
   const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
-  welcome.protocolVersion = JOBS_PROTOCOL_VERSION - 1;
-  welcome.featureLevel = JOBS_LEVEL - 1;
+  welcome.protocolVersion = 15;
+  welcome.featureLevel = 4;
   return Buffer.concat([bytes.subarray(0, payloadStart), toBinary(StreamWelcomeSchema, welcome)]);
 }
 

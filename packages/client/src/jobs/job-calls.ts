@@ -1,9 +1,11 @@
 /** Executes the calls of `JobService` for one queue. */
+
 import { KQueueyError, type RpcRequestInit, type RpcResponse } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import type { CallOverrides, ProtobufMethod } from "../rpc/protobuf-call.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
+import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 
 /** Sends job control calls with the generated protobuf codec. */
@@ -29,9 +31,9 @@ export class JobCalls {
     method: M,
     request: RpcRequestInit<M>,
     options: CallOptions,
-    feature: CallOverrides = { jobFeature: method },
+    requirement: Requirement = requires("jobControl", method),
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options, feature);
+    return this.#admin.exchange(method, request, options, { requirement });
   }
 }
 

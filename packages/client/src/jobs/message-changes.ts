@@ -11,8 +11,9 @@ import type {
   RetryOutcome,
 } from "../api/job-queue-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { featureLevelError } from "../compatibility/feature-levels.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
-import type { CallOverrides } from "../rpc/protobuf-call.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -25,7 +26,6 @@ import {
 } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { type JobCalls, knownOutcome } from "./job-calls.ts";
-import { UNIFORM_PROTOCOL_VERSION, uniformLevelError } from "./required-level.ts";
 
 const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
@@ -42,10 +42,11 @@ export async function cancelMessage(
     "cancelMessage",
     request,
     options,
-    featureOf(request.target),
+    requirementOf(request.target),
   );
   // A node of an earlier release ignores the option.
-  if (running && outcome === "in_flight") throw uniformLevelError("cancelling a running job");
+  if (running && outcome === "in_flight")
+    throw featureLevelError("cancelRunning", "cancelling a running job");
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
 }
 
@@ -66,7 +67,7 @@ export async function rescheduleMessage(
     "rescheduleMessage",
     request,
     options,
-    featureOf(request.target),
+    requirementOf(request.target),
   );
   return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
 }
@@ -99,9 +100,9 @@ function targetOf(target: MessageTarget | KeyTarget): {
 }
 
 /** A node of an earlier release ignores a key, and would report that the request has no target. */
-function featureOf(target: ReturnType<typeof targetOf>): CallOverrides | undefined {
+function requirementOf(target: ReturnType<typeof targetOf>): Requirement | undefined {
   if (target.case !== "deduplicationId") return undefined;
-  return { jobFeature: "selecting a message by its key", protocolMin: UNIFORM_PROTOCOL_VERSION };
+  return requires("keyTargets", "selecting a message by its key");
 }
 
 function delayUntil(to: DueTime, { timers }: JobCalls): number {

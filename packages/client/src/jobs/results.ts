@@ -1,4 +1,5 @@
 /** Reads the results of messages, with as many long polls as the caller's wait needs. */
+
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   GetResultRequestSchema,
@@ -13,6 +14,7 @@ import type { JobResult, JobStatus, ResultOptions } from "../api/job-queue-types
 import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions, Sent } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
+import { requires } from "../compatibility/requirements.ts";
 import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import {
@@ -146,7 +148,7 @@ export class Results {
         method: METHOD.getResult,
         queue,
         mutates: false,
-        jobFeature: "results",
+        requirement: requires("jobControl", "results"),
         isLongPoll,
         hasPermit: isLongPoll,
         permitTimeoutMs: waitLeft() + timeoutMs,

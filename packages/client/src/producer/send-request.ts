@@ -2,6 +2,7 @@
  * Chooses the encoding of a send request. The choice is made for each attempt, because a retry may go to a node of an
  * earlier release, which would ignore the metadata column. The cluster recognises a retry in either encoding.
  */
+
 import {
   encodePackedSendRequest,
   encodeSendRequest,
@@ -9,7 +10,23 @@ import {
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { OutgoingMessage } from "./outgoing-message.ts";
+
+const TOPICS = requires("topics");
+const BATCH_KEYS = requires("batchKeys", "batch keys");
+const JOB_OPTIONS = requires("jobControl", "the job options of a message");
+
+/** Returns what a node must support to receive the request, or undefined if every release can receive it. */
+export function sendRequirementOf(
+  messages: readonly OutgoingMessage[],
+  isTopic: boolean,
+  hasBatchKey: boolean,
+): Requirement | undefined {
+  if (isTopic) return TOPICS;
+  if (hasBatchKey) return BATCH_KEYS;
+  return messages.some(({ job }) => job !== undefined) ? JOB_OPTIONS : undefined;
+}
 
 /** Writes the request in the cheapest encoding that a node with the given protocol version understands. */
 export function writeSendRequest(

@@ -25,7 +25,6 @@ import type {
 } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { TOPICS_FEATURE, UNIFORM_PROTOCOL_VERSION } from "../jobs/required-level.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
@@ -36,7 +35,7 @@ import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
-import { writeSendRequest } from "./send-request.ts";
+import { sendRequirementOf, writeSendRequest } from "./send-request.ts";
 
 /**
  * The default time for which a partial batch waits for the batch in flight. Waiting is faster than sending two
@@ -347,7 +346,6 @@ export class Sender {
     else if (partition === undefined) requestId = this.#ids.next();
     else requestId = this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#name, omitSuccesses, requestId };
-    const hasJobs = messages.some(({ job }) => job !== undefined);
     const isTopic = this.#traits.kind === "topic";
     return this.#rpc.call(
       {
@@ -356,12 +354,10 @@ export class Sender {
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
-        jobFeature: hasJobs ? "the job options of a message" : undefined,
+        requirement: sendRequirementOf(messages, isTopic, batchKey !== undefined),
         write: (writer, version) => writeSendRequest(writer, head, messages, version),
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
-        ...(batchKey && { jobFeature: "batch keys", protocolMin: UNIFORM_PROTOCOL_VERSION }),
-        ...(isTopic && TOPICS_FEATURE),
       },
       options,
     );

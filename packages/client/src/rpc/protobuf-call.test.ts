@@ -9,14 +9,14 @@ type Row = readonly [
   method: string,
   routedBy: string,
   mutates: boolean,
-  jobFeature?: string,
+  feature?: string,
 ];
 
 const BY_KEY = "selecting a message by its key";
 const HISTORY = "the history of finished messages";
 const JOB_ATTRIBUTES = "the job control attributes of a queue";
 
-test("each call states its queue, whether it mutates, and the job control feature that it needs", async () => {
+test("each call states its queue, whether it mutates, and the feature that it needs", async () => {
   const { client, queue } = await startJobCluster();
   const attributes = { maxMessages: 1 };
   const schedule = { everyMs: 60_000, message: "x" };
@@ -64,10 +64,15 @@ test("each call states its queue, whether it mutates, and the job control featur
   const intercepted = new KQueueyError("CANCELLED", "the test intercepted the call");
   const spy = vi.spyOn(RpcClient.prototype, "call").mockRejectedValue(intercepted);
   onTestFinished(() => spy.mockRestore());
-  for (const [call, method, routedBy, mutates, jobFeature] of rows) {
+  for (const [call, method, routedBy, mutates, feature] of rows) {
     await expect(call()).rejects.toBe(intercepted);
     const made = spy.mock.lastCall?.[0];
-    const actual = made && [methodName(made.method), made.queue, made.mutates, made.jobFeature];
-    expect(actual).toEqual([method, routedBy, mutates, jobFeature]);
+    const actual = made && [
+      methodName(made.method),
+      made.queue,
+      made.mutates,
+      made.requirement?.feature,
+    ];
+    expect(actual).toEqual([method, routedBy, mutates, feature]);
   }
 });

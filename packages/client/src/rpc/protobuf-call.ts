@@ -14,7 +14,7 @@ import type { Call } from "./rpc-client.ts";
 export type ProtobufMethod = Exclude<SchemaMethod, "getResult">;
 
 /** What a caller may specify besides the request. By default, a call is routed by the queue that its request names. */
-export type CallOverrides = Partial<Pick<Call<unknown>, "queue" | "jobFeature" | "protocolMin">>;
+export type CallOverrides = Partial<Pick<Call<unknown>, "queue" | "requirement">>;
 
 /** `mutates` cannot be inferred from the request: pausing and resuming a queue mutate, but have no request id. */
 const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> = {
@@ -60,7 +60,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
 export function protobufCall<M extends ProtobufMethod>(
   method: M,
   request: RpcRequestInit<M>,
-  { queue = queueOf(request), jobFeature, protocolMin }: CallOverrides = {},
+  { queue = queueOf(request), requirement }: CallOverrides = {},
 ): Call<RpcResponse<M>> {
   const input: RpcSchema<M, "input"> = RPC[method].input;
   const output: RpcSchema<M, "output"> = RPC[method].output;
@@ -70,8 +70,7 @@ export function protobufCall<M extends ProtobufMethod>(
     queue,
     mutates: METHODS[method].mutates,
     isLongPoll: false,
-    jobFeature,
-    protocolMin,
+    requirement,
     write: (writer) => writer.raw(payload),
     read: (bytes, start) => fromBinary(output, bytes.subarray(start)),
   };

@@ -9,7 +9,6 @@
 
 import {
   type Frame,
-  JOBS_PROTOCOL_VERSION,
   KQueueyError,
   METHOD,
   type Method,
@@ -22,6 +21,7 @@ import type { CallOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import { Semaphore } from "../async/semaphore.ts";
+import { type Requirement, unmetRequirementError } from "../compatibility/requirements.ts";
 import type { Connection, ResponseSink } from "./connection.ts";
 import { type LongPoll, LongPollScheduler } from "./long-poll-scheduler.ts";
 import { type Pool, unreachableCluster } from "./pool.ts";
@@ -57,10 +57,8 @@ export interface Call<A> {
   readonly isLongPoll: boolean;
   /** Whether the caller already holds a permit for this call. */
   readonly hasPermit?: boolean;
-  /** Names the job control feature that the call uses, if any. Such a call is never sent to a node without it. */
-  readonly jobFeature?: string | undefined;
-  /** The protocol version that introduced `jobFeature`, if that is later than job control itself. */
-  readonly protocolMin?: number | undefined;
+  /** The call is never sent to a node that does not meet this requirement. */
+  readonly requirement?: Requirement | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
@@ -370,8 +368,7 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, jobFeature } = this.#call;
-    const { protocolMin = JOBS_PROTOCOL_VERSION } = this.#call;
+    const { queue, method, partitionKey, requirement } = this.#call;
     const connection = this.#pool.pick(queue, avoid, partitionKey);
     if (connection === undefined) {
       const rejection = this.#pool.authenticationError() ?? this.#pool.tlsError();
@@ -384,8 +381,8 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#cancelWait = noop;
-    if (jobFeature !== undefined && connection.protocolVersion < protocolMin) {
-      this.fail(jobsUnsupported(jobFeature, connection));
+    if (requirement !== undefined && connection.protocolVersion < requirement.protocolMin) {
+      this.fail(unmetRequirementError(requirement, connection.url));
       return;
     }
     this.#connection = connection;
@@ -491,15 +488,6 @@ class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#options = NO_OPTIONS;
     return options;
   }
-}
-
-/**
- * A node without job control would ignore the fields that it does not know, so the client must refuse the call. A newer
- * node checks the cluster's feature level itself.
- */
-function jobsUnsupported(feature: string, { url }: Connection): KQueueyError {
-  const text = `the node at ${url} does not support ${feature}: upgrade all nodes, then run kqueuey cluster upgrade`;
-  return new KQueueyError("UNSUPPORTED", text, { details: { feature } });
 }
 
 /** Creates the error for a call whose signal was aborted. */

@@ -1,4 +1,5 @@
 /** The calls that manage topics and subscriptions. Each validates its arguments and uses the generated codec. */
+
 import {
   isRecord,
   KQueueyError,
@@ -21,8 +22,8 @@ import type {
   UpdateTopicOptions,
 } from "../api/topic-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { requires } from "../compatibility/requirements.ts";
 import { knownOutcome } from "../jobs/job-calls.ts";
-import { TOPICS_FEATURE } from "../jobs/required-level.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import {
@@ -174,7 +175,10 @@ export class TopicAdmin {
     request: RpcRequestInit<M>,
     options: CallOptions,
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options, { queue: "", ...TOPICS_FEATURE });
+    return this.#admin.exchange(method, request, options, {
+      queue: "",
+      requirement: requires("topics"),
+    });
   }
 }
 

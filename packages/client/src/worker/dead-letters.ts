@@ -2,15 +2,17 @@
  * Moves a message to the dead-letter queue at a handler's request. Normally the client sends a "final" release, and the
  * cluster moves the message atomically, together with the reason.
  *
- * A cluster created by version 0.1.0 does not support final releases until `kqueuey cluster upgrade` has been run. On
- * such a cluster the client sends a copy with the reason to the dead-letter queue and then deletes the original. The
- * copy's deduplication key is derived from the message id, so retries store the copy only once.
+ * If the cluster is too old for final releases, the client sends a copy with the reason to the dead-letter queue and
+ * then deletes the original. The copy's deduplication key is derived from the message id, so retries store the copy
+ * only once.
  */
-import { FINAL_RELEASE_LEVEL, KQueueyError } from "@kqueuey/contract";
+
+import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
 import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../consumer/failure-text.ts";
 
@@ -92,7 +94,7 @@ export class DeadLetters {
       const text = `${this.#queue} has no dead-letter queue: configure one with setQueueAttributes`;
       throw new KQueueyError("INVALID_ATTRIBUTE", text);
     }
-    if (this.#deps.featureLevel() < FINAL_RELEASE_LEVEL) {
+    if (!offers(this.#deps.featureLevel(), "finalRelease")) {
       await this.#deps.send(deadLetter.queue, copyOf(message, reason));
       return "copied";
     }

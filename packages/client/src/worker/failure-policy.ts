@@ -3,27 +3,19 @@
  * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
  */
 
-import {
-  JOB_LIMITS,
-  JOBS_LEVEL,
-  KQueueyError,
-  RELAXED_LIMITS,
-  UNIFORM_LEVEL,
-} from "@kqueuey/contract";
+import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
+import { featureLevelError, offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { stackFrames, truncateFailure } from "../consumer/failure-text.ts";
 import { defaultRetryDelay } from "../consumer/retry-delays.ts";
-import { uniformLevelError } from "../jobs/required-level.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import { Postpone } from "./postpone.ts";
 import { RetryLater } from "./retry-later.ts";
 import type { Retry } from "./settlements.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
-
-const UPGRADE = "upgrade all nodes, then run kqueuey cluster upgrade";
 
 type FailureSettings = Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasOwnRetryDelays">;
 
@@ -48,11 +40,7 @@ export class FailurePolicy {
 
   /** Whether the queue's retry policy, if it has one, chooses the delay after an ordinary failure. */
   get usesRetryPolicy(): boolean {
-    return !this.#settings.hasOwnRetryDelays && this.#hasJobs;
-  }
-
-  get #hasJobs(): boolean {
-    return this.#featureLevel() >= JOBS_LEVEL;
+    return !this.#settings.hasOwnRetryDelays && offers(this.#featureLevel(), "retryPolicy");
   }
 
   /** Returns how to release a message whose handler failed with `error`. */
@@ -60,9 +48,12 @@ export class FailurePolicy {
     const { delayMs, holdGroupMs = 0 } = requestOf(error);
     if (Postpone.is(error)) {
       const holds = holdGroupMs > 0 && message.groupId !== undefined;
-      if (this.#featureLevel() >= UNIFORM_LEVEL)
+      if (offers(this.#featureLevel(), "postpone"))
         return { postpone: true, ms: error.delayMs, holdGroupMs: holds ? holdGroupMs : undefined };
-      this.#report(uniformLevelError("postponing a message without using an attempt"), message);
+      this.#report(
+        featureLevelError("postpone", "postponing a message without using an attempt"),
+        message,
+      );
     }
     const ms = this.#delayOf(message, error, delayMs);
     const failure = this.#textOf(message, error);
@@ -77,16 +68,14 @@ export class FailurePolicy {
 
   /** Reports a hold that is impossible. The message is then retried without it. */
   #canHold(message: DeliveredMessage): boolean {
-    if (this.#hasJobs && message.groupId !== undefined) return true;
-    const error = this.#hasJobs
+    const hasHolds = offers(this.#featureLevel(), "groupHolds");
+    if (hasHolds && message.groupId !== undefined) return true;
+    const error = hasHolds
       ? new KQueueyError(
           "INVALID_ARGUMENT",
           "holdGroupMs has no effect, because the message has no groupId",
         )
-      : new KQueueyError(
-          "UNSUPPORTED",
-          `holdGroupMs needs feature level ${JOBS_LEVEL}: ${UPGRADE}`,
-        );
+      : featureLevelError("groupHolds", "holdGroupMs");
     this.#report(error, message);
     return false;
   }
@@ -109,7 +98,9 @@ export class FailurePolicy {
   }
 
   #delayOf(message: DeliveredMessage, error: unknown, chosenMs: number | undefined): number {
-    const { max } = this.#hasJobs ? JOB_LIMITS.retryDelayMs : RELAXED_LIMITS.delayMs;
+    const { max } = offers(this.#featureLevel(), "longRetryDelays")
+      ? JOB_LIMITS.retryDelayMs
+      : RELAXED_LIMITS.delayMs;
     try {
       const requested: unknown =
         chosenMs ?? this.#context.run(this.#settings.retryDelayMs, message, error);
@@ -139,7 +130,8 @@ function requestOf(error: unknown): Partial<Pick<RetryLater, "delayMs" | "holdGr
 }
 
 function shortenedDelayError(requestedMs: number, maxMs: number): KQueueyError {
-  const advice = maxMs < JOB_LIMITS.retryDelayMs.max ? UPGRADE : "send a new message with delayMs";
+  const advice =
+    maxMs < JOB_LIMITS.retryDelayMs.max ? UPGRADE_ADVICE : "send a new message with delayMs";
   const text =
     `retryDelayMs returned ${requestedMs}, but a retry can be delayed by at most ${maxMs} ms, so the message is ` +
     `retried after that time: to wait longer, ${advice}`;

@@ -1,10 +1,11 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
-import { isRecord, JOBS_LEVEL, KQueueyError } from "@kqueuey/contract";
+
+import { isRecord, KQueueyError } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
+import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../consumer/failure-text.ts";
-import { warnProgressUnsupported } from "../consumer/receipt-options.ts";
 import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.ts";
 import type { JobCalls } from "../jobs/job-calls.ts";
 import { JobMethods } from "../jobs/job-methods.ts";
@@ -78,7 +79,7 @@ export class HandlerOutputs {
   /** Records progress for the next lease renewal. */
   progress({ message }: HandlerRun, text: string): void {
     if (typeof text !== "string") throw invalidValue("the progress", text, "a string");
-    if (this.#deps.featureLevel() >= JOBS_LEVEL) {
+    if (offers(this.#deps.featureLevel(), "progress")) {
       // Progress has the same size limit as a failure reason.
       this.#leases.setProgress(message, truncateFailure(text));
       return;

@@ -5,7 +5,7 @@ import { type RetryLaterOptions, wholeMs } from "./retry-later.ts";
 
 /**
  * Throw this from a handler to run the message again later. It is not a failure: the delivery does not count as an
- * attempt, and `onError` is not called. It needs feature level 6.
+ * attempt, and `onError` is not called.
  *
  * ```ts
  * import { createClient, Postpone } from "@kqueuey/client";

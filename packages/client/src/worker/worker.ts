@@ -7,13 +7,14 @@
  *                     \-> released (waited too long, worker stopped), dropped (lease lost)
  */
 
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
@@ -192,7 +193,7 @@ export class QueueWorker implements Worker {
       shortensLeases: this.#settings.visibilityTimeoutMs === undefined,
       usesRetryPolicy: () => this.#failurePolicy.usesRetryPolicy,
       cancellations: {
-        isSupported: () => this.#deps.featureLevel() >= UNIFORM_LEVEL,
+        isSupported: () => offers(this.#deps.featureLevel(), "cancelRunning"),
         cancelled: (message) => this.#running.cancel(message),
       },
     });

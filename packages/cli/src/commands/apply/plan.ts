@@ -110,7 +110,7 @@ async function readCurrent(
   if (!usesJobs && schedules.length === 0) {
     return { description, schedules: new Map() };
   }
-  // Below the feature level of job control, this call fails, even for a queue that does not exist yet.
+  // On an older server without job control, this call fails, even for a queue that does not exist yet.
   const listed = (await listSchedules(client, name, signal).catch(unlessMissing)) ?? [];
   return {
     description,

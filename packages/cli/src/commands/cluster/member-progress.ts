@@ -1,7 +1,7 @@
 /** Waits for a node to join or to be removed, and shows the progress on standard error. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { AdminClient, PlacementPlan, RemovalPlan } from "@kqueuey/client";
-import { GROUPS_LEVEL, hasReason, KQueueyError } from "@kqueuey/contract";
+import { hasReason, KQueueyError } from "@kqueuey/contract";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { type ClusterOptions, reportWaiting } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -23,7 +23,7 @@ export async function followJoin(
   const line = new StatusLine(context);
   try {
     for (;;) {
-      const { nodes, level } = await admin.listMembers({ signal });
+      const { nodes } = await admin.listMembers({ signal });
       const node = nodes.find((each) => each.id === id);
       if (node === undefined && context.nowMs() > deadlineMs) {
         const next = "create another with kqueuey cluster invite";
@@ -32,7 +32,7 @@ export async function followJoin(
       }
       if (node === undefined) line.show(`waiting for node ${id} to join`);
       else if (node.role === "joining" || (node.role === "learner" && !node.healthy)) {
-        const plan = level < GROUPS_LEVEL ? undefined : await admin.getPlan({ signal });
+        const plan = await planIfAvailable(admin, signal);
         const moves = plan && describeMoves(plan, "to", id);
         if (moves !== undefined) line.show(`node ${id} is catching up: ${moves}`);
         else line.show(`node ${id} is catching up`, `: ${formatCount(node.behind)} entries behind`);
@@ -96,7 +96,7 @@ export async function removeAndWait(
   }
 }
 
-/** Polls the plan until `signal` aborts. It ignores failures, because releases before 0.3.0 have no plan. */
+/** Polls the plan until `signal` aborts. */
 async function watchPlan(
   admin: Required<AdminClient>,
   signal: AbortSignal,
@@ -104,10 +104,18 @@ async function watchPlan(
 ): Promise<void> {
   while (!signal.aborted) {
     const plan = await pause(POLL_INTERVAL_MS, undefined, { signal })
-      .then(() => admin.getPlan({ signal }))
+      .then(() => planIfAvailable(admin, signal))
       .catch(() => undefined);
     if (plan !== undefined) onPlan(plan);
   }
+}
+
+/** Ignores failures, because the plan only adds detail to the progress, and older servers have none. */
+function planIfAvailable(
+  admin: Required<AdminClient>,
+  signal: AbortSignal,
+): Promise<PlacementPlan | undefined> {
+  return admin.getPlan({ signal }).catch(() => undefined);
 }
 
 /** Describes the remaining moves of replicas to or from a node. Returns undefined if there are none. */

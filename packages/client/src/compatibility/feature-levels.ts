@@ -1,0 +1,52 @@
+/**
+ * The feature level from which a cluster offers each feature for which the client has a fallback. The client works with
+ * the servers of every earlier release, and no other file compares levels.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import { warnOnce } from "../validation/unknown-options.ts";
+
+/** Each comment says what the client does on a cluster with a lower level. */
+const FIRST_LEVELS = {
+  /** A worker sends a copy to the dead-letter queue, and then acknowledges the message. */
+  finalRelease: 2,
+  /** The client checks whether the server has ignored the attribute. */
+  partitions: 4,
+  /** A worker chooses the retry delay itself. */
+  retryPolicy: 5,
+  /** A worker shortens a retry delay to 15 minutes. */
+  longRetryDelays: 5,
+  /** A worker reports the hold, and retries the message without it. */
+  groupHolds: 5,
+  /** The client warns that progress is not stored. */
+  progress: 5,
+  /** A worker reports the postponement, and retries the message as after a failure. */
+  postpone: 6,
+  /** `Message.isLastAttempt` is undefined. */
+  lastAttempt: 6,
+  /** A worker does not check for cancellations, and a request to cancel a running job is rejected. */
+  cancelRunning: 6,
+} as const;
+
+type Feature = keyof typeof FIRST_LEVELS;
+
+/** The next step in every message about a feature that the servers lack. */
+export const UPGRADE_ADVICE = "upgrade all nodes, then run kqueuey cluster upgrade";
+
+/** Whether a cluster at `level` offers the feature. The level is 0 until the client has connected. */
+export function offers(level: number, feature: Feature): boolean {
+  return level >= FIRST_LEVELS[feature];
+}
+
+/** Creates the error for an action that needs a feature which the cluster does not offer. */
+export function featureLevelError(feature: Feature, action: string): KQueueyError {
+  const text = `${action} requires feature level ${FIRST_LEVELS[feature]}: ${UPGRADE_ADVICE}`;
+  return new KQueueyError("UNSUPPORTED", text);
+}
+
+/** Warns that the cluster does not store progress. An error would cost the caller its lease. */
+export function warnProgressUnsupported(): void {
+  warnOnce(
+    `progress needs feature level ${FIRST_LEVELS.progress} and is not stored`,
+    () => UPGRADE_ADVICE,
+  );
+}
