@@ -17,18 +17,21 @@ import { addClusterSecure } from "./commands/cluster/secure.ts";
 import { addClusterStatus } from "./commands/cluster/status.ts";
 import { addDlqList } from "./commands/dlq/list.ts";
 import { addDlqRedrive } from "./commands/dlq/redrive.ts";
-import { addMessageCancel, addMessageReschedule, addMessageRetry } from "./commands/job/change.ts";
-import { addMessageResult } from "./commands/job/result.ts";
-import { addWork } from "./commands/job/work.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
 import { addAck } from "./commands/message/ack.ts";
+import {
+  addMessageCancel,
+  addMessageReschedule,
+  addMessageRetry,
+} from "./commands/message/change.ts";
 import { addMessageExplain } from "./commands/message/explain.ts";
 import { addExtend } from "./commands/message/extend.ts";
 import { addMessagePeek } from "./commands/message/peek.ts";
 import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
+import { addMessageResult } from "./commands/message/result.ts";
 import { addSend } from "./commands/message/send.ts";
 import { addStatefulSet } from "./commands/node/statefulset.ts";
 import { addQueueCreate } from "./commands/queue/create.ts";
@@ -61,6 +64,7 @@ import { addPublish } from "./commands/topic/publish.ts";
 import { addTopicDelete, addTopicDiscard, addTopicUnsubscribe } from "./commands/topic/remove.ts";
 import { addTopicShow } from "./commands/topic/show.ts";
 import { addTopicSubscribe } from "./commands/topic/subscribe.ts";
+import { addWork } from "./commands/work/work.ts";
 import type { CliContext } from "./environment.ts";
 import { EXIT_CODE, EXIT_CODE_HELP } from "./errors/exit-code.ts";
 import { type Invocation, reportFailure } from "./errors/report-failure.ts";

@@ -11,6 +11,7 @@ import {
 } from "./admin/attributes.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
+import { JOB_RULES } from "./admin/job-attributes.ts";
 import { redriveDeadLetters } from "./admin/redrive.ts";
 import type {
   ClientOptions,
@@ -35,8 +36,8 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
-import type { JobQueue } from "./api/job-queue-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
+import type { JobQueue } from "./api/queue-handle-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
 import type {
   CreateTopicOptions,
@@ -50,19 +51,18 @@ import type {
 } from "./api/topic-types.ts";
 import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
-import { JOB_RULES } from "./jobs/job-attributes.ts";
+import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
+import { Pool } from "./connections/pool.ts";
+import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
 import { senderConfig } from "./producer/sender.ts";
 import { ClientQueue, type QueueDeps } from "./queue.ts";
-import { checkEndpoints, streamUrls } from "./rpc/endpoint.ts";
-import { Pool } from "./rpc/pool.ts";
 import { RequestIds } from "./rpc/request-ids.ts";
 import { RpcClient } from "./rpc/rpc-client.ts";
-import { transportTrusting, webSocketTransport } from "./rpc/websocket-transport.ts";
 import { ClientTopic } from "./topics/topic.ts";
 import { TopicAdmin } from "./topics/topic-admin.ts";
-import { Tracing } from "./tracing.ts";
+import { Tracing } from "./tracing/tracing.ts";
 import { TypedQueue } from "./typed-queue.ts";
 import {
   CALL_RULES,

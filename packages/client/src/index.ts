@@ -21,6 +21,18 @@ export type {
   WithAuthMode,
 } from "./api/admin-types.ts";
 export type {
+  FailedAttempt,
+  JobAttributeChanges,
+  JobAttributes,
+  JobCounts,
+  JobDetails,
+  JobOptions,
+  Limit,
+  Priority,
+  Rate,
+  RetryPolicy,
+} from "./api/attribute-types.ts";
+export type {
   BatchOptions,
   Client,
   ClientOptions,
@@ -66,6 +78,14 @@ export type {
   QueueStatsSort,
 } from "./api/inspect-types.ts";
 export type {
+  AttributeValue,
+  BodyMessage,
+  DataMessage,
+  MessageOptions,
+  NewMessage,
+  RawMessage,
+} from "./api/new-message.ts";
+export type {
   CancelOptions,
   CancelOutcome,
   Completion,
@@ -84,27 +104,7 @@ export type {
   ResultOptions,
   RetryOutcome,
   UnchangedReason,
-} from "./api/job-queue-types.ts";
-export type {
-  FailedAttempt,
-  JobAttributeChanges,
-  JobAttributes,
-  JobCounts,
-  JobDetails,
-  JobOptions,
-  Limit,
-  Priority,
-  Rate,
-  RetryPolicy,
-} from "./api/job-types.ts";
-export type {
-  AttributeValue,
-  BodyMessage,
-  DataMessage,
-  MessageOptions,
-  NewMessage,
-  RawMessage,
-} from "./api/new-message.ts";
+} from "./api/queue-handle-types.ts";
 export type {
   ListSchedulesOptions,
   PutScheduleOptions,
@@ -160,12 +160,12 @@ export type {
 } from "./api/types.ts";
 export { createClient } from "./client.ts";
 export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";
+export { clusterFetch } from "./connections/cluster-fetch.ts";
+export type { ClusterFetch } from "./connections/identity-check.ts";
+export { explainTlsFailure } from "./connections/tls-failure.ts";
+export { Postpone } from "./failures/postpone.ts";
+export { RetryLater, type RetryLaterOptions } from "./failures/retry-later.ts";
 export { linesOf } from "./producer/lines.ts";
-export { clusterFetch } from "./rpc/cluster-fetch.ts";
-export type { ClusterFetch } from "./rpc/identity-check.ts";
-export { explainTlsFailure } from "./rpc/tls-failure.ts";
-export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
+export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing/tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";
-export { Postpone } from "./worker/postpone.ts";
-export { RetryLater, type RetryLaterOptions } from "./worker/retry-later.ts";

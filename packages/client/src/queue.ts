@@ -5,9 +5,10 @@
 
 import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Admin } from "./admin/admin.ts";
+import { JobCalls } from "./admin/queue-calls.ts";
 import type { QueueDescription } from "./api/client-types.ts";
-import type { JobHandler, JobQueue } from "./api/job-queue-types.ts";
 import type { NewMessage } from "./api/new-message.ts";
+import type { JobHandler, JobQueue } from "./api/queue-handle-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
@@ -29,16 +30,15 @@ import { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
 import { type ReceiptRef, Receipts, releaseAction } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
-import { JobCalls } from "./jobs/job-calls.ts";
-import { JobMethods } from "./jobs/job-methods.ts";
-import { Results } from "./jobs/results.ts";
-import { Schedules } from "./jobs/schedules.ts";
+import { JobMethods } from "./handles/queue-handle.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
+import { Results } from "./results/results.ts";
 import type { RequestIds } from "./rpc/request-ids.ts";
 import type { RpcClient } from "./rpc/rpc-client.ts";
 import { withDeadline } from "./rpc/with-deadline.ts";
-import type { Tracing } from "./tracing.ts";
+import { Schedules } from "./schedules/schedules.ts";
+import type { Tracing } from "./tracing/tracing.ts";
 import {
   CALL_RULES,
   checkedLater,

@@ -1,6 +1,6 @@
 /** Tests JSON data, schema validation and scheduled delivery. */
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
-import type { JobQueue, Queue } from "./api/job-queue-types.ts";
+import type { JobQueue, Queue } from "./api/queue-handle-types.ts";
 import type { StandardSchema } from "./api/standard-schema.ts";
 import type { Message } from "./api/types.ts";
 import { createClient } from "./client.ts";

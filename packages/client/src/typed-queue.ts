@@ -1,6 +1,7 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
-import type { JobHandler, JobQueue } from "./api/job-queue-types.ts";
+
 import type { NewMessage } from "./api/new-message.ts";
+import type { JobHandler, JobQueue } from "./api/queue-handle-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
@@ -17,7 +18,7 @@ import type {
   WorkOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
-import { JobMethods } from "./jobs/job-methods.ts";
+import { JobMethods } from "./handles/queue-handle.ts";
 import { serialiseAll, serialiseMessage } from "./producer/typed-messages.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection } from "./validation/arguments.ts";

@@ -26,11 +26,11 @@ import type {
 import type { CallOptions } from "../api/types.ts";
 import { offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
-import { jobCountsOf } from "../jobs/job-details.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
+import { jobCountsOf } from "./job-details.ts";
 
 const SCOPE_ADVICE =
   'set the attribute fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication } in the same call';

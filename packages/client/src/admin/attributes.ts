@@ -23,7 +23,6 @@ import type {
   QueueAttributes,
   WantedQueueAttributes,
 } from "../api/client-types.ts";
-import { checkJobAttributes, JOB_RULES, jobAttributesMessage } from "../jobs/job-attributes.ts";
 import {
   checkValues,
   integerInRange,
@@ -33,6 +32,7 @@ import {
   type Rules,
 } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { checkJobAttributes, JOB_RULES, jobAttributesMessage } from "./job-attributes.ts";
 
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
 

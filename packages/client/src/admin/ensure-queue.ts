@@ -19,9 +19,9 @@ import type {
 } from "../api/client-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import { jobAttributesMessage } from "../jobs/job-attributes.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 import type { Admin } from "./admin.ts";
+import { jobAttributesMessage } from "./job-attributes.ts";
 
 /** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
 interface EnsureQueueDeps {

@@ -19,7 +19,6 @@ import type {
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
-import { jobDetailsOf } from "../jobs/job-details.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -31,6 +30,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import type { Admin } from "./admin.ts";
+import { jobDetailsOf } from "./job-details.ts";
 
 const PEEK: RulesOf<PeekOptions> = {
   ...CALL_RULES,

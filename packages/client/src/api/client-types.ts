@@ -1,7 +1,8 @@
 /** Public types for the client, its options, queue administration and cluster status. */
 
 import type { AccessKey, KQueueyError } from "@kqueuey/contract";
-import type { OpenTelemetry } from "../tracing.ts";
+import type { OpenTelemetry } from "../tracing/tracing.ts";
+import type { JobAttributeChanges, JobAttributes, JobCounts } from "./attribute-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -11,9 +12,8 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./inspect-types.ts";
-import type { JobQueue, Queue } from "./job-queue-types.ts";
-import type { JobAttributeChanges, JobAttributes, JobCounts } from "./job-types.ts";
 import type { RawMessage } from "./new-message.ts";
+import type { JobQueue, Queue } from "./queue-handle-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type {
   CreateTopicOptions,

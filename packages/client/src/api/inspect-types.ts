@@ -1,5 +1,5 @@
 /** Public types of the read-only inspection calls, which never lease a message or count a receive. */
-import type { JobDetails } from "./job-types.ts";
+import type { JobDetails } from "./attribute-types.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Selects the messages that {@link JobClient.peekMessages} returns. See {@link PeekOptions.state}. */

@@ -1,5 +1,5 @@
 /** Public types for messages to send. */
-import type { JobOptions } from "./job-types.ts";
+import type { JobOptions } from "./attribute-types.ts";
 
 /** The value of a message attribute: a string, bytes, or a value with an explicit Amazon SQS data type. */
 export type AttributeValue =

@@ -4,8 +4,8 @@
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
+import type { RetryPolicy } from "./attribute-types.ts";
 import type { CallOptions } from "./call-options.ts";
-import type { RetryPolicy } from "./job-types.ts";
 
 export type { CallOptions };
 

@@ -17,8 +17,8 @@ import {
   type StatusResponse,
   StatusResponseSchema,
 } from "@kqueuey/contract";
-import { httpUrl, streamUrl, streamUrls } from "../rpc/endpoint.ts";
-import { type ClusterFetch, reportedIdentity } from "../rpc/identity-check.ts";
+import { httpUrl, streamUrl, streamUrls } from "../connections/endpoint.ts";
+import { type ClusterFetch, reportedIdentity } from "../connections/identity-check.ts";
 import { pause, withTimeout } from "./deadline.ts";
 
 /** How long one address may take to report its status or its identity. */

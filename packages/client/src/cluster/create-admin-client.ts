@@ -3,8 +3,8 @@ import { authorizationOf } from "@kqueuey/contract";
 import type { AdminClient } from "../api/admin-types.ts";
 import type { ClientOptions } from "../api/client-types.ts";
 import { contained } from "../async/warning.ts";
-import { clusterFetch } from "../rpc/cluster-fetch.ts";
-import { checkEndpoints } from "../rpc/endpoint.ts";
+import { clusterFetch } from "../connections/cluster-fetch.ts";
+import { checkEndpoints } from "../connections/endpoint.ts";
 import {
   checkedLater,
   checkOptions,

@@ -2,8 +2,8 @@
 
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
+import { failureText } from "../failures/failure-text.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
-import { failureText } from "./failure-text.ts";
 import type { OperationArguments } from "./receipts.ts";
 
 /** Returns the arguments of a release. */

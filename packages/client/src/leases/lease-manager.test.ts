@@ -1,6 +1,6 @@
 /** Tests lease renewal when handlers change their own leases or the queue's visibility timeout is very short. */
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/job-queue-types.ts";
+import type { JobQueue } from "../api/queue-handle-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";

@@ -16,7 +16,7 @@ import { STREAM_PATH } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
 import { receiptRunsOf } from "../consumer/packed-message.ts";
-import { defaultRetryDelay } from "../consumer/retry-delays.ts";
+import { defaultRetryDelay } from "../failures/retry-delays.ts";
 import { LEASE_THREAD } from "../gen/lease-thread.ts";
 import type { FromThread, Release, Renewal, ThreadData, ToThread } from "./renewal-thread-main.ts";
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";

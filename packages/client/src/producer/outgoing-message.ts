@@ -7,7 +7,7 @@ import {
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { JobOptions } from "../api/job-types.ts";
+import type { JobOptions } from "../api/attribute-types.ts";
 import type {
   AttributeValue,
   BodyMessage,
@@ -17,7 +17,6 @@ import type {
 } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
-import { JOB_OPTIONS, jobOptionsOf } from "../jobs/job-options.ts";
 import {
   checkedLater,
   checkValues,
@@ -32,6 +31,7 @@ import {
 import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
 import { warnOnce, warnUnknownOptions } from "../validation/unknown-options.ts";
 import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
+import { JOB_OPTIONS, jobOptionsOf } from "./job-options.ts";
 
 /** A message ready for encoding, with its size as the size limits count it. */
 export interface OutgoingMessage {

@@ -5,7 +5,7 @@ import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import type { Tracing } from "../tracing.ts";
+import type { Tracing } from "../tracing/tracing.ts";
 import {
   CALL_RULES,
   checkMessageCollection,

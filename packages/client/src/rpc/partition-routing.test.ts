@@ -20,8 +20,8 @@ import {
 import { expect, onTestFinished, test } from "vitest";
 import type { Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
+import { streamUrl } from "../connections/endpoint.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";
-import { streamUrl } from "./endpoint.ts";
 
 const COUNT = 3;
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: true } as const;

@@ -22,9 +22,9 @@ import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import { type Requirement, unmetRequirementError } from "../compatibility/requirements.ts";
-import type { Connection, ResponseSink } from "./connection.ts";
+import type { Connection, ResponseSink } from "../connections/connection.ts";
+import { type Pool, unreachableCluster } from "../connections/pool.ts";
 import { type LongPoll, LongPollScheduler } from "./long-poll-scheduler.ts";
-import { type Pool, unreachableCluster } from "./pool.ts";
 import { ResultPollScheduler } from "./result-poll-scheduler.ts";
 import { type StuckCall, StuckCalls } from "./stuck-calls.ts";
 

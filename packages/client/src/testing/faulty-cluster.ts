@@ -2,7 +2,7 @@
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
-import { streamUrl } from "../rpc/endpoint.ts";
+import { streamUrl } from "../connections/endpoint.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Link } from "./faulty-link.ts";
 import { deterministicRandom, failedSocket } from "./memory-transport.ts";

@@ -7,7 +7,7 @@ import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { ClientOptions, JobClient } from "../api/client-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
-import { streamUrl } from "../rpc/endpoint.ts";
+import { streamUrl } from "../connections/endpoint.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { deterministicRandom, failedSocket, warnOfServerFault } from "./memory-transport.ts";

@@ -7,8 +7,8 @@
 import { create } from "@bufbuild/protobuf";
 import { KQueueyError, type StatusResponse, StatusResponseSchema } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
-import { streamUrl } from "../rpc/endpoint.ts";
-import { webSocketTransport } from "../rpc/websocket-transport.ts";
+import { streamUrl } from "../connections/endpoint.ts";
+import { webSocketTransport } from "../connections/websocket-transport.ts";
 import { ManualTime } from "./manual-time.ts";
 import { deterministicRandom, failedSocket } from "./memory-transport.ts";
 import { ScriptedNode } from "./scripted-node.ts";

@@ -9,6 +9,7 @@ import {
   TOPIC_PAGE_SIZE,
 } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
+import { knownOutcome } from "../admin/queue-calls.ts";
 import type {
   CreateTopicOptions,
   ListSubscriptionsOptions,
@@ -23,7 +24,6 @@ import type {
 } from "../api/topic-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
-import { knownOutcome } from "../jobs/job-calls.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import {

@@ -4,7 +4,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { js } from "../../test/untyped.ts";
 import type { JobClient } from "../api/client-types.ts";
-import type { JobQueue } from "../api/job-queue-types.ts";
+import type { JobQueue } from "../api/queue-handle-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";

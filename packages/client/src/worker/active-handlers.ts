@@ -1,12 +1,12 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { JobContext } from "../api/job-queue-types.ts";
+import type { JobContext } from "../api/queue-handle-types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
-import type { FollowUps } from "../jobs/completion.ts";
+import type { FollowUps } from "../follow-ups/completion.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
-import type { HandlerSpan } from "../tracing.ts";
+import type { HandlerSpan } from "../tracing/tracing.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */

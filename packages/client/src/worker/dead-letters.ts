@@ -14,7 +14,7 @@ import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { truncateFailure } from "../consumer/failure-text.ts";
+import { truncateFailure } from "../failures/failure-text.ts";
 
 /** The maximum length of the reason in a copy. */
 const REASON_MAX = 1_024;

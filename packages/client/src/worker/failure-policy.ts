@@ -9,11 +9,11 @@ import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
 import { featureLevelError, offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { stackFrames, truncateFailure } from "../consumer/failure-text.ts";
-import { defaultRetryDelay } from "../consumer/retry-delays.ts";
+import { stackFrames, truncateFailure } from "../failures/failure-text.ts";
+import { Postpone } from "../failures/postpone.ts";
+import { defaultRetryDelay } from "../failures/retry-delays.ts";
+import { RetryLater } from "../failures/retry-later.ts";
 import { invalidValue } from "../validation/arguments.ts";
-import { Postpone } from "./postpone.ts";
-import { RetryLater } from "./retry-later.ts";
 import type { Retry } from "./settlements.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
 

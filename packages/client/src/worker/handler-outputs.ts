@@ -1,17 +1,17 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
 
 import { isRecord, KQueueyError } from "@kqueuey/contract";
+import type { JobCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { truncateFailure } from "../consumer/failure-text.ts";
-import { type CompletionOutcome, complete, FollowUps } from "../jobs/completion.ts";
-import type { JobCalls } from "../jobs/job-calls.ts";
-import { JobMethods } from "../jobs/job-methods.ts";
+import { truncateFailure } from "../failures/failure-text.ts";
+import { type CompletionOutcome, complete, FollowUps } from "../follow-ups/completion.ts";
+import { JobMethods } from "../handles/queue-handle.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { ClientTopic } from "../topics/topic.ts";
-import type { Tracing } from "../tracing.ts";
+import type { Tracing } from "../tracing/tracing.ts";
 import { invalidValue } from "../validation/arguments.ts";
 
 /** The pause before an acknowledgement is repeated that the cluster had no room for. */

@@ -13,7 +13,7 @@ import {
   type Receipts,
   releaseAction,
 } from "../consumer/receipts.ts";
-import type { CompletionOutcome } from "../jobs/completion.ts";
+import type { CompletionOutcome } from "../follow-ups/completion.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */
 export interface SettlementsDeps {

@@ -2,12 +2,12 @@
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, WorkOptions } from "../api/types.ts";
 import { contained, warn } from "../async/warning.ts";
-import { failureText } from "../consumer/failure-text.ts";
-import { retryDelaysOf } from "../consumer/retry-delays.ts";
+import { failureText } from "../failures/failure-text.ts";
+import { retryDelaysOf } from "../failures/retry-delays.ts";
+import { RetryLater } from "../failures/retry-later.ts";
 import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { DeadLetter } from "./dead-letters.ts";
-import { RetryLater } from "./retry-later.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 

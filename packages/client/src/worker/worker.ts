@@ -19,6 +19,7 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
+import { Postpone } from "../failures/postpone.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
 import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
 import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
@@ -34,7 +35,6 @@ import {
 } from "./handler-outputs.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
-import { Postpone } from "./postpone.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { hasExpired, PrefetchBuffer } from "./prefetch-buffer.ts";
 import { type Retry, Settlements } from "./settlements.ts";

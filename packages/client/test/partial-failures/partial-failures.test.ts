@@ -4,8 +4,8 @@
  * `PROPERTY_SEED` selects other election timeouts and another moment for the fault.
  */
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { SilenceDetector } from "../../src/connections/silence-detector.ts";
 import { createClient } from "../../src/index.ts";
-import { SilenceDetector } from "../../src/rpc/silence-detector.ts";
 import { CLIENTS, clientUrl, FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 import { Workload } from "./workload.ts";
 

@@ -3,8 +3,8 @@
  * consumers as a problem. It peeks at each such queue's first message, and caches the result for a minute.
  */
 import { diagnoseBacklog, type QueueStats } from "@kqueuey/contract";
-import { sourceOf } from "../components/dead-letter.ts";
 import { inspectApi } from "./clients.ts";
+import { sourceOf } from "./dead-letter.ts";
 import { problemOf } from "./problem.ts";
 
 interface CacheEntry {

@@ -1,6 +1,6 @@
 /** The small chart of a queue's recent depth in each row of the queue table. */
 import type { ReactNode } from "react";
-import { HISTORY_MS, type Point } from "../stats/history.ts";
+import { HISTORY_MS, type Point } from "../stats/samples.ts";
 
 const WIDTH = 88;
 const HEIGHT = 20;

@@ -2,7 +2,7 @@
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { isGap, type Point } from "../stats/history.ts";
+import { isGap, type Point } from "../stats/samples.ts";
 import { onThemeChange } from "../theme.ts";
 
 /** One series of the chart. */

@@ -5,7 +5,7 @@ import { type MessageObject, parseJsonMessage } from "../../args/input/json-mess
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
 import type { CliContext } from "../../environment.ts";
-import { jobOptionsOf, type MessageJobOptions } from "../job/message-options.ts";
+import { jobOptionsOf, type MessageJobOptions } from "./message-options.ts";
 
 /** The command that reads the input. */
 export type Verb = "send" | "publish";

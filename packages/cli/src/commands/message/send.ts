@@ -12,9 +12,9 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { addMessageJobOptions } from "../job/message-options.ts";
-import { parseResultWait, printResult } from "../job/result.ts";
 import { addInputOptions, type InputOptions, messageInputOf, readsLines } from "./message-input.ts";
+import { addMessageJobOptions } from "./message-options.ts";
+import { parseResultWait, printResult } from "./result.ts";
 import { sendLines } from "./send-lines.ts";
 
 interface Options extends ClusterOptions, InputOptions {

@@ -16,7 +16,7 @@ import {
   addMessageJobOptions,
   jobOptionsOf,
   type MessageJobOptions,
-} from "../job/message-options.ts";
+} from "../message/message-options.ts";
 import { describeNextRun, scheduleToJson } from "./format.ts";
 
 interface Options extends ClusterOptions, MessageJobOptions, Omit<ScheduleTiming, "everyMs"> {

@@ -9,8 +9,8 @@ import {
 } from "../../cluster/cluster-command.ts";
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
-import { addPriorityAndTtl } from "../job/message-options.ts";
 import { addInputOptions, type InputOptions, messageInputOf } from "../message/message-input.ts";
+import { addPriorityAndTtl } from "../message/message-options.ts";
 import { sendLines } from "../message/send-lines.ts";
 import { printMatches } from "./dry-run.ts";
 

@@ -3,7 +3,7 @@ import { describeCondition, type NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";
 import { bytes, duration } from "../../text/format.ts";
-import { hostOf, stateOf } from "../overview/cluster-diagram.tsx";
+import { hostOf, stateOf } from "./cluster-diagram.tsx";
 
 interface NodeFactsProps {
   readonly node: NodeStatus;

@@ -2,10 +2,10 @@
 import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
 import { Empty } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
-import { BulkProgress, SelectableList } from "../../components/selectable-list.tsx";
-import { useBulkChange } from "../../jobs/bulk-change.ts";
+import { useBulkChange } from "../../messages/bulk-change.ts";
+import type { Peek, PeekControls } from "../../messages/peek.ts";
+import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
 import { bytes, count, plural } from "../../text/format.ts";
-import type { Peek, PeekControls } from "../queue/peek.ts";
 import { groupByReason, type ReasonGroup, SCAN_BODY_BYTES, searchLetters } from "./scan.ts";
 
 const REASONS_SHOWN = 6;

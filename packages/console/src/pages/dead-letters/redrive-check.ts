@@ -3,7 +3,7 @@
  * only the first messages, but a redrive moves all of them.
  */
 import { inspectApi } from "../../api/clients.ts";
-import { sourceOf } from "../../components/dead-letter.ts";
+import { sourceOf } from "../../api/dead-letter.ts";
 
 const PAGE_SIZE = 100;
 /** Limits the check to 10,000 messages, because more would take too long. */

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { PeekedMessageSchema } from "@kqueuey/contract";
 import { afterEach, expect, test, vi } from "vitest";
-import type { PeekState } from "../queue/peek.ts";
+import type { PeekState } from "../../messages/peek.ts";
 import { groupByReason, SCAN_MESSAGES_MAX, scanDeadLetters, searchLetters } from "./scan.ts";
 
 afterEach(() => {

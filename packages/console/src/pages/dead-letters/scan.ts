@@ -4,8 +4,8 @@
  */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { inspectApi } from "../../api/clients.ts";
-import { failureOf, sourceOf } from "../../components/dead-letter.ts";
-import type { Peek, PeekQuery } from "../queue/peek.ts";
+import { failureOf, sourceOf } from "../../api/dead-letter.ts";
+import type { Peek, PeekQuery } from "../../messages/peek.ts";
 
 /** The number of messages that one scan loads. */
 export const SCAN_MESSAGES_MAX = 5_000;

@@ -9,7 +9,7 @@ import { Confirm } from "../../components/confirm.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
-import { whyUnchanged } from "../../jobs/outcomes.ts";
+import { whyUnchanged } from "../../messages/outcomes.ts";
 import { goTo } from "../../routes.ts";
 import type { MessageChoices } from "./message-choices.ts";
 

@@ -1,5 +1,5 @@
 /** Decides which actions the message page offers, and gives the reason if they are unavailable. */
-import { whyUnchanged } from "../../jobs/outcomes.ts";
+import { whyUnchanged } from "../../messages/outcomes.ts";
 import type { Lookup } from "./find-message.ts";
 
 /** What can be done with a message that exists. */

@@ -2,14 +2,14 @@
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
-import { MessageBody } from "../../components/message-body.tsx";
-import { MessageFacts } from "../../components/message-list.tsx";
 import { Loading } from "../../components/notice.tsx";
+import { MessageBody } from "../../messages/message-body.tsx";
+import { MessageFacts } from "../../messages/message-list.tsx";
 import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
-import { Attempts, Result } from "./job-panels.tsx";
 import { MessageActions } from "./message-actions.tsx";
 import { choicesOf } from "./message-choices.ts";
+import { Attempts, Result } from "./outcome-panels.tsx";
 import { headlineOf, timelineOf } from "./timeline.ts";
 
 interface MessageProps {

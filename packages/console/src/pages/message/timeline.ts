@@ -1,7 +1,7 @@
 /** Builds a message's headline and its timeline: past events, its current state, and what happens next. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { failureOf, sourceOf } from "../../components/dead-letter.ts";
-import { describeRun, outcomeOf } from "../../jobs/finished.ts";
+import { failureOf, sourceOf } from "../../api/dead-letter.ts";
+import { describeRun, outcomeOf } from "../../messages/finished.ts";
 import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
 /** One entry of the timeline. */

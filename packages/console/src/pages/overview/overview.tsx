@@ -18,10 +18,10 @@ import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
-import { ALL_QUEUES, recordSample } from "../../stats/history.ts";
+import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
 import { count, duration, plural } from "../../text/format.ts";
+import { ClusterDiagram } from "../cluster/cluster-diagram.tsx";
 import { Page } from "../page.tsx";
-import { ClusterDiagram } from "./cluster-diagram.tsx";
 
 const OLDEST_SHOWN = 6;
 const QUEUE_FINDINGS_SHOWN = 8;

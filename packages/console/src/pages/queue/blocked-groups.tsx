@@ -4,8 +4,8 @@ import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
-import { stateOf } from "../../components/message-list.tsx";
 import { Loading } from "../../components/notice.tsx";
+import { stateOf } from "../../messages/message-list.tsx";
 
 /** The oldest messages are examined, because the groups that have been blocked longest matter most. */
 const MESSAGES_PER_STATE = 100;

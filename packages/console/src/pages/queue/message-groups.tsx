@@ -4,9 +4,9 @@ import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { problemOf } from "../../api/problem.ts";
+import { describeLimit } from "../../attributes/limit-text.ts";
 import { Link } from "../../components/link.tsx";
 import { SearchField, useDebounced } from "../../components/search-field.tsx";
-import { describeLimit } from "../../jobs/limit-text.ts";
 import { count, duration } from "../../text/format.ts";
 
 /** The leader reads one message of each listed group, so the list refreshes less often than the statistics. */

@@ -9,12 +9,12 @@ import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { SearchField, useDebounced } from "../../components/search-field.tsx";
-import { BulkProgress, SelectableList } from "../../components/selectable-list.tsx";
-import { type BulkAction, useBulkChange } from "../../jobs/bulk-change.ts";
-import { describeCoverage } from "../../jobs/finished.ts";
+import { type BulkAction, useBulkChange } from "../../messages/bulk-change.ts";
+import { describeCoverage } from "../../messages/finished.ts";
+import { fetchMatches, type Peek, type PeekState, usePeek } from "../../messages/peek.ts";
+import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
 import { currentFilters, replaceFilters } from "../../routes.ts";
 import { count, plural, sentence, shortCount } from "../../text/format.ts";
-import { fetchMatches, type Peek, type PeekState, usePeek } from "./peek.ts";
 
 interface View {
   readonly state: PeekState;

@@ -8,7 +8,7 @@ import { useStream } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading } from "../../components/notice.tsx";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
-import { recordSample } from "../../stats/history.ts";
+import { recordSample } from "../../stats/samples.ts";
 import { shortCount } from "../../text/format.ts";
 import { DeadLetters } from "../dead-letters/dead-letters.tsx";
 import { Page } from "../page.tsx";

@@ -4,9 +4,9 @@ import { type DescribeQueueResponse, isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { Dialog } from "../../components/dialog.tsx";
 import { Duration, Field, Form } from "../../components/form.tsx";
-import { JobOptionFields } from "../../jobs/job-options.tsx";
+import { JobOptionFields } from "../../messages/job-options.tsx";
+import { createSender } from "../../messages/new-message.ts";
 import { goTo } from "../../routes.ts";
-import { createSender } from "./new-message.ts";
 
 interface SendMessageProps {
   readonly description: DescribeQueueResponse;

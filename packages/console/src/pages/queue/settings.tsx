@@ -3,20 +3,20 @@ import { Toast } from "@base-ui/react/toast";
 import { BASIC_SCALARS, type DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
-import { Dialog } from "../../components/dialog.tsx";
-import { Form } from "../../components/form.tsx";
-import { Icon } from "../../components/icon.tsx";
-import { Link } from "../../components/link.tsx";
-import { scalarFact } from "../../components/scalar-attribute.tsx";
-import { jobFactsOf } from "../../jobs/job-attributes.ts";
-import { timestamp } from "../../text/format.ts";
 import {
   AttributeFields,
   attributesIn,
   deadLetterQueueIn,
   EDITABLE_SCALARS,
-} from "../queues/attributes.tsx";
-import { JobSettings } from "./job-settings.tsx";
+} from "../../attributes/attributes.tsx";
+import { jobFactsOf } from "../../attributes/job-attributes.ts";
+import { scalarFact } from "../../attributes/scalar-attribute.tsx";
+import { Dialog } from "../../components/dialog.tsx";
+import { Form } from "../../components/form.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { Link } from "../../components/link.tsx";
+import { timestamp } from "../../text/format.ts";
+import { JobSettings } from "./delivery-settings.tsx";
 
 interface SettingsProps {
   readonly description: DescribeQueueResponse;

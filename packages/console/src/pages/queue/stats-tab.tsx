@@ -5,7 +5,7 @@ import { Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
 import { plural } from "../../text/format.ts";
-import { JobStatus } from "./job-status.tsx";
+import { JobStatus } from "./delivery-status.tsx";
 import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";

@@ -3,10 +3,10 @@ import { Toast } from "@base-ui/react/toast";
 import { isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
+import { AttributeFields, attributesIn } from "../../attributes/attributes.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Field, Form, textIn } from "../../components/form.tsx";
 import { goTo } from "../../routes.ts";
-import { AttributeFields, attributesIn } from "./attributes.tsx";
 
 interface CreateQueueProps {
   readonly isOpen: boolean;

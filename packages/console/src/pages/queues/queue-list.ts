@@ -6,7 +6,7 @@ import type { ListQueueStatsResponse, QueueStats } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { type Live, useStream } from "../../api/live.ts";
-import { recordSample } from "../../stats/history.ts";
+import { recordSample } from "../../stats/samples.ts";
 import { createStore } from "../../store.ts";
 import type { RowWindow } from "./row-window.ts";
 

@@ -10,7 +10,7 @@ import { type ReactNode, useId, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Check, Duration, Field, Form, textIn } from "../../components/form.tsx";
-import { JobOptionFields } from "../../jobs/job-options.tsx";
+import { JobOptionFields } from "../../messages/job-options.tsx";
 import { timestamp } from "../../text/format.ts";
 import { attributesText, bodyText, definitionIn } from "./schedule-form.ts";
 

@@ -12,8 +12,8 @@ import {
   type ScheduleDefinitionSchema,
 } from "@kqueuey/contract";
 import { optionalDurationIn, textIn } from "../../components/form.tsx";
-import { jobOptionsIn } from "../../jobs/job-options.tsx";
-import { attributesOf } from "../queue/message-attributes.ts";
+import { jobOptionsIn } from "../../messages/job-options.tsx";
+import { attributesOf } from "../../messages/message-attributes.ts";
 
 type NewDefinition = MessageInitShape<typeof ScheduleDefinitionSchema>;
 

@@ -5,9 +5,9 @@ import { type ReactNode, useState } from "react";
 import { topicApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Field, Form, textIn } from "../../components/form.tsx";
+import { attributesOf } from "../../messages/message-attributes.ts";
+import { newRequestId } from "../../messages/new-message.ts";
 import { sentence } from "../../text/format.ts";
-import { attributesOf } from "../queue/message-attributes.ts";
-import { newRequestId } from "../queue/new-message.ts";
 import { describeTrial, type Sample, SampleFields, trySample } from "./sample.tsx";
 
 interface PublishDialogProps {

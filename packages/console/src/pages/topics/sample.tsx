@@ -2,8 +2,8 @@
 import { compileFilter, FilterInput, type FilterScope, type Subscription } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Field } from "../../components/form.tsx";
+import { attributesOf } from "../../messages/message-attributes.ts";
 import { count, plural } from "../../text/format.ts";
-import { attributesOf } from "../queue/message-attributes.ts";
 
 /** The texts of the two fields. */
 export interface Sample {

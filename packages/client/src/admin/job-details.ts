@@ -1,0 +1,31 @@
+/** Converts the job control state in descriptions and inspections to the public types. */
+import type { JobCounts as CountsMessage, JobDetails as DetailsMessage } from "@kqueuey/contract";
+import type { JobCounts, JobDetails, Priority } from "../api/attribute-types.ts";
+
+/** Converts the job counts of a queue. */
+export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): JobCounts {
+  return counts;
+}
+
+/** Converts the job details of a message. */
+export function jobDetailsOf(message: DetailsMessage): JobDetails {
+  const { slot, expiresInMs, progress, keepsResult } = message;
+  return {
+    priority: priorityOf(message.priority),
+    slot,
+    expiresInMs: expiresInMs === undefined ? undefined : Number(expiresInMs),
+    attempts: message.attempts.map(({ number, failedAtMs, failure, stack }) => ({
+      number,
+      failedAtMs: Number(failedAtMs),
+      error: failure,
+      ...(stack !== undefined && { stack }),
+    })),
+    progress,
+    keepsResult,
+  };
+}
+
+/** Converts the name of a priority. The protocol's default, an empty string, is `normal`. */
+export function priorityOf(name: string): Priority {
+  return name === "high" || name === "low" ? name : "normal";
+}

@@ -1,0 +1,315 @@
+/**
+ * Public types for queue handles and handlers. Programs implement these interfaces in test doubles, so a member that is
+ * added after a release must be optional.
+ */
+
+import type { JobOptions } from "./attribute-types.ts";
+import type { CallOptions } from "./call-options.ts";
+import type { BodyMessage, DataMessage, NewMessage, RawMessage } from "./new-message.ts";
+import type {
+  ListSchedulesOptions,
+  PutScheduleOptions,
+  PutScheduleResult,
+  Schedule,
+  ScheduleDefinition,
+  SchedulePage,
+} from "./schedule-types.ts";
+import type { Publishable, Topic } from "./topic-types.ts";
+import type {
+  ExtendOptions,
+  Message,
+  MessagesOptions,
+  Receipt,
+  ReceiptOutcome,
+  ReceiveOptions,
+  ReleaseOptions,
+  SendBatchOptions,
+  SendBatchResult,
+  Sent,
+  Worker,
+  WorkOptions,
+} from "./types.ts";
+import type { Uninferred } from "./uninferred.ts";
+
+/**
+ * A handle for one queue. Creating a handle sends no request.
+ *
+ * @typeParam Data - The type of `data` in sent messages.
+ * @typeParam Received - The type of `data` in received messages. With a schema, this is the schema's output.
+ * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
+ * @typeParam Result - The type that the handlers return, and that `call` and `result` resolve to.
+ */
+export interface JobQueue<
+  Data = unknown,
+  Received = Data,
+  Raw = RawMessage<Data>,
+  Result = unknown,
+> {
+  /** The name of the queue. */
+  readonly name: string;
+  /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */
+  send(message: Sendable<Data, Raw>, options?: CallOptions): Promise<Sent>;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  send(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
+  /**
+   * Sends many messages in as many batches as needed. An async iterable is read no faster than its messages are sent.
+   * This is the fastest way to send, because it creates no promise per message.
+   */
+  sendBatch(
+    messages: Iterable<Sendable<Data, Raw>> | AsyncIterable<Sendable<Data, Raw>>,
+    options?: SendBatchOptions,
+  ): Promise<SendBatchResult>;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  sendBatch(
+    messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
+    options?: SendBatchOptions,
+  ): Promise<SendBatchResult>;
+  /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
+  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
+  /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
+  tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
+  /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
+  extend(
+    receipts: readonly Receipt[],
+    visibilityTimeoutMs: number,
+    options?: ExtendOptions,
+  ): Promise<ReceiptOutcome[]>;
+  /**
+   * Returns received messages to the queue, where they become available after `delayMs` (default: 0). Resolves to one
+   * outcome per receipt.
+   */
+  release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
+  /** Starts a worker that calls `handler` for each message. */
+  work(handler: JobHandler<Received, Result>, options?: WorkOptions): Worker;
+  /**
+   * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
+   * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
+   */
+  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
+  /** Removes a waiting message or a dead letter. It interrupts a handler only with the option `running`. */
+  cancel(target: MessageTarget | KeyTarget, options?: CancelOptions): Promise<CancelOutcome>;
+  /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
+  reschedule(
+    target: MessageTarget | KeyTarget,
+    to: DueTime,
+    options?: CallOptions,
+  ): Promise<RescheduleOutcome>;
+  /**
+   * Returns one dead letter to the queue that it came from, with its receive count reset. Call it on that queue or on
+   * the dead-letter queue.
+   */
+  retry(messageId: string, options?: CallOptions): Promise<RetryOutcome>;
+  /** Returns the status and the result of a message that was sent with `keepResultMs`. */
+  result<Value = Result>(messageId: string, options?: ResultOptions): Promise<JobResult<Value>>;
+  /**
+   * Sends a message and waits for its result. Rejects with `JOB_FAILED` if the message is dead-lettered, cancelled,
+   * purged or expires, and with `DEADLINE_EXCEEDED` after `timeoutMs`. A timeout does not cancel the message, whose id
+   * is in the error's `details.messageId`. `keepResultMs` defaults to five minutes.
+   */
+  call<Value = Result>(
+    message: NewMessage<Data, Raw>,
+    options?: CallOptions,
+  ): Promise<IfDeclared<Result, JobResult<Value> & { readonly data: Value }, JobResult<Value>>>;
+  /**
+   * Acknowledges a received message, stores its result and sends further messages in one step. Resolves to `false`, and
+   * does none of this, if the lease had already ended. A worker does the same with {@link JobContext.send}.
+   */
+  complete(receipt: Receipt, completion: Completion, options?: CallOptions): Promise<boolean>;
+  /** Creates or replaces a schedule. A schedule whose timing is unchanged keeps its next run. */
+  putSchedule(
+    name: string,
+    definition: ScheduleDefinition<Data, Raw>,
+    options?: PutScheduleOptions,
+  ): Promise<PutScheduleResult>;
+  /** Returns a schedule, or `undefined` if the queue has none with this name. */
+  getSchedule(name: string, options?: CallOptions): Promise<Schedule | undefined>;
+  /** Returns one page of the queue's schedules. */
+  listSchedules(options?: ListSchedulesOptions): Promise<SchedulePage>;
+  /** Deletes a schedule. Rejects with `SCHEDULE_NOT_FOUND` if it does not exist. */
+  deleteSchedule(name: string, options?: CallOptions): Promise<void>;
+  /** Pauses a schedule. Resolves to `changed: false` if it was already paused. */
+  pauseSchedule(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
+  /** Resumes a schedule without making up for the runs during the pause. */
+  resumeSchedule(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
+  /** Sends a schedule's message now, even if the schedule is paused. The next run is unchanged. */
+  runSchedule(name: string, options?: CallOptions): Promise<{ readonly messageId: string }>;
+}
+
+/**
+ * A {@link NewMessage}, or an existing object whose own properties are named like job options, such as a database row
+ * with a numeric `priority`. The options in an object literal are still checked.
+ */
+type Sendable<Data, Raw> =
+  | NewMessage<Data, Raw>
+  | Omit<DataMessage<Data>, keyof JobOptions>
+  | (Raw extends BodyMessage ? Omit<Raw, keyof JobOptions> : never);
+
+/**
+ * `Then` if the queue handle has a result type, and `Otherwise` if that type is `any`, `unknown` or `void`. The first
+ * condition detects `any`.
+ */
+type IfDeclared<Result, Then, Otherwise> = [Result] extends [symbol]
+  ? Otherwise
+  : [Result] extends [object | string | number | boolean | null | undefined]
+    ? Then
+    : Otherwise;
+
+/** A message id, or the slot whose waiting message is meant. */
+export type MessageTarget = string | { readonly slot: string };
+
+/** Selects a message by the `key` with which it was sent. */
+export interface KeyTarget {
+  readonly key: string;
+}
+
+/** A delay from now, or a time by this machine's clock. */
+export type DueTime = { readonly delayMs: number } | { readonly at: Date };
+
+/**
+ * Why a message was not changed: a worker holds it (`in_flight`), it is on its way to another queue (`moving`), or it
+ * does not exist (`gone`).
+ */
+export type UnchangedReason = "in_flight" | "moving" | "gone";
+
+/** The result of {@link JobQueue.cancel}. */
+export type CancelOutcome = "cancelled" | UnchangedReason;
+
+/** The result of {@link JobQueue.reschedule}. A dead letter cannot be rescheduled. */
+export type RescheduleOutcome = "rescheduled" | "dead_letter" | UnchangedReason;
+
+/** The result of {@link JobQueue.retry}. Only a dead letter can be retried. */
+export type RetryOutcome = "retried" | "not_dead_letter" | UnchangedReason;
+
+/** Options of {@link JobQueue.result}. */
+export interface ResultOptions extends CallOptions {
+  /**
+   * How long to wait for the message to end, up to 86,400,000 ms. After that the call resolves with the status
+   * `waiting` or `running`. Default: 0.
+   */
+  readonly waitMs?: number | undefined;
+}
+
+/**
+ * The status of a message. It is `waiting` or `running` while the message exists, and then `done`, `dead`
+ * (dead-lettered), `cancelled` (or replaced in its slot) or `expired`. It is `unknown` if the message was purged, if it
+ * has ended without `keepResultMs`, or if its result is no longer kept.
+ */
+export type JobStatus =
+  | "waiting"
+  | "running"
+  | "done"
+  | "dead"
+  | "cancelled"
+  | "expired"
+  | "unknown";
+
+/** The status and the result of a message. */
+export interface JobResult<Result = unknown> {
+  readonly messageId: string;
+  readonly status: JobStatus;
+  /** The result parsed as JSON, or `undefined` if there is none or it is not JSON. The type is not checked. */
+  readonly data: Result | undefined;
+  /** The result as a string, or `undefined` if there is none or it is not valid UTF-8. */
+  readonly text: string | undefined;
+  /** The result as bytes. It is empty if there is no result. */
+  readonly body: Uint8Array;
+  /** The last progress that a worker reported. */
+  readonly progress: string | undefined;
+  /** Why the last attempt failed. */
+  readonly lastError: string | undefined;
+}
+
+/** What {@link JobQueue.complete} does together with the acknowledgement. */
+export interface Completion {
+  /**
+   * The result, of at most 65,536 bytes. A `Uint8Array` is stored as it is, and any other value as JSON. It is
+   * discarded unless the message was sent with `keepResultMs`.
+   */
+  readonly result?: unknown;
+  /** Up to 100 messages of at most 4 MiB in total, each with the name of its queue. */
+  readonly send?: readonly { readonly queue: string; readonly message: NewMessage }[] | undefined;
+  /** Messages to publish, each with the name of its topic. They count toward the limits of `send`. */
+  readonly publish?:
+    | readonly { readonly topic: string; readonly message: Publishable<NewMessage> }[]
+    | undefined;
+}
+
+/** The compiler compares the parameters of an overloaded method loosely, so a test double may accept only queues. */
+interface FollowUpMethod {
+  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
+    this: void,
+    target: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | Topic<Data, Raw> | string,
+    message: Uninferred<NewMessage<Data, Raw>>,
+  ): void;
+  /** The same method. Type inference and `Parameters` use this last overload. */
+  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
+    this: void,
+    queue: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | string,
+    message: Uninferred<NewMessage<Data, Raw>>,
+  ): void;
+}
+
+/** The second argument of a {@link JobHandler}. */
+export interface JobContext {
+  /**
+   * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
+   * is a `KQueueyError`. The signal is aborted:
+   *
+   * - shortly before a lease expires that could not be renewed;
+   * - when `handlerTimeoutMs` elapses;
+   * - when the job is cancelled with the option `running`;
+   * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * Adds a follow-up message for a queue, given by its handle or its name, or for a topic, given by its handle. The
+   * message is sent in one step with the acknowledgement after the handler has returned, and not at all if the handler
+   * throws or the lease has ended. A handler may add up to 100 messages of 4 MiB in total.
+   */
+  readonly send: FollowUpMethod["send"];
+  /**
+   * Reports progress, in up to 256 bytes. The latest text is sent with the next lease renewal, and is shown by
+   * {@link JobQueue.result} and `peekMessages`.
+   */
+  readonly progress: (text: string) => void;
+}
+
+/**
+ * Processes one message. If the handler returns, the worker acknowledges the message. If it throws, the message is
+ * retried after a delay, or dead-lettered at once if the error is a {@link DeadLetter}. The returned value is used only
+ * if the message was sent with `keepResultMs`. See {@link Completion.result}.
+ */
+export type JobHandler<Data = unknown, Result = unknown> = (
+  message: Message<Data>,
+  context: JobContext,
+) => IfDeclared<Result, Result | Promise<Result>, HandlerResult>;
+
+/** Any value. Unlike `unknown`, this type lets TypeScript infer `Promise<void>` for a returned `new Promise(…)`. */
+type HandlerResult = ReturnType<Handler> | NonNullable<unknown> | null | undefined;
+
+/** @deprecated Use {@link JobQueue}, or `Pick<JobQueue, "send">` for code that needs only some methods. */
+export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>>
+  extends Pick<
+    JobQueue<Data, Received, Raw>,
+    "name" | "send" | "sendBatch" | "receive" | "tombstone" | "extend" | "release" | "messages"
+  > {
+  work(handler: Handler<Received>, options?: WorkOptions): Worker;
+}
+
+/** @deprecated Use {@link JobContext}. */
+export interface HandlerContext extends Pick<JobContext, "signal"> {}
+
+/** @deprecated Use {@link JobHandler}. */
+export type Handler<Data = unknown> = (
+  message: Message<Data>,
+  context: HandlerContext,
+) => Promise<void> | void;
+
+/** Options of {@link JobQueue.cancel}. */
+export interface CancelOptions extends CallOptions {
+  /**
+   * Also cancels a message that a worker holds. Its handler's signal is aborted within about six seconds, and the
+   * message is never retried. For a slot, it cancels both messages. Default: `false`.
+   */
+  readonly running?: boolean | undefined;
+}

@@ -1,0 +1,117 @@
+/** Cancels, reschedules and retries single messages. */
+
+import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
+import { type JobCalls, knownOutcome } from "../admin/queue-calls.ts";
+import type {
+  CancelOptions,
+  CancelOutcome,
+  DueTime,
+  KeyTarget,
+  MessageTarget,
+  RescheduleOutcome,
+  RetryOutcome,
+} from "../api/queue-handle-types.ts";
+import type { CallOptions } from "../api/types.ts";
+import { featureLevelError } from "../compatibility/feature-levels.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
+import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
+import {
+  CALL_RULES,
+  checkMessageId,
+  checkOptions,
+  checkValues,
+  invalidValue,
+  isId,
+  oneOf,
+  type RulesOf,
+} from "../validation/arguments.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
+
+const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
+const UNCHANGED = ["in_flight", "moving", "gone"] as const;
+
+/** Implements `JobQueue.cancel`. */
+export async function cancelMessage(
+  calls: JobCalls,
+  target: MessageTarget | KeyTarget,
+  given: CancelOptions,
+): Promise<CancelOutcome> {
+  const { running = false, ...options } = checkOptions("cancel", given, CANCEL_RULES);
+  const request = { running, target: targetOf(target), ...calls.head() };
+  const { outcome } = await calls.execute(
+    "cancelMessage",
+    request,
+    options,
+    requirementOf(request.target),
+  );
+  // A node of an earlier release ignores the option.
+  if (running && outcome === "in_flight")
+    throw featureLevelError("cancelRunning", "cancelling a running job");
+  return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
+}
+
+/** Implements `JobQueue.reschedule`. */
+export async function rescheduleMessage(
+  calls: JobCalls,
+  target: MessageTarget | KeyTarget,
+  to: DueTime,
+  given: CallOptions,
+): Promise<RescheduleOutcome> {
+  const options = checkOptions("reschedule", given, CALL_RULES);
+  const request = {
+    target: targetOf(target),
+    ...toDelayFields(delayUntil(to, calls)),
+    ...calls.head(),
+  };
+  const response = await calls.execute(
+    "rescheduleMessage",
+    request,
+    options,
+    requirementOf(request.target),
+  );
+  return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
+}
+
+/** Implements `JobQueue.retry`. */
+export async function retryMessage(
+  calls: JobCalls,
+  messageId: string,
+  given: CallOptions,
+): Promise<RetryOutcome> {
+  const options = checkOptions("retry", given, CALL_RULES);
+  const request = { messageId: checkMessageId(messageId), ...calls.head() };
+  const { outcome } = await calls.execute("retryMessage", request, options);
+  return knownOutcome(outcome, ["retried", "not_dead_letter", ...UNCHANGED]);
+}
+
+function targetOf(target: MessageTarget | KeyTarget): {
+  case: "messageId" | "slot" | "deduplicationId";
+  value: string;
+} {
+  if (typeof target === "string") return { case: "messageId", value: target };
+  const { slot, key }: { slot?: string; key?: string } = isRecord(target) ? target : {};
+  checkValues({ slot, key }, { slot: isId, key: isId });
+  if (slot !== undefined) return { case: "slot", value: slot };
+  if (key !== undefined) return { case: "deduplicationId", value: key };
+  const expected =
+    'a message id, or a slot such as { slot: "user-7" }, or { key }, because a call changes one message: ' +
+    "find the ids of several with peekMessages";
+  throw invalidValue("the target", target, expected);
+}
+
+/** A node of an earlier release ignores a key, and would report that the request has no target. */
+function requirementOf(target: ReturnType<typeof targetOf>): Requirement | undefined {
+  if (target.case !== "deduplicationId") return undefined;
+  return requires("keyTargets", "selecting a message by its key");
+}
+
+function delayUntil(to: DueTime, { timers }: JobCalls): number {
+  if (isRecord(to)) {
+    checkMessageOptions(to);
+    warnUnknownOptions("the new time", to, { delayMs: true, at: true });
+    const delayMs = delayOf(to, timers);
+    if (delayMs !== undefined) return delayMs;
+  }
+  const expected = `{ delayMs } with at most ${RELAXED_LIMITS.messageDelayMs.max}, or { at } with a Date`;
+  throw invalidValue("the new time", to, expected);
+}

@@ -1,0 +1,169 @@
+/** The job control methods that queue handles with and without a schema share. */
+import { isRecord } from "@kqueuey/contract";
+import type { JobCalls } from "../admin/queue-calls.ts";
+import type { NewMessage } from "../api/new-message.ts";
+import type {
+  CancelOptions,
+  CancelOutcome,
+  Completion,
+  DueTime,
+  JobResult,
+  KeyTarget,
+  MessageTarget,
+  RescheduleOutcome,
+  ResultOptions,
+  RetryOutcome,
+} from "../api/queue-handle-types.ts";
+import type {
+  ListSchedulesOptions,
+  PutScheduleOptions,
+  PutScheduleResult,
+  Schedule,
+  ScheduleDefinition,
+  SchedulePage,
+} from "../api/schedule-types.ts";
+import type { CallOptions, Receipt, Sent } from "../api/types.ts";
+import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { complete, FollowUps } from "../follow-ups/completion.ts";
+import { rejectMessageOptions } from "../producer/outgoing-message.ts";
+import type { Results } from "../results/results.ts";
+import { checkIsDefinition, type Schedules } from "../schedules/schedules.ts";
+import {
+  CALL_RULES,
+  checkedLater,
+  checkOptions,
+  invalidValue,
+  type Rule,
+  type RulesOf,
+} from "../validation/arguments.ts";
+import { cancelMessage, rescheduleMessage, retryMessage } from "./message-changes.ts";
+
+const COMPLETION: RulesOf<Completion> = {
+  result: checkedLater,
+  send: isListFor("queue"),
+  publish: isListFor("topic"),
+};
+
+/** The objects that execute the job control calls of one queue. */
+export interface JobDeps {
+  readonly calls: JobCalls;
+  readonly results: Results;
+  readonly schedules: Schedules;
+}
+
+/** The base class of queue handles. The subclass decides how messages are validated and sent. */
+export abstract class JobMethods {
+  readonly #jobs: JobDeps;
+
+  constructor(jobs: JobDeps) {
+    this.#jobs = jobs;
+  }
+
+  /** Returns the collaborators of a handle, so that another handle for the same queue can share them. */
+  protected static depsOf(handle: JobMethods): JobDeps {
+    return handle.#jobs;
+  }
+
+  abstract send(message: NewMessage, options?: CallOptions): Promise<Sent>;
+
+  /** Applies the handle's schema, if it has one. Throws, or rejects with, INVALID_MESSAGE. */
+  abstract serialise(message: NewMessage): NewMessage | Promise<NewMessage>;
+
+  cancel(target: MessageTarget | KeyTarget, options: CancelOptions = {}): Promise<CancelOutcome> {
+    return cancelMessage(this.#jobs.calls, target, options);
+  }
+
+  reschedule(
+    target: MessageTarget | KeyTarget,
+    to: DueTime,
+    options: CallOptions = {},
+  ): Promise<RescheduleOutcome> {
+    return rescheduleMessage(this.#jobs.calls, target, to, options);
+  }
+
+  retry(messageId: string, options: CallOptions = {}): Promise<RetryOutcome> {
+    return retryMessage(this.#jobs.calls, messageId, options);
+  }
+
+  result<Result>(messageId: string, options: ResultOptions = {}): Promise<JobResult<Result>> {
+    return this.#jobs.results.get(messageId, options);
+  }
+
+  async call<Result>(message: NewMessage, options: CallOptions = {}): Promise<JobResult<Result>> {
+    rejectMessageOptions(options);
+    return this.#jobs.results.call((kept, limits) => this.send(kept, limits), message, options);
+  }
+
+  async complete(
+    receipt: Receipt,
+    completion: Completion,
+    given: CallOptions = {},
+  ): Promise<boolean> {
+    const options = checkOptions("complete", given, CALL_RULES);
+    const {
+      result,
+      send = [],
+      publish = [],
+    } = checkOptions("a completion", completion, COMPLETION);
+    const followUps = new FollowUps(this.#jobs.calls.timers);
+    for (const entry of send) {
+      rejectMessageOptions(entry);
+      followUps.add("queue", entry.queue, entry.message);
+    }
+    for (const entry of publish) {
+      rejectMessageOptions(entry);
+      followUps.add("topic", entry.topic, entry.message);
+    }
+    const request = { receiptHandle: handleOf(receipt), result, followUps };
+    const run = async (): Promise<boolean> =>
+      (await complete(this.#jobs.calls, request, options)) === "effective";
+    return receipt instanceof DeliveredMessage ? receipt.completeWith(run) : run();
+  }
+
+  async putSchedule(
+    name: string,
+    definition: ScheduleDefinition,
+    options: PutScheduleOptions = {},
+  ): Promise<PutScheduleResult> {
+    checkIsDefinition(definition);
+    const message = await this.serialise(definition.message);
+    return this.#jobs.schedules.put(name, { ...definition, message }, options);
+  }
+
+  getSchedule(name: string, options: CallOptions = {}): Promise<Schedule | undefined> {
+    return this.#jobs.schedules.get(name, options);
+  }
+
+  listSchedules(options: ListSchedulesOptions = {}): Promise<SchedulePage> {
+    return this.#jobs.schedules.list(options);
+  }
+
+  async deleteSchedule(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#jobs.schedules.change("deleteSchedule", name, options);
+  }
+
+  pauseSchedule(name: string, options: CallOptions = {}): Promise<{ readonly changed: boolean }> {
+    return this.#jobs.schedules.change("pauseSchedule", name, options);
+  }
+
+  resumeSchedule(name: string, options: CallOptions = {}): Promise<{ readonly changed: boolean }> {
+    return this.#jobs.schedules.change("resumeSchedule", name, options);
+  }
+
+  runSchedule(name: string, options: CallOptions = {}): Promise<{ readonly messageId: string }> {
+    return this.#jobs.schedules.run(name, options);
+  }
+}
+
+function isListFor(kind: "queue" | "topic"): Rule {
+  return (list) =>
+    Array.isArray(list) && list.every(isRecord)
+      ? undefined
+      : `an array, such as [{ ${kind}: "emails", message: { data: … } }]`;
+}
+
+function handleOf(receipt: Receipt): string {
+  if (typeof receipt === "string") return receipt;
+  if (isRecord(receipt) && typeof receipt.receiptHandle === "string") return receipt.receiptHandle;
+  throw invalidValue("the first argument of complete", receipt, "a message or its receipt handle");
+}

@@ -1,0 +1,232 @@
+/** Reads the results of messages, with as many long polls as the caller's wait needs. */
+
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import {
+  GetResultRequestSchema,
+  type GetResultResponse,
+  GetResultResponseSchema,
+  isRecord,
+  JOB_LIMITS,
+  KQueueyError,
+  METHOD,
+} from "@kqueuey/contract";
+import { knownOutcome } from "../admin/queue-calls.ts";
+import type { NewMessage } from "../api/new-message.ts";
+import type { JobResult, JobStatus, ResultOptions } from "../api/queue-handle-types.ts";
+import type { CallOptions, Sent } from "../api/types.ts";
+import { isPromiseLike } from "../async/promise-like.ts";
+import { requires } from "../compatibility/requirements.ts";
+import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
+import {
+  CALL_RULES,
+  checkMessageId,
+  checkOptions,
+  numberInRange,
+  type RulesOf,
+} from "../validation/arguments.ts";
+
+const RESULT: RulesOf<ResultOptions> = {
+  ...CALL_RULES,
+  waitMs: numberInRange(0, JOB_LIMITS.keepResultMs.max),
+};
+/** How long `call` keeps a result by default. The caller only needs it to outlast a failover. */
+const CALL_KEEP_MS = 300_000;
+/** Why `call` got no result, by the status with which the message ended. */
+const FAILURES = {
+  dead: "was dead-lettered",
+  cancelled: "was cancelled or replaced in its slot",
+  expired: "expired",
+  unknown: "was purged, or its result is no longer kept",
+} as const;
+const STATUSES: readonly JobStatus[] = [
+  "waiting",
+  "running",
+  "done",
+  "dead",
+  "cancelled",
+  "expired",
+  "unknown",
+];
+
+/** Implements `result` and `call` for one queue. */
+export class Results {
+  readonly #queue: string;
+  readonly #rpc: RpcClient;
+
+  constructor(queue: string, rpc: RpcClient) {
+    this.#queue = queue;
+    this.#rpc = rpc;
+  }
+
+  async get<Result>(messageId: string, given: ResultOptions): Promise<JobResult<Result>> {
+    const { waitMs = 0, signal, timeoutMs } = checkOptions("result", given, RESULT);
+    checkMessageId(messageId);
+    const { timers } = this.#rpc;
+    const startedMs = timers.nowMs();
+    const waitEndsMs = startedMs + waitMs;
+    const deadlineMs = timeoutMs && startedMs + timeoutMs;
+    const wait = { startedMs, endsMs: waitEndsMs, signal };
+    for (;;) {
+      const response = await this.#poll(messageId, wait, deadlineMs);
+      const result = resultOf<Result>(messageId, response);
+      if (!isPending(result.status) || timers.nowMs() >= waitEndsMs) return result;
+    }
+  }
+
+  /** Sends the message with `send`, and waits for its result. */
+  async call<Result>(
+    send: (message: NewMessage, options: CallOptions) => Promise<Sent>,
+    message: NewMessage,
+    given: CallOptions,
+  ): Promise<JobResult<Result>> {
+    const { signal, timeoutMs = this.#rpc.timeoutMs } = checkOptions("call", given, CALL_RULES);
+    const { timers } = this.#rpc;
+    const endsMs = timers.nowMs() + timeoutMs;
+    const kept = keepingResult(message);
+    const { messageId, duplicate } = await send(kept, { signal, timeoutMs });
+    const timedOut = (cause?: unknown): KQueueyError => {
+      const text = `timed out: message ${messageId} has no result after ${timeoutMs} ms, but it may still be processed`;
+      const details = { messageId, timeoutMs, mayHaveHappened: true };
+      return new KQueueyError("DEADLINE_EXCEEDED", text, { details, cause });
+    };
+    const wait = { startedMs: timers.nowMs(), endsMs, signal };
+    while (timers.nowMs() < endsMs) {
+      const response = await this.#poll(messageId, wait, endsMs).catch((thrown: unknown) => {
+        const error = KQueueyError.from(thrown);
+        throw error.retryable || error.code === "DEADLINE_EXCEEDED"
+          ? timedOut(error)
+          : withMessageId(error, messageId);
+      });
+      const result = resultOf<Result>(messageId, response);
+      const { status } = result;
+      if (status === "done") return result;
+      // A message that this call has stored, and whose result cannot have lapsed yet, was purged.
+      const mayHaveLapsed =
+        duplicate === true || timers.nowMs() - (endsMs - timeoutMs) >= keepMsOf(kept);
+      if (status === "unknown" && mayHaveLapsed) throw resultExpired(messageId);
+      if (!isPending(status)) throw jobFailed(messageId, status, result.lastError);
+    }
+    throw timedOut();
+  }
+
+  /** Makes the next request of a wait. `deadlineMs` is when the caller's own timeout ends, if it has one. */
+  #poll(
+    messageId: string,
+    wait: ResultWait,
+    deadlineMs: number | undefined,
+  ): Promise<GetResultResponse> {
+    const { timers, resultPolls } = this.#rpc;
+    const endsMs = Math.min(wait.endsMs, deadlineMs ?? wait.endsMs);
+    return resultPolls.run({ ...wait, endsMs }, (isLong) => {
+      const nowMs = timers.nowMs();
+      const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - nowMs;
+      if (timeoutMs !== undefined && timeoutMs <= 0) {
+        const text = `timed out: message ${messageId} has no result yet`;
+        throw new KQueueyError("DEADLINE_EXCEEDED", text, { details: { messageId } });
+      }
+      return this.#request(messageId, isLong ? wait.endsMs : nowMs, {
+        signal: wait.signal,
+        timeoutMs,
+      });
+    });
+  }
+
+  /** Makes one call that waits until `waitEndsMs` at the latest. */
+  #request(
+    messageId: string,
+    waitEndsMs: number,
+    options: CallOptions,
+  ): Promise<GetResultResponse> {
+    const { timers, timeoutMs } = this.#rpc;
+    const queue = this.#queue;
+    const waitLeft = (): number =>
+      Math.min(JOB_LIMITS.resultWaitMs.max, Math.max(0, Math.ceil(waitEndsMs - timers.nowMs())));
+    const isLongPoll = waitLeft() > 0;
+    return this.#rpc.call(
+      {
+        method: METHOD.getResult,
+        queue,
+        mutates: false,
+        requirement: requires("jobControl", "results"),
+        isLongPoll,
+        hasPermit: isLongPoll,
+        permitTimeoutMs: waitLeft() + timeoutMs,
+        write: (writer) => {
+          const request = create(GetResultRequestSchema, { queue, messageId, waitMs: waitLeft() });
+          writer.raw(toBinary(GetResultRequestSchema, request));
+        },
+        read: (bytes, start) => fromBinary(GetResultResponseSchema, bytes.subarray(start)),
+      },
+      options,
+    );
+  }
+}
+
+function isPending(status: JobStatus): status is "waiting" | "running" {
+  return status === "waiting" || status === "running";
+}
+
+/** Adds the default `keepResultMs`. An invalid message is returned unchanged, so that validation can report it. */
+function keepingResult(message: NewMessage): NewMessage {
+  if (typeof message === "string" || message instanceof Uint8Array) {
+    return { body: message, keepResultMs: CALL_KEEP_MS };
+  }
+  if (!isRecord(message) || isPromiseLike(message)) return message;
+  const keepResultMs = Number(message.keepResultMs ?? CALL_KEEP_MS);
+  if (!("receiptHandle" in message) || message.body === undefined)
+    return { ...message, keepResultMs };
+  // The properties of a received message are getters, which spreading would skip.
+  const { body, attributes, traceHeader, groupId, deduplicationId } = message;
+  return { body, attributes, traceHeader, groupId, deduplicationId, keepResultMs };
+}
+
+function resultOf<Result>(messageId: string, response: GetResultResponse): JobResult<Result> {
+  const { result, progress, failure } = response;
+  const text = result.case === "text" ? result.value : undefined;
+  return {
+    messageId,
+    status: knownOutcome(response.status, STATUSES),
+    data: text === undefined ? undefined : parsedIfJson<Result>(text),
+    text,
+    body: result.case === "data" ? result.value : new TextEncoder().encode(text),
+    progress,
+    lastError: failure,
+  };
+}
+
+function parsedIfJson<Result>(text: string): Result | undefined {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // A worker in another language may store any text, which the caller reads as `text`.
+    return undefined;
+  }
+}
+
+function withMessageId(error: KQueueyError, messageId: string): KQueueyError {
+  const details = { messageId, ...error.details };
+  return new KQueueyError(error.code, error.message, { details, cause: error });
+}
+
+function keepMsOf(message: NewMessage): number {
+  if (typeof message === "string" || message instanceof Uint8Array) return CALL_KEEP_MS;
+  return message.keepResultMs ?? CALL_KEEP_MS;
+}
+
+function resultExpired(messageId: string): KQueueyError {
+  const text = `message ${messageId} has ended and may have succeeded, but its result is no longer kept: set a longer keepResultMs`;
+  return new KQueueyError("RESULT_EXPIRED", text, { details: { messageId, status: "unknown" } });
+}
+
+function jobFailed(
+  messageId: string,
+  status: keyof typeof FAILURES,
+  lastError: string | undefined,
+): KQueueyError {
+  const why = lastError === undefined ? "" : `; the last failure was: ${lastError}`;
+  const details = { messageId, status, ...(lastError === undefined ? {} : { lastError }) };
+  return new KQueueyError("JOB_FAILED", `message ${messageId} ${FAILURES[status]}${why}`, {
+    details,
+  });
+}

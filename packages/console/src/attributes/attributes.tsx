@@ -1,0 +1,164 @@
+/** The form fields for queue attributes, shared by the create and edit dialogs. */
+import {
+  BASIC_SCALARS,
+  type BasicScalar,
+  differingAttributes,
+  JOB_SCALARS,
+  type OptionalScalars,
+  PARTITIONS_ATTRIBUTE,
+  type QueueAttributes,
+} from "@kqueuey/contract";
+import { type ReactNode, useState } from "react";
+import { Field, numberIn, textIn } from "../components/form.tsx";
+import { ScalarField, scalarChangesIn } from "./scalar-attribute.tsx";
+
+/** The attributes that the form sets. */
+export interface NewAttributes extends OptionalScalars<BasicScalar> {
+  readonly deadLetter?: { readonly queue: string; readonly maximumReceives: number };
+  readonly partitions?: number;
+  readonly jobs?: { readonly attempts: number };
+  readonly fifo?: Fifo;
+}
+
+/** The settings of a FIFO queue. */
+interface Fifo {
+  readonly deduplicationScope: string;
+  readonly contentBasedDeduplication: boolean;
+}
+
+/** The scalar attributes that the form has a field for. The console only shows the maximum message size. */
+export const EDITABLE_SCALARS = BASIC_SCALARS.filter(({ name }) => name !== "maximumMessageBytes");
+
+/** A new queue can get attempts at once. An existing queue has that field among its job settings. */
+const ATTEMPTS = JOB_SCALARS.filter((row) => row.name === "attempts");
+const RECEIVES_DEFAULT = 5;
+const GROUP_SCOPE = "Deduplicate within each message group";
+
+/** Renders the fields. `now` holds the current attributes, or is undefined for a new queue. */
+export function AttributeFields({
+  now,
+  isFifo = false,
+}: {
+  readonly now?: QueueAttributes | undefined;
+  readonly isFifo?: boolean;
+}): ReactNode {
+  return (
+    <>
+      {EDITABLE_SCALARS.map((row) => (
+        <ScalarField key={row.name} row={row} value={now?.[row.name] ?? row.default} />
+      ))}
+      {now === undefined &&
+        ATTEMPTS.map((row) => <ScalarField key={row.name} row={row} value={undefined} />)}
+      <Field
+        label="Dead-letter queue"
+        hint="An existing queue. Without one or attempts, messages are redelivered until their retention expires."
+      >
+        <input
+          name="dead-queue"
+          defaultValue={now?.deadLetter?.queue ?? ""}
+          spellCheck={false}
+          autoComplete="off"
+        />
+      </Field>
+      <Field label="Max receives" hint="Receives before a message is dead-lettered: 1 to 1,000.">
+        <input
+          name="dead-after"
+          inputMode="numeric"
+          defaultValue={now?.deadLetter?.maximumReceives ?? RECEIVES_DEFAULT}
+        />
+      </Field>
+      <PartitionFields
+        current={now?.partitions ?? 1}
+        needsScope={isFifo && now?.fifo?.deduplicationScope !== "messageGroup"}
+      />
+    </>
+  );
+}
+
+/** Asks for the number of partitions and, if a FIFO queue needs it for them, for consent to the narrower scope. */
+function PartitionFields({
+  current,
+  needsScope,
+}: {
+  readonly current: number;
+  readonly needsScope: boolean;
+}): ReactNode {
+  const [text, setText] = useState(String(current));
+  return (
+    <>
+      <Field label={PARTITIONS_ATTRIBUTE.label} hint={PARTITIONS_ATTRIBUTE.description}>
+        <input
+          name="partitions"
+          inputMode="numeric"
+          value={text}
+          onChange={({ target }) => setText(target.value)}
+        />
+      </Field>
+      {needsScope && Number(text) > 1 && (
+        <label className="check">
+          <input type="checkbox" name="group-scope" />
+          <span>
+            {GROUP_SCOPE}
+            <small>Partitions need this. It cannot be undone.</small>
+          </span>
+        </label>
+      )}
+    </>
+  );
+}
+
+/**
+ * Returns the attributes that differ from the current attributes `now`, or an error message. Unchanged attributes are
+ * left out, so that saving does not undo another user's concurrent edit. The cluster does the remaining validation.
+ * `fifo` holds the settings of a FIFO queue, whether it exists or is new.
+ */
+export function attributesIn(
+  form: FormData,
+  now?: QueueAttributes,
+  fifo?: Fifo,
+): NewAttributes | string {
+  const others = scalarsAndDeadLetterIn(form, now);
+  if (typeof others === "string") return others;
+  const partitions = numberIn(form, "partitions");
+  if (partitions === (now?.partitions ?? 1)) return others;
+  const { min, max } = PARTITIONS_ATTRIBUTE.range;
+  if (!Number.isInteger(partitions) || partitions < min || partitions > max) {
+    return `Partitions must be a whole number from ${min} to ${max}.`;
+  }
+  if (fifo === undefined || fifo.deduplicationScope === "messageGroup")
+    return { ...others, partitions };
+  if (form.get("group-scope") === null)
+    return `To partition a FIFO queue, select "${GROUP_SCOPE}".`;
+  const { contentBasedDeduplication } = fifo;
+  return {
+    ...others,
+    partitions,
+    fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication },
+  };
+}
+
+function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
+  const scalars = scalarChangesIn(form, EDITABLE_SCALARS, now);
+  if (typeof scalars === "string") return scalars;
+  const queue = deadLetterQueueIn(form);
+  const jobs = scalarChangesIn(form, ATTEMPTS, undefined);
+  if (typeof jobs === "string") return jobs;
+  const { attempts = 0 } = jobs;
+  if (attempts > 0)
+    return queue === ""
+      ? { ...scalars, jobs: { attempts } }
+      : "Give either attempts or a dead-letter queue.";
+  if (queue === "") return scalars;
+  const maximumReceives = numberIn(form, "dead-after");
+  if (!Number.isInteger(maximumReceives) || maximumReceives < 1) {
+    return "Max receives must be a whole number from 1 to 1,000.";
+  }
+  const deadLetter = { queue, maximumReceives };
+  const isSame = differingAttributes(now ?? {}, { deadLetter }).length === 0;
+  return isSame ? scalars : { ...scalars, deadLetter };
+}
+
+/** Returns the name of the dead-letter queue in the form, or "" for none. */
+export function deadLetterQueueIn(form: FormData): string {
+  return textIn(form, "dead-queue").trim();
+}

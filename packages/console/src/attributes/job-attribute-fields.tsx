@@ -1,0 +1,130 @@
+/** The form fields for the job control attributes of a queue. `jobChangesIn` reads them. */
+import {
+  type DescribeQueueResponse,
+  JOB_SCALARS,
+  type JobAttributes,
+  type Limit,
+  RETRY_DEFAULTS,
+} from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { Duration, Field, FieldGroup } from "../components/form.tsx";
+import { whyUnavailable } from "./availability.ts";
+import { overridesText, textsOf } from "./limit-text.ts";
+import { ScalarField } from "./scalar-attribute.tsx";
+
+/** Renders the fields with the queue's current attributes. An empty field turns its feature off. */
+export function JobAttributeFields({
+  description,
+}: {
+  readonly description: DescribeQueueResponse;
+}): ReactNode {
+  const { jobs, deadLetter } = description.attributes ?? {};
+  const limits = whyUnavailable("limits", description);
+  return (
+    <>
+      <RetryFields retry={jobs?.retry} />
+      <LimitsFields jobs={jobs} whyNoQueueLimit={limits} />
+      {JOB_SCALARS.map((row) => {
+        const whyNot = row.feature && whyUnavailable(row.feature, description);
+        const lacksTarget = row.name === "deadLetterExpired" && deadLetter === undefined;
+        return (
+          <ScalarField
+            key={row.name}
+            row={row}
+            value={jobs?.[row.name]}
+            hint={lacksTarget ? "This needs a dead-letter queue." : whyNot}
+            isDisabled={whyNot !== undefined}
+          />
+        );
+      })}
+    </>
+  );
+}
+
+function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): ReactNode {
+  return (
+    <FieldGroup legend="Retry policy" hint="Each failure multiplies the delay by the factor.">
+      <div className="form__row form__row--wide">
+        <Field label="First delay">
+          <Duration name="retry-initial" ms={retry?.initialMs} />
+        </Field>
+        <Field label="Longest delay">
+          <Duration name="retry-max" ms={retry?.maxMs} />
+        </Field>
+      </div>
+      <div className="form__row">
+        <Field label="Factor">
+          <input
+            name="retry-factor"
+            inputMode="decimal"
+            placeholder={String(RETRY_DEFAULTS.factor)}
+            defaultValue={retry?.factor}
+          />
+        </Field>
+        <Field label="Jitter in percent">
+          <input
+            name="retry-jitter"
+            inputMode="numeric"
+            placeholder={String(RETRY_DEFAULTS.jitterPercent)}
+            defaultValue={retry?.jitterPercent}
+          />
+        </Field>
+      </div>
+    </FieldGroup>
+  );
+}
+
+interface LimitsFieldsProps {
+  readonly jobs: JobAttributes | undefined;
+  readonly whyNoQueueLimit: string | undefined;
+}
+
+function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
+  return (
+    <>
+      <FieldGroup
+        legend="Queue limit"
+        hint={whyNoQueueLimit ?? "For all workers together. Write a rate as 10/s."}
+      >
+        {whyNoQueueLimit === undefined && <LimitFields name="limit" limit={jobs?.limit} />}
+      </FieldGroup>
+      <FieldGroup legend="Limit per group" hint="For each message group separately.">
+        <LimitFields name="groupLimit" limit={jobs?.groupLimit} />
+        <Field
+          label="Groups with their own limit"
+          hint="One per line, such as acme rate=50/s burst=100 in-flight=5, or acme unlimited"
+        >
+          <textarea
+            name="overrides"
+            rows={2}
+            spellCheck={false}
+            className="code"
+            defaultValue={overridesText(jobs?.groupOverrides?.groups ?? {})}
+          />
+        </Field>
+      </FieldGroup>
+    </>
+  );
+}
+
+interface LimitFieldsProps {
+  readonly name: "limit" | "groupLimit";
+  readonly limit: Limit | undefined;
+}
+
+function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
+  const { rate, burst, inFlight } = textsOf(limit);
+  return (
+    <div className="form__row">
+      <Field label="Rate">
+        <input name={`${name}-rate`} defaultValue={rate} spellCheck={false} autoComplete="off" />
+      </Field>
+      <Field label="Burst">
+        <input name={`${name}-burst`} inputMode="numeric" defaultValue={burst} />
+      </Field>
+      <Field label="In flight">
+        <input name={`${name}-in-flight`} inputMode="numeric" defaultValue={inFlight} />
+      </Field>
+    </div>
+  );
+}

@@ -1,0 +1,117 @@
+/** The form fields for the job options of a message, shared by the send and schedule dialogs. */
+import {
+  type DescribeQueueResponse,
+  isFifoQueueName,
+  JOB_LIMITS,
+  type NewMessage,
+} from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { whyUnavailable } from "../attributes/availability.ts";
+import { Duration, Field, optionalDurationIn, textIn } from "../components/form.tsx";
+
+/** The job options that the form sets. */
+export interface NewJobOptions {
+  readonly priority?: string;
+  readonly ttlMs?: number;
+  readonly slot?: string;
+  readonly maxDelayMs?: number;
+  readonly keepResultMs?: number;
+}
+
+interface JobOptionFieldsProps {
+  readonly description: DescribeQueueResponse;
+  /** The message that is being edited, if any. */
+  readonly message?: NewMessage | undefined;
+}
+
+/** Renders the fields in a section that is collapsed unless the message has job options. */
+export function JobOptionFields(props: JobOptionFieldsProps): ReactNode {
+  const { description, message } = props;
+  const hasOwnGroupField = isFifoQueueName(description.queue);
+  const isUsed = message?.job !== undefined || (!hasOwnGroupField && Boolean(message?.groupId));
+  return (
+    <details className="more" open={isUsed}>
+      <summary>Job options</summary>
+      <div className="form__fields">
+        {!hasOwnGroupField && (
+          <Field label="Message group" hint="Limits per group and fairness apply to it.">
+            <input
+              name="group"
+              defaultValue={message?.groupId}
+              spellCheck={false}
+              autoComplete="off"
+            />
+          </Field>
+        )}
+        <Fields {...props} />
+      </div>
+    </details>
+  );
+}
+
+function Fields({ description, message }: JobOptionFieldsProps): ReactNode {
+  const priority = whyUnavailable("priority", description);
+  const slot = whyUnavailable("slots", description);
+  const job = message?.job;
+  return (
+    <>
+      <Field label="Priority" hint={priority}>
+        <select
+          name="priority"
+          defaultValue={job?.priority || "normal"}
+          disabled={priority !== undefined}
+        >
+          <option value="high">High</option>
+          <option value="normal">Normal</option>
+          <option value="low">Low</option>
+        </select>
+      </Field>
+      <Field label="Time to live" hint="The message expires this long after it becomes available.">
+        <Duration name="ttl" ms={job?.ttlMs || undefined} />
+      </Field>
+      <Field label="Slot" hint={slot ?? "The message replaces the waiting message of this slot."}>
+        <input
+          name="slot"
+          defaultValue={job?.slot}
+          disabled={slot !== undefined}
+          spellCheck={false}
+          autoComplete="off"
+        />
+      </Field>
+      {slot === undefined && (
+        <Field
+          label="Maximum postponement"
+          hint="How long later sends to the slot may postpone the delivery."
+        >
+          <Duration name="max-delay" ms={job?.maxDelayMs} />
+        </Field>
+      )}
+      <Field label="Keep the result for" hint="The message's page then shows the result.">
+        <Duration name="keep-result" ms={job?.keepResultMs || undefined} />
+      </Field>
+    </>
+  );
+}
+
+const DURATIONS = [
+  ["ttlMs", "ttl", "Time to live"],
+  ["maxDelayMs", "max-delay", "Maximum postponement"],
+  ["keepResultMs", "keep-result", "The time to keep the result"],
+] as const;
+
+/** Returns the fields to add to a message, or an error message. A message without options gets no `job`. */
+export function jobOptionsIn(form: FormData): { job?: NewJobOptions; groupId?: string } | string {
+  const job: { -readonly [Name in keyof NewJobOptions]: NewJobOptions[Name] } = {};
+  for (const [option, name, label] of DURATIONS) {
+    const ms = optionalDurationIn(form, name, label, JOB_LIMITS[option]);
+    if (typeof ms === "string") return ms;
+    if (ms !== undefined) job[option] = ms;
+  }
+  const priority = textIn(form, "priority");
+  if (priority !== "" && priority !== "normal") job.priority = priority;
+  const slot = textIn(form, "slot").trim();
+  if (slot !== "") job.slot = slot;
+  else if (job.maxDelayMs !== undefined) return "A maximum postponement needs a slot.";
+  const groupId = textIn(form, "group").trim();
+  return { ...(Object.keys(job).length > 0 && { job }), ...(groupId !== "" && { groupId }) };
+}

@@ -1,0 +1,203 @@
+/** The expandable list of peeked messages. */
+import type { JobDetails, PeekedMessage } from "@kqueuey/contract";
+import { type ReactNode, useEffect, useState } from "react";
+import { inspectApi } from "../api/clients.ts";
+import { failureOf, sourceOf } from "../api/dead-letter.ts";
+import { Fact } from "../components/fact.tsx";
+import { Link } from "../components/link.tsx";
+import { duration, plural, timestamp } from "../text/format.ts";
+import { AttemptList } from "./attempt-list.tsx";
+import { bodyOf } from "./body-views.ts";
+import { describeRun, outcomeOf } from "./finished.ts";
+import { MessageBody } from "./message-body.tsx";
+
+/** How much of a body an expanded entry shows. */
+const LIST_BODY_BYTES = 65_536;
+
+/** The controls on both sides of a list entry. */
+export interface RowControls {
+  readonly before: ReactNode;
+  readonly after: ReactNode;
+}
+
+interface MessageListProps {
+  /** The queue that holds the messages. */
+  readonly queue: string;
+  readonly messages: readonly PeekedMessage[];
+  readonly nowMs: number;
+  readonly controlsOf?: ((message: PeekedMessage) => RowControls) | undefined;
+}
+
+/** Lists messages. Each entry expands to show its details and body. */
+export function MessageList({ messages, ...shared }: MessageListProps): ReactNode {
+  return (
+    <ul className="messages">
+      {messages.map((message) => (
+        // A message that was dead-lettered and retried has several records in the history.
+        <Entry
+          key={`${message.messageId} ${message.finished?.finishedAtMs}`}
+          message={message}
+          {...shared}
+        />
+      ))}
+    </ul>
+  );
+}
+
+interface EntryProps extends Omit<MessageListProps, "messages"> {
+  readonly message: PeekedMessage;
+}
+
+/** One list entry. A body can be large, so it is rendered only while the entry is expanded. */
+function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
+  const [isOpen, setOpen] = useState(false);
+  const controls = controlsOf?.(message);
+  const { finished } = message;
+  const [meta, reason] = [metaOf(message), reasonOf(message)];
+  const priority = message.job?.priority;
+  return (
+    <li>
+      {controls?.before}
+      <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+        <summary>
+          <span className={`tag tag--${finished?.outcome ?? message.state}`}>
+            {stateOf(message)}
+          </span>
+          <span className="messages__text">
+            {(priority === "high" || priority === "low") && (
+              <span className="tag">{priority} priority</span>
+            )}
+            {excerptOf(message)}
+          </span>
+          <span className="messages__age">
+            {duration(nowMs - Number(finished?.finishedAtMs ?? message.sentAtMs))}{" "}
+            {finished === undefined ? <span className="unseen">old</span> : "ago"}
+          </span>
+          {meta !== "" && <span className="messages__meta">{meta}</span>}
+          {reason !== undefined && <span className="messages__reason">{reason}</span>}
+        </summary>
+        {isOpen && (
+          <div className="messages__all">
+            <MessageFacts message={message} />
+            <AttemptList
+              queue={message.deadLetterSource ?? queue}
+              messageId={message.messageId}
+              attempts={message.job?.attempts ?? []}
+            />
+            <ExpandedBody queue={queue} message={message} />
+            <Link to={{ page: "message", queue, id: message.messageId }}>View timeline</Link>
+          </div>
+        )}
+      </details>
+      {controls?.after}
+    </li>
+  );
+}
+
+/** Shows a body, and loads more of it if the list holds only its start. */
+function ExpandedBody({ queue, message }: Pick<EntryProps, "queue" | "message">): ReactNode {
+  const [loaded, setLoaded] = useState<PeekedMessage>();
+  useEffect(() => {
+    const { body, bodyLength, messageId, sequence } = message;
+    if (message.finished !== undefined) return undefined;
+    if (bodyOf(body).bytes.length >= Math.min(bodyLength, LIST_BODY_BYTES)) return undefined;
+    const loading = new AbortController();
+    const request = {
+      queue,
+      state: "all",
+      after: sequence - 1n,
+      limit: 1,
+      bodyBytes: LIST_BODY_BYTES,
+    };
+    inspectApi.peekMessages(request, { signal: loading.signal }).then(
+      ({ messages }) => setLoaded(messages.find((found) => found.messageId === messageId)),
+      // The start of the body stays on the page, with a note that it is incomplete.
+      () => undefined,
+    );
+    return () => loading.abort();
+  }, [queue, message]);
+  return <MessageBody message={loaded ?? message} />;
+}
+
+const EXCERPT = 160;
+
+/** Returns the start of a body as one line. */
+export function excerptOf({ body, isLost }: PeekedMessage): string {
+  if (isLost) return "(lost)";
+  if (body.case === "text") return body.value.slice(0, EXCERPT).replace(/\s+/g, " ");
+  return "(binary data)";
+}
+
+/** Returns a message's group, and its times and attempts once it has finished. */
+function metaOf({ groupId, finished, receiveCount }: PeekedMessage): string {
+  const attempts = finished !== undefined && receiveCount > 1 && plural(receiveCount, "attempt");
+  return [groupId && `group ${groupId}`, finished && describeRun(finished), attempts]
+    .filter(Boolean)
+    .join(" · ");
+}
+
+/** Returns the last error of a message that has not succeeded. For a dead letter it also names the source. */
+function reasonOf(message: PeekedMessage): string | undefined {
+  if (message.finished?.outcome === "done") return undefined;
+  if (sourceOf(message) === undefined) return message.lastFailure;
+  const receives = `received ${plural(message.receiveCount, "time")}`;
+  const reason = failureOf(message) ?? receives;
+  return `From ${sourceOf(message)}: ${reason}`;
+}
+
+const STATES: Readonly<Record<string, string>> = {
+  ready: "available",
+  delayed: "delayed",
+  in_flight: "in flight",
+  moving: "moving",
+};
+
+/** Names a message's state, with the time left on its delay or lease. */
+export function stateOf({ state, remainingMs, finished }: PeekedMessage): string {
+  if (finished !== undefined) return outcomeOf(finished);
+  const name = STATES[state] ?? state;
+  return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
+}
+
+/** Shows a message's metadata and attributes. */
+export function MessageFacts({ message }: { readonly message: PeekedMessage }): ReactNode {
+  const { attributes, groupId, deduplicationId, deadLetterSource, traceHeader, sender } = message;
+  const isNamed = sender !== "" && sender !== "anonymous";
+  const facts: (readonly [string, ReactNode])[] = [
+    ["Id", <code key="id">{message.messageId}</code>],
+    ["Sent", `${timestamp(Number(message.sentAtMs))}${isNamed ? ` by ${sender}` : ""}`],
+    ["Received", message.receiveCount === 0 ? "never" : plural(message.receiveCount, "time")],
+  ];
+  if (groupId !== undefined) facts.push(["Group", groupId]);
+  if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
+  if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
+  if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
+  if (message.finished === undefined) facts.push(...jobDetailsOf(message.job));
+  else facts.push(["Finished", timestamp(Number(message.finished.finishedAtMs))]);
+  if (traceHeader !== undefined) facts.push(["Trace", traceHeader]);
+  return (
+    <dl className="facts facts--close">
+      {facts.map(([name, value]) => (
+        <Fact key={name} name={name}>
+          {value}
+        </Fact>
+      ))}
+      {attributes.map(({ name, value }) => (
+        <Fact key={name} name={name}>
+          {value.case === "text" ? value.value : "(bytes)"}
+        </Fact>
+      ))}
+    </dl>
+  );
+}
+
+function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
+  if (job === undefined) return [];
+  const { priority, slot, expiresInMs, progress, keepsResult } = job;
+  const facts: [string, string][] = [["Priority", priority]];
+  if (slot !== undefined) facts.push(["Slot", slot]);
+  if (expiresInMs !== undefined) facts.push(["Expires", `in ${duration(Number(expiresInMs))}`]);
+  if (progress !== undefined) facts.push(["Progress", progress]);
+  if (keepsResult) facts.push(["Result", "kept after the message ends"]);
+  return facts;
+}

@@ -1,0 +1,195 @@
+/** A list of messages with the controls to select them, and to change them singly or in bulk. */
+import type { PeekedMessage } from "@kqueuey/contract";
+import { type ReactNode, type RefObject, useRef, useState } from "react";
+import { Confirm } from "../components/confirm.tsx";
+import { Icon } from "../components/icon.tsx";
+import { count, plural } from "../text/format.ts";
+import { BULK_ACTIONS, type BulkAction, type BulkControls } from "./bulk-change.ts";
+import { excerptOf, MessageList, type RowControls } from "./message-list.tsx";
+
+const ROWS_PER_PAGE = 50;
+
+interface SelectableListProps {
+  /** The queue that holds the messages. */
+  readonly queue: string;
+  readonly messages: readonly PeekedMessage[];
+  readonly atMs: number;
+  /** Without any action, the messages cannot be selected. */
+  readonly actions: readonly BulkAction[];
+  readonly bulk: BulkControls;
+  /** Loads further messages, if there are any. */
+  readonly onMore?: (() => void) | undefined;
+}
+
+/** Lists the messages. An action never applies to a selected message that a filter hides. */
+export function SelectableList({
+  queue,
+  messages,
+  atMs,
+  actions,
+  bulk,
+  onMore,
+}: SelectableListProps): ReactNode {
+  const [rows, setRows] = useState(ROWS_PER_PAGE);
+  const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
+  const [pending, setPending] = useState<Choice>({ action: "delete", ids: [] });
+  const [isConfirming, setConfirming] = useState(false);
+  const selectAll = useRef<HTMLInputElement>(null);
+  const start = (choice: Choice): void => {
+    const started = new Set(choice.ids);
+    setMarked(new Set([...marked].filter((id) => !started.has(id))));
+    bulk.start({ queue, ...choice });
+    // The focused button is about to be disabled or removed.
+    selectAll.current?.focus({ preventScroll: true });
+  };
+  const onChoose = (choice: Choice): void => {
+    setPending(choice);
+    if (BULK_ACTIONS[choice.action].warning === undefined) start(choice);
+    else setConfirming(true);
+  };
+  const showMore = (): void => {
+    if (rows >= messages.length) onMore?.();
+    setRows(rows + ROWS_PER_PAGE);
+  };
+  const controls = { isBusy: bulk.progress !== undefined, actions, marked, setMarked, onChoose };
+  const isSelectable = actions.length > 0;
+  const { verb, noun, warning = "" } = BULK_ACTIONS[pending.action];
+  return (
+    <div>
+      {isSelectable && <SelectionBar messages={messages} selectAll={selectAll} {...controls} />}
+      <MessageList
+        queue={queue}
+        messages={messages.slice(0, rows)}
+        nowMs={atMs}
+        controlsOf={isSelectable ? (message) => rowControlsOf(message, controls) : undefined}
+      />
+      {(messages.length > rows || onMore !== undefined) && (
+        <button type="button" className="button" onClick={showMore}>
+          Show more
+        </button>
+      )}
+      <Confirm
+        isOpen={isConfirming}
+        onClose={() => setConfirming(false)}
+        title={`${verb} ${plural(pending.ids.length, noun)}`}
+        text={warning}
+        action={`${verb} ${plural(pending.ids.length, noun)}`}
+        onConfirm={async () => void start(pending)}
+      />
+    </div>
+  );
+}
+
+/** Shows how far a change of several messages has come, and offers to stop it. */
+export function BulkProgress({ progress, stop }: BulkControls): ReactNode {
+  if (progress === undefined || progress.total === 1) return null;
+  const { attempted, total } = progress;
+  return (
+    <div className="task">
+      <p>
+        {count(attempted)} of {count(total)}
+      </p>
+      <progress max={total} value={attempted} aria-label="Messages processed" />
+      <button type="button" className="button" onClick={stop}>
+        Stop
+      </button>
+    </div>
+  );
+}
+
+interface Choice {
+  readonly action: BulkAction;
+  readonly ids: readonly string[];
+}
+
+interface Controls {
+  readonly isBusy: boolean;
+  readonly actions: readonly BulkAction[];
+  readonly marked: ReadonlySet<string>;
+  readonly setMarked: (ids: ReadonlySet<string>) => void;
+  readonly onChoose: (choice: Choice) => void;
+}
+
+interface SelectionBarProps extends Controls {
+  readonly messages: readonly PeekedMessage[];
+  readonly selectAll: RefObject<HTMLInputElement | null>;
+}
+
+function SelectionBar({ messages, selectAll, ...controls }: SelectionBarProps): ReactNode {
+  const { isBusy, actions, marked, setMarked, onChoose } = controls;
+  const selected = messages.filter(({ messageId }) => marked.has(messageId));
+  return (
+    <div className="selection">
+      <label className="check">
+        <input
+          ref={selectAll}
+          type="checkbox"
+          checked={selected.length === messages.length}
+          onChange={({ target }) => setMarked(new Set(target.checked ? idsOf(messages) : []))}
+        />
+        Select all {count(messages.length)}
+      </label>
+      <span className="quiet" role="status">
+        {selected.length > 0 && `${count(selected.length)} selected`}
+      </span>
+      <div className="buttons">
+        {actions.map((action) => {
+          const ids = idsOf(selected.filter((message) => appliesTo(action, message)));
+          return (
+            <button
+              key={action}
+              type="button"
+              className="button button--small"
+              disabled={isBusy || ids.length === 0}
+              onClick={() => onChoose({ action, ids })}
+            >
+              {BULK_ACTIONS[action].label}
+            </button>
+          );
+        })}
+      </div>
+    </div>
+  );
+}
+
+function idsOf(messages: readonly PeekedMessage[]): readonly string[] {
+  return messages.map(({ messageId }) => messageId);
+}
+
+function appliesTo(action: BulkAction, { state }: PeekedMessage): boolean {
+  return action !== "run" || state === "delayed";
+}
+
+function rowControlsOf(message: PeekedMessage, controls: Controls): RowControls {
+  const { isBusy, actions, marked, setMarked, onChoose } = controls;
+  const id = message.messageId;
+  const name = excerptOf(message);
+  const toggle = (isOn: boolean): void =>
+    setMarked(new Set(isOn ? [...marked, id] : [...marked].filter((other) => other !== id)));
+  const button = (action: BulkAction): ReactNode => (
+    <button
+      key={action}
+      type="button"
+      className={`button button--bare${appliesTo(action, message) ? "" : " button--absent"}`}
+      title={BULK_ACTIONS[action].verb}
+      aria-label={`${BULK_ACTIONS[action].verb} ${name}`}
+      disabled={isBusy}
+      onClick={() => onChoose({ action, ids: [id] })}
+    >
+      <Icon name={BULK_ACTIONS[action].icon} />
+    </button>
+  );
+  return {
+    before: (
+      <label className="check messages__check">
+        <input
+          type="checkbox"
+          aria-label={`Select ${name}`}
+          checked={marked.has(id)}
+          onChange={({ target }) => toggle(target.checked)}
+        />
+      </label>
+    ),
+    after: <div className="messages__buttons">{actions.map(button)}</div>,
+  };
+}
