@@ -13,20 +13,8 @@ import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
 import { redriveDeadLetters } from "./admin/redrive.ts";
-import type {
-  ClientOptions,
-  ClusterStatus,
-  CreateQueueOptions,
-  EnsuredQueue,
-  EnsureQueueOptions,
-  JobClient,
-  ListQueuesOptions,
-  MoveTask,
-  QueueAttributeChanges,
-  QueueDescription,
-  QueuePage,
-  StartMoveTaskOptions,
-} from "./api/client-types.ts";
+import type { QueueAttributeChanges } from "./api/attribute-types.ts";
+import type { ClientOptions, JobClient } from "./api/client-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -36,9 +24,19 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
+import type { MoveTask, StartMoveTaskOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
 import type { JobQueue } from "./api/queue-handle-types.ts";
+import type {
+  CreateQueueOptions,
+  EnsuredQueue,
+  EnsureQueueOptions,
+  ListQueuesOptions,
+  QueueDescription,
+  QueuePage,
+} from "./api/queue-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
+import type { ClusterStatus } from "./api/status-types.ts";
 import type {
   CreateTopicOptions,
   ListSubscriptionsOptions,

@@ -21,47 +21,31 @@ export type {
   WithAuthMode,
 } from "./api/admin-types.ts";
 export type {
-  FailedAttempt,
+  DeadLetterPolicy,
+  Fairness,
+  FifoAttributes,
   JobAttributeChanges,
   JobAttributes,
-  JobCounts,
-  JobDetails,
-  JobOptions,
   Limit,
-  Priority,
+  NewQueueAttributes,
+  QueueAttributeChanges,
+  QueueAttributes,
   Rate,
   RetryPolicy,
+  WantedQueueAttributes,
 } from "./api/attribute-types.ts";
 export type {
   BatchOptions,
   Client,
   ClientOptions,
-  ClusterStatus,
-  CreateQueueOptions,
-  DeadLetterPolicy,
-  EnsuredQueue,
-  EnsureQueueOptions,
-  Fairness,
-  FifoAttributes,
-  GroupStatus,
   JobClient,
   KQueueyClient,
-  ListQueuesOptions,
-  MoveTask,
-  MoveTaskStatus,
-  NewQueueAttributes,
-  NodeStatus,
-  QueueAttributeChanges,
-  QueueAttributes,
-  QueueDescription,
-  QueuePage,
-  QueuePartition,
-  StartMoveTaskOptions,
-  WantedQueueAttributes,
 } from "./api/client-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type {
   Explanation,
+  FailedAttempt,
+  JobDetails,
   ListQueueFiguresOptions,
   ListQueueStatsOptions,
   PeekedMessage,
@@ -77,12 +61,15 @@ export type {
   QueueStatsPage,
   QueueStatsSort,
 } from "./api/inspect-types.ts";
+export type { MoveTask, MoveTaskStatus, StartMoveTaskOptions } from "./api/move-task-types.ts";
 export type {
   AttributeValue,
   BodyMessage,
   DataMessage,
+  JobOptions,
   MessageOptions,
   NewMessage,
+  Priority,
   RawMessage,
 } from "./api/new-message.ts";
 export type {
@@ -106,6 +93,16 @@ export type {
   UnchangedReason,
 } from "./api/queue-handle-types.ts";
 export type {
+  CreateQueueOptions,
+  EnsuredQueue,
+  EnsureQueueOptions,
+  JobCounts,
+  ListQueuesOptions,
+  QueueDescription,
+  QueuePage,
+  QueuePartition,
+} from "./api/queue-types.ts";
+export type {
   ListSchedulesOptions,
   PutScheduleOptions,
   PutScheduleResult,
@@ -122,6 +119,8 @@ export type {
   SchemaResult,
   StandardSchema,
 } from "./api/standard-schema.ts";
+export type { ClusterStatus, GroupStatus, NodeStatus } from "./api/status-types.ts";
+export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./api/telemetry-types.ts";
 export type {
   CreateTopicOptions,
   ListSubscriptionsOptions,
@@ -166,6 +165,5 @@ export { explainTlsFailure } from "./connections/tls-failure.ts";
 export { Postpone } from "./failures/postpone.ts";
 export { RetryLater, type RetryLaterOptions } from "./failures/retry-later.ts";
 export { linesOf } from "./producer/lines.ts";
-export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing/tracing.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";

@@ -5,10 +5,10 @@
 
 import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Admin } from "./admin/admin.ts";
-import { JobCalls } from "./admin/queue-calls.ts";
-import type { QueueDescription } from "./api/client-types.ts";
+import { QueueCalls } from "./admin/queue-calls.ts";
 import type { NewMessage } from "./api/new-message.ts";
 import type { JobHandler, JobQueue } from "./api/queue-handle-types.ts";
+import type { QueueDescription } from "./api/queue-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
@@ -30,7 +30,7 @@ import { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
 import { type ReceiptRef, Receipts, releaseAction } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
-import { JobMethods } from "./handles/queue-handle.ts";
+import { QueueHandle } from "./handles/queue-handle.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
 import { Results } from "./results/results.ts";
@@ -116,7 +116,7 @@ export interface QueueDeps {
 export type PrepareMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
 
 /** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
-export class ClientQueue extends JobMethods implements JobQueue {
+export class ClientQueue extends QueueHandle implements JobQueue {
   readonly name: string;
   readonly #producer: Producer;
   readonly #receipts: Receipts;
@@ -133,7 +133,7 @@ export class ClientQueue extends JobMethods implements JobQueue {
     ids: RequestIds,
     { admin, batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
   ) {
-    const calls = new JobCalls(name, admin, ids, rpc.timers);
+    const calls = new QueueCalls(name, admin, ids, rpc.timers);
     super({ calls, results: new Results(name, rpc), schedules: new Schedules(calls) });
     this.name = name;
     this.#workers = workers;

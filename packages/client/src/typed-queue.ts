@@ -18,20 +18,20 @@ import type {
   WorkOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
-import { JobMethods } from "./handles/queue-handle.ts";
+import { QueueHandle } from "./handles/queue-handle.ts";
 import { serialiseAll, serialiseMessage } from "./producer/typed-messages.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection } from "./validation/arguments.ts";
 import type { DataSchema } from "./validation/data-schema.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
-export class TypedQueue extends JobMethods implements JobQueue {
+export class TypedQueue extends QueueHandle implements JobQueue {
   readonly name: string;
   readonly #queue: ClientQueue;
   readonly #schema: DataSchema;
 
   constructor(queue: ClientQueue, schema: DataSchema) {
-    super(JobMethods.depsOf(queue));
+    super(QueueHandle.depsOf(queue));
     this.name = queue.name;
     this.#queue = queue;
     this.#schema = schema;

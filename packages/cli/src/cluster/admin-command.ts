@@ -5,10 +5,10 @@ import { accessKeyOf } from "../contexts/access-key.ts";
 import { caOf } from "../contexts/ca-file.ts";
 import { targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
-import { EXIT_CODE } from "../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { renderError } from "../errors/render-error.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
-import { type ClusterOptions, CommandExit, reportWaiting } from "./cluster-command.ts";
+import { type ClusterOptions, reportWaiting } from "./cluster-command.ts";
 
 /** Creates the admin client for the cluster that the options select. */
 export function adminFor(

@@ -42,17 +42,6 @@ export function exampleText(examples: readonly string[]): string {
   return `\nExamples:\n${examples.map((example) => `  $ ${example}`).join("\n")}`;
 }
 
-/** Thrown by a command that has already printed its outcome, to exit with the given code. */
-export class CommandExit extends Error {
-  override readonly name = "CommandExit";
-  readonly exitCode: number;
-
-  constructor(exitCode: number) {
-    super(`exit code ${exitCode}`);
-    this.exitCode = exitCode;
-  }
-}
-
 /** Calls `run` with a client and always closes the client afterwards. */
 export async function withClient<T>(
   context: CliContext,

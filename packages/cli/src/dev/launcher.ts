@@ -6,9 +6,8 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dataGroupsOf, errorMessage, KQueueyError } from "@kqueuey/contract";
 import { type Declarations, findLockHolder } from "@kqueuey/server";
-import { CommandExit } from "../cluster/cluster-command.ts";
 import type { CliContext } from "../environment.ts";
-import { EXIT_CODE } from "../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { renderJson } from "../render/json.ts";
 import { LOG_LINES_SHOWN, lastErrorLine, lastLineWith, logTail } from "./log-tail.ts";

@@ -75,3 +75,14 @@ export function exitCodeOf(code: ErrorCode): ExitCode {
       return EXIT_CODE.refused;
   }
 }
+
+/** Thrown by a command that has already printed its outcome, to exit with the given code. */
+export class CommandExit extends Error {
+  override readonly name = "CommandExit";
+  readonly exitCode: number;
+
+  constructor(exitCode: number) {
+    super(`exit code ${exitCode}`);
+    this.exitCode = exitCode;
+  }
+}

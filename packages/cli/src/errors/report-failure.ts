@@ -3,10 +3,9 @@ import { KQueueyError } from "@kqueuey/contract";
 import { type Command, CommanderError } from "commander";
 import { UsageError } from "../args/usage-error.ts";
 import { usageMessageOf } from "../args/usage-message.ts";
-import { CommandExit } from "../cluster/cluster-command.ts";
 import type { CliContext } from "../environment.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
-import { EXIT_CODE, exitCodeOf } from "./exit-code.ts";
+import { CommandExit, EXIT_CODE, exitCodeOf } from "./exit-code.ts";
 import { withFlagNames } from "./field-to-flag.ts";
 import { renderError } from "./render-error.ts";
 

@@ -11,18 +11,16 @@ import {
   type RpcResponse,
   withScopeAdvice,
 } from "@kqueuey/contract";
+import type { QueueAttributeChanges } from "../api/attribute-types.ts";
+import type { MoveTask, MoveTaskStatus, StartMoveTaskOptions } from "../api/move-task-types.ts";
 import type {
-  ClusterStatus,
   CreateQueueOptions,
   ListQueuesOptions,
-  MoveTask,
-  MoveTaskStatus,
-  QueueAttributeChanges,
   QueueDescription,
   QueuePage,
   QueuePartition,
-  StartMoveTaskOptions,
-} from "../api/client-types.ts";
+} from "../api/queue-types.ts";
+import type { ClusterStatus } from "../api/status-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";

@@ -11,12 +11,12 @@ import type {
   ScalarValues,
 } from "@kqueuey/contract";
 import { expectTypeOf, test } from "vitest";
-import type { JobAttributes } from "../api/attribute-types.ts";
 import type {
+  JobAttributes,
   QueueAttributeChanges,
   QueueAttributes,
   WantedQueueAttributes,
-} from "../api/client-types.ts";
+} from "../api/attribute-types.ts";
 
 test("the client's interfaces have exactly the attributes of the table", () => {
   expectTypeOf<keyof QueueAttributes>().toEqualTypeOf<AttributeName>();

@@ -22,7 +22,7 @@ import type {
   NewQueueAttributes,
   QueueAttributes,
   WantedQueueAttributes,
-} from "../api/client-types.ts";
+} from "../api/attribute-types.ts";
 import {
   checkValues,
   integerInRange,

@@ -9,14 +9,12 @@ import {
   PARTITIONS_ATTRIBUTE,
 } from "@kqueuey/contract";
 import type {
-  CreateQueueOptions,
-  EnsuredQueue,
-  EnsureQueueOptions,
   NewQueueAttributes,
   QueueAttributeChanges,
   QueueAttributes,
   WantedQueueAttributes,
-} from "../api/client-types.ts";
+} from "../api/attribute-types.ts";
+import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "../api/queue-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { warnOnce } from "../validation/unknown-options.ts";

@@ -1,6 +1,8 @@
 /** Converts the job control state in descriptions and inspections to the public types. */
 import type { JobCounts as CountsMessage, JobDetails as DetailsMessage } from "@kqueuey/contract";
-import type { JobCounts, JobDetails, Priority } from "../api/attribute-types.ts";
+import type { JobDetails } from "../api/inspect-types.ts";
+import type { Priority } from "../api/new-message.ts";
+import type { JobCounts } from "../api/queue-types.ts";
 
 /** Converts the job counts of a queue. */
 export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): JobCounts {

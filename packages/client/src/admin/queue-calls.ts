@@ -1,6 +1,6 @@
 /** Executes the calls of `JobService` for one queue. */
 
-import { KQueueyError, type RpcRequestInit, type RpcResponse } from "@kqueuey/contract";
+import type { RpcRequestInit, RpcResponse } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
@@ -9,7 +9,7 @@ import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
 
 /** Sends job control calls with the generated protobuf codec. */
-export class JobCalls {
+export class QueueCalls {
   readonly queue: string;
   readonly timers: Timers;
   readonly #admin: Admin;
@@ -35,15 +35,4 @@ export class JobCalls {
   ): Promise<RpcResponse<M>> {
     return this.#admin.exchange(method, request, options, { requirement });
   }
-}
-
-/** Returns `value` as one of the known outcomes. Throws INTERNAL if a node has responded with another one. */
-export function knownOutcome<const Outcome extends string>(
-  value: string,
-  known: readonly Outcome[],
-): NoInfer<Outcome> {
-  const outcome = known.find((each) => each === value);
-  if (outcome !== undefined) return outcome;
-  const text = `the node responded with the unknown outcome ${JSON.stringify(value)}: upgrade @kqueuey/client`;
-  throw new KQueueyError("INTERNAL", text);
 }

@@ -1,6 +1,6 @@
 /** Starts the move task for the dead letters of one queue, given that queue's own name. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { StartMoveTaskOptions } from "../api/client-types.ts";
+import type { StartMoveTaskOptions } from "../api/move-task-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { Admin } from "./admin.ts";
 

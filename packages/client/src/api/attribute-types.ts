@@ -1,4 +1,88 @@
-/** Public types for the job control settings and state of queues and messages. */
+/** Public types for the attributes of a queue. */
+
+/** The configuration of a queue. */
+export interface QueueAttributes extends JobAttributes {
+  /** How long a received message is hidden from other consumers, from 0 to 43,200,000 ms. Default: 30,000. */
+  readonly visibilityTimeoutMs: number;
+  /** How long a new message waits before it can be received, from 0 to 900,000 ms. Default: 0. */
+  readonly delayMs: number;
+  /** How long a message is kept, from 60,000 to 4,294,967,295 ms (49.7 days). Default: 345,600,000 (4 days). */
+  readonly retentionMs: number;
+  /** The maximum message size, from 1,024 to 1,048,576 bytes. Default: 1,048,576. */
+  readonly maximumMessageBytes: number;
+  /** How long a receive without its own `waitMs` waits for a message, from 0 to 20,000 ms. Default: 0. */
+  readonly receiveWaitMs: number;
+  /** Where a message goes after too many receives without an acknowledgement. Default: no dead-letter queue. */
+  readonly deadLetter: DeadLetterPolicy | undefined;
+  /**
+   * The settings of a FIFO queue, whose name ends with `.fifo`. It is `undefined` for a standard queue. The type of a
+   * queue cannot be changed.
+   */
+  readonly fifo: FifoAttributes | undefined;
+  /** The fairness thresholds of a standard queue. `undefined` means the defaults: 30 messages and 10 %. */
+  readonly fairness: Fairness | undefined;
+  /**
+   * The number of partitions, from 1 to 64. Partitions spread one busy queue over several nodes, and their number can
+   * be changed while the queue is in use. A FIFO queue needs the deduplication scope `messageGroup`. Default: 1. A
+   * description omits it if the queue has never been partitioned.
+   */
+  readonly partitions?: number | undefined;
+}
+
+/**
+ * Defines when a message group of a standard queue counts as noisy. Messages of other groups are then delivered first.
+ * A group must reach both thresholds.
+ */
+export interface Fairness {
+  /** The group has at least this many messages in flight, from 1 to 1,000,000. */
+  readonly inFlightMin: number;
+  /**
+   * The group has more than this percentage of all messages in flight, from 1 to 100. The value 100 disables fairness.
+   */
+  readonly inFlightPercent: number;
+}
+
+/** The deduplication settings of a FIFO queue. */
+export interface FifoAttributes {
+  /**
+   * Whether a deduplication id applies to the whole queue or to one message group. It can be changed only to
+   * `messageGroup`, by a call that also changes `partitions`.
+   */
+  readonly deduplicationScope: "queue" | "messageGroup";
+  /** Whether a message without a deduplication id uses the SHA-256 hash of its body as one. */
+  readonly contentBasedDeduplication: boolean;
+}
+
+/** Moves messages that keep failing to a dead-letter queue. */
+export interface DeadLetterPolicy {
+  /** The name of the dead-letter queue. */
+  readonly queue: string;
+  /** How many times a message may be received before it is dead-lettered, from 1 to 1,000. */
+  readonly maximumReceives: number;
+}
+
+/** The attributes of a new queue. Omitted attributes take their defaults. */
+export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };
+
+/**
+ * The attributes to change. Omitted attributes keep their values. `null` removes the dead-letter policy or a job
+ * control attribute.
+ */
+export type QueueAttributeChanges = {
+  readonly [K in Exclude<
+    keyof QueueAttributes,
+    "deadLetter" | keyof JobAttributes
+  >]?: QueueAttributes[K];
+} & JobAttributeChanges & { readonly deadLetter?: DeadLetterPolicy | null };
+
+/**
+ * The desired attributes of a queue. An omitted attribute keeps its value, or takes its default in a new queue.
+ * `deadLetter: null` means no dead-letter queue, and `null` turns a job control attribute off.
+ */
+export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter" | keyof JobAttributes> &
+  JobAttributeChanges & {
+    readonly deadLetter?: DeadLetterPolicy | null | undefined;
+  };
 
 /** The job control attributes of a queue. A description has only the attributes that are in effect. */
 export interface JobAttributes {
@@ -68,68 +152,4 @@ export interface Rate {
   readonly perMs?: number | undefined;
   /** How many deliveries may start at once after an idle period. Default: one second's worth, and at least 1. */
   readonly burst?: number | undefined;
-}
-
-/** The priority of a message. */
-export type Priority = "high" | "normal" | "low";
-
-/** The job control options of a new message. */
-export interface JobOptions {
-  /** Messages of a higher priority are delivered first. Standard queues only. Default: `"normal"`. */
-  readonly priority?: Priority | undefined;
-  /**
-   * The time to live, counted from when the message first becomes available. No delivery starts after it has ended, but
-   * a running handler may finish.
-   */
-  readonly ttlMs?: number | undefined;
-  /**
-   * A name of 1 to 128 characters without control characters. The message replaces the waiting message of this
-   * slot, and is not delivered while another message of the slot is in flight. Standard queues only.
-   */
-  readonly slot?: string | undefined;
-  /** With `slot`: the longest time by which later sends may postpone the delivery, counted from the first send. */
-  readonly maxDelayMs?: number | undefined;
-  /** Keeps the result of the message for this long after the message has ended, from 1 to 86,400,000 ms. */
-  readonly keepResultMs?: number | undefined;
-}
-
-/** What the job control features currently hold in a queue. */
-export interface JobCounts {
-  /** The number of available messages with the priority `high`. */
-  readonly availableHigh: number;
-  /** The number of available messages with the priority `low`. */
-  readonly availableLow: number;
-  /** The number of message groups that have available messages but wait for their limit or for the end of a hold. */
-  readonly limitedGroups: number;
-  /** The number of FIFO message groups whose first message is in flight or delayed. */
-  readonly blockedGroups: number;
-  readonly schedules: number;
-  readonly slots: number;
-  readonly results: number;
-}
-
-/** The job control state of one message. */
-export interface JobDetails {
-  readonly priority: Priority;
-  readonly slot: string | undefined;
-  /** The milliseconds until the message's time to live ends, or `undefined` if it has none. */
-  readonly expiresInMs: number | undefined;
-  /** The ten most recent failed attempts, oldest first. */
-  readonly attempts: readonly FailedAttempt[];
-  /** The last progress that a worker reported. */
-  readonly progress: string | undefined;
-  /** Whether the message was sent with `keepResultMs`. */
-  readonly keepsResult: boolean;
-}
-
-/** One failed attempt to process a message. */
-export interface FailedAttempt {
-  /** The receive count of the attempt. */
-  readonly number: number;
-  /** When the attempt failed, as a Unix timestamp in milliseconds. */
-  readonly failedAtMs: number;
-  /** The reason that the worker gave, or `lease expired`. */
-  readonly error: string;
-  /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
-  readonly stack?: string;
 }

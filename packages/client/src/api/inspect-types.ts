@@ -1,5 +1,5 @@
 /** Public types of the read-only inspection calls, which never lease a message or count a receive. */
-import type { JobDetails } from "./attribute-types.ts";
+import type { Priority } from "./new-message.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Selects the messages that {@link JobClient.peekMessages} returns. See {@link PeekOptions.state}. */
@@ -237,3 +237,29 @@ export type QueueFigures = QueueStats;
 
 /** @deprecated Use {@link QueueStatsPage}. */
 export type QueueFiguresPage = QueueStatsPage;
+
+/** The job control state of one message. */
+export interface JobDetails {
+  readonly priority: Priority;
+  readonly slot: string | undefined;
+  /** The milliseconds until the message's time to live ends, or `undefined` if it has none. */
+  readonly expiresInMs: number | undefined;
+  /** The ten most recent failed attempts, oldest first. */
+  readonly attempts: readonly FailedAttempt[];
+  /** The last progress that a worker reported. */
+  readonly progress: string | undefined;
+  /** Whether the message was sent with `keepResultMs`. */
+  readonly keepsResult: boolean;
+}
+
+/** One failed attempt to process a message. */
+export interface FailedAttempt {
+  /** The receive count of the attempt. */
+  readonly number: number;
+  /** When the attempt failed, as a Unix timestamp in milliseconds. */
+  readonly failedAtMs: number;
+  /** The reason that the worker gave, or `lease expired`. */
+  readonly error: string;
+  /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
+  readonly stack?: string;
+}

@@ -1,5 +1,4 @@
 /** Public types for messages to send. */
-import type { JobOptions } from "./attribute-types.ts";
 
 /** The value of a message attribute: a string, bytes, or a value with an explicit Amazon SQS data type. */
 export type AttributeValue =
@@ -65,3 +64,26 @@ export type RawMessage<Data = unknown> = string | Uint8Array | BodyMessage<Data>
  * only `{ data }`.
  */
 export type NewMessage<Data = unknown, Raw = RawMessage<Data>> = DataMessage<Data> | Raw;
+
+/** The priority of a message. */
+export type Priority = "high" | "normal" | "low";
+
+/** The job control options of a new message. */
+export interface JobOptions {
+  /** Messages of a higher priority are delivered first. Standard queues only. Default: `"normal"`. */
+  readonly priority?: Priority | undefined;
+  /**
+   * The time to live, counted from when the message first becomes available. No delivery starts after it has ended, but
+   * a running handler may finish.
+   */
+  readonly ttlMs?: number | undefined;
+  /**
+   * A name of 1 to 128 characters without control characters. The message replaces the waiting message of this
+   * slot, and is not delivered while another message of the slot is in flight. Standard queues only.
+   */
+  readonly slot?: string | undefined;
+  /** With `slot`: the longest time by which later sends may postpone the delivery, counted from the first send. */
+  readonly maxDelayMs?: number | undefined;
+  /** Keeps the result of the message for this long after the message has ended, from 1 to 86,400,000 ms. */
+  readonly keepResultMs?: number | undefined;
+}

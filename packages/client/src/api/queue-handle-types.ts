@@ -3,9 +3,14 @@
  * added after a release must be optional.
  */
 
-import type { JobOptions } from "./attribute-types.ts";
 import type { CallOptions } from "./call-options.ts";
-import type { BodyMessage, DataMessage, NewMessage, RawMessage } from "./new-message.ts";
+import type {
+  BodyMessage,
+  DataMessage,
+  JobOptions,
+  NewMessage,
+  RawMessage,
+} from "./new-message.ts";
 import type {
   ListSchedulesOptions,
   PutScheduleOptions,

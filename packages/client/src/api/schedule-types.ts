@@ -1,8 +1,7 @@
 /** Public types for schedules, which send a message at regular times. */
 
-import type { JobOptions } from "./attribute-types.ts";
 import type { CallOptions } from "./call-options.ts";
-import type { AttributeValue, NewMessage, RawMessage } from "./new-message.ts";
+import type { AttributeValue, JobOptions, NewMessage, RawMessage } from "./new-message.ts";
 
 /** When a schedule runs. Set either `cron` or `everyMs`. */
 export interface ScheduleTiming {

@@ -1,7 +1,7 @@
 /** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
 
 import { isFifoQueueName, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import { type JobCalls, knownOutcome } from "../admin/queue-calls.ts";
+import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
@@ -9,6 +9,7 @@ import { noop } from "../async/noop.ts";
 import { requires } from "../compatibility/requirements.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import { textOrData, toProtobufMessage } from "../producer/protobuf-message.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
 import { jsonOf } from "../validation/data-schema.ts";
 
@@ -102,7 +103,7 @@ export class FollowUps {
 
 /** Makes the `Complete` call. Rejects without an acknowledgement if the result or a message is invalid. */
 export async function complete(
-  calls: JobCalls,
+  calls: QueueCalls,
   { receiptHandle, result, followUps }: CompletionRequest,
   options: CallOptions,
 ): Promise<CompletionOutcome> {

@@ -1,7 +1,7 @@
 /** Cancels, reschedules and retries single messages. */
 
 import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
-import { type JobCalls, knownOutcome } from "../admin/queue-calls.ts";
+import type { QueueCalls } from "../admin/queue-calls.ts";
 import type {
   CancelOptions,
   CancelOutcome,
@@ -15,6 +15,7 @@ import type { CallOptions } from "../api/types.ts";
 import { featureLevelError } from "../compatibility/feature-levels.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -32,7 +33,7 @@ const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 
 /** Implements `JobQueue.cancel`. */
 export async function cancelMessage(
-  calls: JobCalls,
+  calls: QueueCalls,
   target: MessageTarget | KeyTarget,
   given: CancelOptions,
 ): Promise<CancelOutcome> {
@@ -52,7 +53,7 @@ export async function cancelMessage(
 
 /** Implements `JobQueue.reschedule`. */
 export async function rescheduleMessage(
-  calls: JobCalls,
+  calls: QueueCalls,
   target: MessageTarget | KeyTarget,
   to: DueTime,
   given: CallOptions,
@@ -74,7 +75,7 @@ export async function rescheduleMessage(
 
 /** Implements `JobQueue.retry`. */
 export async function retryMessage(
-  calls: JobCalls,
+  calls: QueueCalls,
   messageId: string,
   given: CallOptions,
 ): Promise<RetryOutcome> {
@@ -105,7 +106,7 @@ function requirementOf(target: ReturnType<typeof targetOf>): Requirement | undef
   return requires("keyTargets", "selecting a message by its key");
 }
 
-function delayUntil(to: DueTime, { timers }: JobCalls): number {
+function delayUntil(to: DueTime, { timers }: QueueCalls): number {
   if (isRecord(to)) {
     checkMessageOptions(to);
     warnUnknownOptions("the new time", to, { delayMs: true, at: true });

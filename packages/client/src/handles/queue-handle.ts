@@ -1,6 +1,6 @@
-/** The job control methods that queue handles with and without a schema share. */
+/** The methods for single messages, results and schedules, which queue handles with and without a schema share. */
 import { isRecord } from "@kqueuey/contract";
-import type { JobCalls } from "../admin/queue-calls.ts";
+import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
   CancelOptions,
@@ -44,24 +44,24 @@ const COMPLETION: RulesOf<Completion> = {
   publish: isListFor("topic"),
 };
 
-/** The objects that execute the job control calls of one queue. */
-export interface JobDeps {
-  readonly calls: JobCalls;
+/** The objects that execute the calls of one queue. */
+export interface QueueHandleDeps {
+  readonly calls: QueueCalls;
   readonly results: Results;
   readonly schedules: Schedules;
 }
 
 /** The base class of queue handles. The subclass decides how messages are validated and sent. */
-export abstract class JobMethods {
-  readonly #jobs: JobDeps;
+export abstract class QueueHandle {
+  readonly #deps: QueueHandleDeps;
 
-  constructor(jobs: JobDeps) {
-    this.#jobs = jobs;
+  constructor(deps: QueueHandleDeps) {
+    this.#deps = deps;
   }
 
   /** Returns the collaborators of a handle, so that another handle for the same queue can share them. */
-  protected static depsOf(handle: JobMethods): JobDeps {
-    return handle.#jobs;
+  protected static depsOf(handle: QueueHandle): QueueHandleDeps {
+    return handle.#deps;
   }
 
   abstract send(message: NewMessage, options?: CallOptions): Promise<Sent>;
@@ -70,7 +70,7 @@ export abstract class JobMethods {
   abstract serialise(message: NewMessage): NewMessage | Promise<NewMessage>;
 
   cancel(target: MessageTarget | KeyTarget, options: CancelOptions = {}): Promise<CancelOutcome> {
-    return cancelMessage(this.#jobs.calls, target, options);
+    return cancelMessage(this.#deps.calls, target, options);
   }
 
   reschedule(
@@ -78,20 +78,20 @@ export abstract class JobMethods {
     to: DueTime,
     options: CallOptions = {},
   ): Promise<RescheduleOutcome> {
-    return rescheduleMessage(this.#jobs.calls, target, to, options);
+    return rescheduleMessage(this.#deps.calls, target, to, options);
   }
 
   retry(messageId: string, options: CallOptions = {}): Promise<RetryOutcome> {
-    return retryMessage(this.#jobs.calls, messageId, options);
+    return retryMessage(this.#deps.calls, messageId, options);
   }
 
   result<Result>(messageId: string, options: ResultOptions = {}): Promise<JobResult<Result>> {
-    return this.#jobs.results.get(messageId, options);
+    return this.#deps.results.get(messageId, options);
   }
 
   async call<Result>(message: NewMessage, options: CallOptions = {}): Promise<JobResult<Result>> {
     rejectMessageOptions(options);
-    return this.#jobs.results.call((kept, limits) => this.send(kept, limits), message, options);
+    return this.#deps.results.call((kept, limits) => this.send(kept, limits), message, options);
   }
 
   async complete(
@@ -105,7 +105,7 @@ export abstract class JobMethods {
       send = [],
       publish = [],
     } = checkOptions("a completion", completion, COMPLETION);
-    const followUps = new FollowUps(this.#jobs.calls.timers);
+    const followUps = new FollowUps(this.#deps.calls.timers);
     for (const entry of send) {
       rejectMessageOptions(entry);
       followUps.add("queue", entry.queue, entry.message);
@@ -116,7 +116,7 @@ export abstract class JobMethods {
     }
     const request = { receiptHandle: handleOf(receipt), result, followUps };
     const run = async (): Promise<boolean> =>
-      (await complete(this.#jobs.calls, request, options)) === "effective";
+      (await complete(this.#deps.calls, request, options)) === "effective";
     return receipt instanceof DeliveredMessage ? receipt.completeWith(run) : run();
   }
 
@@ -127,31 +127,31 @@ export abstract class JobMethods {
   ): Promise<PutScheduleResult> {
     checkIsDefinition(definition);
     const message = await this.serialise(definition.message);
-    return this.#jobs.schedules.put(name, { ...definition, message }, options);
+    return this.#deps.schedules.put(name, { ...definition, message }, options);
   }
 
   getSchedule(name: string, options: CallOptions = {}): Promise<Schedule | undefined> {
-    return this.#jobs.schedules.get(name, options);
+    return this.#deps.schedules.get(name, options);
   }
 
   listSchedules(options: ListSchedulesOptions = {}): Promise<SchedulePage> {
-    return this.#jobs.schedules.list(options);
+    return this.#deps.schedules.list(options);
   }
 
   async deleteSchedule(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#jobs.schedules.change("deleteSchedule", name, options);
+    await this.#deps.schedules.change("deleteSchedule", name, options);
   }
 
   pauseSchedule(name: string, options: CallOptions = {}): Promise<{ readonly changed: boolean }> {
-    return this.#jobs.schedules.change("pauseSchedule", name, options);
+    return this.#deps.schedules.change("pauseSchedule", name, options);
   }
 
   resumeSchedule(name: string, options: CallOptions = {}): Promise<{ readonly changed: boolean }> {
-    return this.#jobs.schedules.change("resumeSchedule", name, options);
+    return this.#deps.schedules.change("resumeSchedule", name, options);
   }
 
   runSchedule(name: string, options: CallOptions = {}): Promise<{ readonly messageId: string }> {
-    return this.#jobs.schedules.run(name, options);
+    return this.#deps.schedules.run(name, options);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Validates the job control options of a new message. */
 import { type HotJobOptions, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
-import type { JobOptions } from "../api/attribute-types.ts";
+import type { JobOptions } from "../api/new-message.ts";
 import { checkValues, integerInRange, isId, oneOf, type RulesOf } from "../validation/arguments.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 

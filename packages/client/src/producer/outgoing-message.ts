@@ -7,11 +7,11 @@ import {
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { JobOptions } from "../api/attribute-types.ts";
 import type {
   AttributeValue,
   BodyMessage,
   DataMessage,
+  JobOptions,
   MessageOptions,
   NewMessage,
 } from "../api/new-message.ts";

@@ -10,12 +10,12 @@ import {
   KQueueyError,
   METHOD,
 } from "@kqueuey/contract";
-import { knownOutcome } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type { JobResult, JobStatus, ResultOptions } from "../api/queue-handle-types.ts";
 import type { CallOptions, Sent } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { requires } from "../compatibility/requirements.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import {

@@ -10,7 +10,7 @@ import {
   type ScheduleDefinitionSchema,
   type Schedule as ScheduleMessage,
 } from "@kqueuey/contract";
-import { type JobCalls, knownOutcome } from "../admin/queue-calls.ts";
+import type { QueueCalls } from "../admin/queue-calls.ts";
 import type {
   ListSchedulesOptions,
   PutScheduleOptions,
@@ -21,7 +21,8 @@ import type {
 } from "../api/schedule-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { rejectMessageOptions, toOutgoingMessage } from "../producer/outgoing-message.ts";
-import { scheduledMessageOf, toProtobufMessage } from "../producer/protobuf-message.ts";
+import { toProtobufMessage } from "../producer/protobuf-message.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
 import {
   CALL_RULES,
   checkedLater,
@@ -33,6 +34,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
+import { scheduledMessageOf } from "./scheduled-message.ts";
 
 /** It includes the properties of a stored schedule, so that a changed copy of one is a valid definition. */
 const DEFINITION: RulesOf<Schedule> = {
@@ -56,9 +58,9 @@ const LIST: RulesOf<ListSchedulesOptions> = {
 
 /** Implements the schedule methods of `JobQueue`. */
 export class Schedules {
-  readonly #calls: JobCalls;
+  readonly #calls: QueueCalls;
 
-  constructor(calls: JobCalls) {
+  constructor(calls: QueueCalls) {
     this.#calls = calls;
   }
 
@@ -137,7 +139,7 @@ function checkName(name: unknown): string {
 }
 
 function definitionMessage(
-  { queue, timers }: JobCalls,
+  { queue, timers }: QueueCalls,
   definition: ScheduleDefinition,
 ): MessageInitShape<typeof ScheduleDefinitionSchema> {
   checkIsDefinition(definition);

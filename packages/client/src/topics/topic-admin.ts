@@ -9,7 +9,6 @@ import {
   TOPIC_PAGE_SIZE,
 } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
-import { knownOutcome } from "../admin/queue-calls.ts";
 import type {
   CreateTopicOptions,
   ListSubscriptionsOptions,
@@ -24,6 +23,7 @@ import type {
 } from "../api/topic-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import {

@@ -8,8 +8,9 @@
  */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
+import type { DeadLetterPolicy } from "../api/attribute-types.ts";
 import type { AttributeValue, NewMessage } from "../api/new-message.ts";
+import type { QueueDescription } from "../api/queue-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";

@@ -1,22 +1,13 @@
-/** Tests a worker's follow-up messages, results, progress, retries and pacing. */
+/** Tests a worker's follow-up messages, results and progress. */
+
 import { describe, expect, onTestFinished, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
+import { sleep } from "../../test/queue-kinds.ts";
 import { js } from "../../test/untyped.ts";
-import {
-  createClient,
-  type JobContext,
-  type JobHandler,
-  KQueueyError,
-  RetryLater,
-  type WorkOptions,
-} from "../index.ts";
-import { createTestCluster, type LocalCluster } from "../testing/index.ts";
+import { createClient, type JobContext, type JobHandler, KQueueyError } from "../index.ts";
+import { createTestCluster } from "../testing/index.ts";
 
 const ignore = (): void => {};
-
-function sleep(kq: LocalCluster, ms: number): Promise<void> {
-  return new Promise((resolve) => kq.transport.timers.schedule(ms, resolve));
-}
 
 describe("follow-up messages and results", () => {
   test("only messages with outputs use Complete, and the others are acknowledged in a batch", async () => {
@@ -163,155 +154,5 @@ describe("follow-up messages and results", () => {
     });
     await kq.advance("6s");
     expect(await queue.result(messageId)).toMatchObject({ status: "running", progress: "20 %" });
-  });
-});
-
-describe("retries", () => {
-  const HOUR_MS = 3_600_000;
-  test.for<[string, WorkOptions, Error, number]>([
-    ["the queue's policy by default", {}, new Error("x"), 2],
-    ["the worker's retry option", { retry: { first: 3 * HOUR_MS } }, new Error("x"), 3],
-    ["the worker's retryDelayMs", { retryDelayMs: () => 24 * HOUR_MS }, new Error("x"), 24],
-    ["the delay of a RetryLater", {}, new RetryLater("x", { delayMs: 5 * HOUR_MS }), 5],
-  ])("a failed message waits for %s", async ([, options, error, hours]) => {
-    const { kq, client, queue } = await startJobCluster({
-      retry: { initialMs: 2 * HOUR_MS, jitterPercent: 0 },
-    });
-    const { messageId } = await queue.send("a");
-    const errors: unknown[] = [];
-    queue.work(() => Promise.reject(error), {
-      ...options,
-      onError: (each) => void errors.push(each),
-    });
-    await kq.advance("1s");
-    const { remainingMs = 0 } = await client.explainMessage("q", messageId);
-    expect(Math.round(remainingMs / 60_000)).toBe(hours * 60);
-    expect(errors).toEqual([error]);
-  });
-
-  test("a hold stops its group, including prefetched messages, and no other group", async () => {
-    const { kq, queue } = await startJobCluster();
-    const started: string[] = [];
-    const worker = queue.work(
-      async ({ text, receiveCount }) => {
-        started.push(text);
-        await sleep(kq, 100);
-        if (text === "a1" && receiveCount === 1)
-          throw new RetryLater("429", { holdGroupMs: 60_000 });
-      },
-      { concurrency: 1, prefetch: 5, onError: ignore },
-    );
-    await queue.sendBatch(
-      ["a1", "a2", "b1", "a3"].map((body) => ({ body, groupId: body.charAt(0) })),
-    );
-    await kq.advance("59s");
-    expect(started).toEqual(["a1", "b1"]);
-    await kq.advance("3s");
-    expect(worker.stats()).toMatchObject({ completed: 4, failed: 1 });
-  });
-});
-
-describe("pacing", () => {
-  test("messages that the first poll received in excess from a limited queue lose no attempt", async () => {
-    const { kq, queue } = await startJobCluster({ limit: { inFlight: 1_000 } });
-    await queue.sendBatch(["a", "b", "c", "d"]);
-    const counts: number[] = [];
-    queue.work(({ receiveCount }) => void counts.push(receiveCount), {
-      concurrency: 1,
-      prefetch: 9,
-    });
-    await kq.until(() => counts.length === 4, "1m");
-    expect(counts).toEqual([1, 1, 1, 1]);
-  });
-
-  test("a worker fills its handlers from a limited queue at once, and never prefetches", async () => {
-    const { kq, client, queue } = await startJobCluster({ limit: { inFlight: 1_000 } });
-    await queue.sendBatch(Array.from({ length: 100 }, () => "x"));
-    let waitingMax = 0;
-    const worker = queue.work(
-      async () => {
-        await sleep(kq, 1_000);
-        waitingMax = Math.max(waitingMax, worker.stats().waiting);
-      },
-      { concurrency: 20, prefetch: 50 },
-    );
-    await kq.advance(1);
-    expect(await client.describeQueue("q")).toMatchObject({ inFlight: 20 });
-    await kq.advance("5100ms");
-    expect([worker.stats().completed, waitingMax]).toEqual([100, 0]);
-  });
-
-  test("handlers start at the queue's rate on the virtual clock", async () => {
-    const { kq, queue } = await startJobCluster({ limit: { rate: { count: 1, perMs: 10_000 } } });
-    await queue.sendBatch(Array.from({ length: 10 }, () => "x"));
-    const worker = queue.work(ignore);
-    await kq.advance("35s");
-    expect(worker.stats().completed).toBe(4);
-  });
-
-  test("a FIFO worker holds no message behind its group's head on a limited queue", async () => {
-    const { kq, client } = await startJobCluster();
-    await client.createQueue("f.fifo", { attributes: { limit: { inFlight: 1_000 } } });
-    const fifo = client.queue("f.fifo");
-    await fifo.sendBatch(
-      Array.from({ length: 60 }, (_, at) => ({ body: "x", groupId: `g${at % 2}`, key: `k${at}` })),
-    );
-    let waitingMax = 0;
-    const worker = fifo.work(
-      async () => {
-        await sleep(kq, 10);
-        waitingMax = Math.max(waitingMax, worker.stats().waiting);
-      },
-      { concurrency: 50 },
-    );
-    await kq.until(() => worker.stats().completed === 60, "1m");
-    expect(waitingMax).toBe(0);
-  });
-
-  test.each([{ prefetch: 50 }, {}])(
-    "a worker with slow handlers and %j prefetches at most its concurrency from a queue with priorities",
-    async (options) => {
-      const { kq, queue } = await startJobCluster();
-      await queue.sendBatch(
-        Array.from({ length: 100 }, () => ({ body: "x", priority: "low" as const })),
-      );
-      // Without the option, a worker prefetches only after a fast handler.
-      let fastRuns = "prefetch" in options ? 0 : 1;
-      const worker = queue.work(() => sleep(kq, fastRuns-- > 0 ? 1 : 1_000), {
-        concurrency: 3,
-        ...options,
-      });
-      await kq.advance(100);
-      expect(worker.stats()).toMatchObject({ running: 3, waiting: 3 });
-    },
-  );
-
-  test("an urgent message waits for about 50 ms of prefetched work if the handlers are fast", async () => {
-    const { kq, queue } = await startJobCluster();
-    await queue.sendBatch(
-      Array.from({ length: 1_000 }, () => ({ body: "x", priority: "low" as const })),
-    );
-    const started: string[] = [];
-    const handle = ({ text }: { text: string }): Promise<void> => {
-      started.push(text);
-      return sleep(kq, 1);
-    };
-    queue.work(handle, { concurrency: 1 });
-    await kq.advance(300);
-    await queue.send({ body: "urgent", priority: "high" });
-    const before = started.length;
-    await kq.advance(300);
-    expect(started.slice(before, before + 55)).toContain("urgent");
-  });
-
-  test("messages() does not receive ahead of its loop from a limited queue", async () => {
-    const { kq, client, queue } = await startJobCluster({ limit: { inFlight: 1_000 } });
-    await queue.sendBatch(["a", "b", "c"]);
-    for await (const message of queue.messages()) {
-      await kq.advance(100);
-      expect(await client.describeQueue("q")).toMatchObject({ inFlight: 1 });
-      await message.ack();
-      if (message.text === "b") break;
-    }
   });
 });

@@ -1,14 +1,14 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
 
 import { isRecord, KQueueyError } from "@kqueuey/contract";
-import type { JobCalls } from "../admin/queue-calls.ts";
+import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
 import { type CompletionOutcome, complete, FollowUps } from "../follow-ups/completion.ts";
-import { JobMethods } from "../handles/queue-handle.ts";
+import { QueueHandle } from "../handles/queue-handle.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { ClientTopic } from "../topics/topic.ts";
 import type { Tracing } from "../tracing/tracing.ts";
@@ -19,7 +19,7 @@ const NO_ROOM_PAUSE_MS = 1_000;
 
 /** The collaborators of `HandlerOutputs`. */
 export interface HandlerOutputsDeps {
-  readonly calls: JobCalls;
+  readonly calls: QueueCalls;
   readonly timers: Timers;
   readonly tracing: Tracing | undefined;
   /** Returns the feature level that all nodes of the cluster support. */
@@ -27,7 +27,7 @@ export interface HandlerOutputsDeps {
 }
 
 /** One run of a handler, as `HandlerOutputs` sees it. */
-interface HandlerRun {
+interface RunningHandler {
   readonly message: DeliveredMessage;
   /** Undefined until the handler adds a follow-up message. */
   followUps: FollowUps | undefined;
@@ -55,7 +55,7 @@ export class HandlerOutputs {
   }
 
   /** Adds a follow-up message for a queue handle, a queue name or a topic handle. */
-  send(run: HandlerRun, queue: string | { readonly name: string }, message: NewMessage): void {
+  send(run: RunningHandler, queue: string | { readonly name: string }, message: NewMessage): void {
     if (run.hasEnded) {
       const text =
         "context.send was called after the handler had ended: await the work that calls it";
@@ -70,14 +70,14 @@ export class HandlerOutputs {
       // A handle may come from another copy of this package, so its class does not identify a topic.
       typeof queue !== "string" && "publishBatch" in queue ? "topic" : "queue",
       typeof queue === "string" ? queue : queue.name,
-      queue instanceof JobMethods || queue instanceof ClientTopic
+      queue instanceof QueueHandle || queue instanceof ClientTopic
         ? queue.serialise(traced)
         : traced,
     );
   }
 
   /** Records progress for the next lease renewal. */
-  progress({ message }: HandlerRun, text: string): void {
+  progress({ message }: RunningHandler, text: string): void {
     if (typeof text !== "string") throw invalidValue("the progress", text, "a string");
     if (offers(this.#deps.featureLevel(), "progress")) {
       // Progress has the same size limit as a failure reason.
@@ -91,7 +91,7 @@ export class HandlerOutputs {
    * Acknowledges the message of a handler that returned `value`, together with its outputs. While too many follow-up
    * messages are in transit, it keeps trying until the run is aborted, so that the finished work does not run again.
    */
-  async complete(run: HandlerRun, value: unknown): Promise<CompletionOutcome> {
+  async complete(run: RunningHandler, value: unknown): Promise<CompletionOutcome> {
     const { message, followUps } = run;
     const result = message.keepsResult ? value : undefined;
     const request = { receiptHandle: message.receiptHandle, result, followUps };
@@ -111,7 +111,7 @@ export class HandlerOutputs {
 }
 
 /** Whether a handler that returned `value` needs a `Complete` call. Any other message is acknowledged in a batch. */
-export function hasOutputs({ message, followUps }: HandlerRun, value: unknown): boolean {
+export function hasOutputs({ message, followUps }: RunningHandler, value: unknown): boolean {
   return (
     (followUps !== undefined && followUps.size > 0) || (value !== undefined && message.keepsResult)
   );

@@ -1,6 +1,6 @@
 /** The small chart of a queue's recent depth in each row of the queue table. */
 import type { ReactNode } from "react";
-import { HISTORY_MS, type Point } from "../stats/samples.ts";
+import { type Point, SAMPLES_KEPT_MS } from "../stats/samples.ts";
 
 const WIDTH = 88;
 const HEIGHT = 20;
@@ -12,7 +12,7 @@ export function Sparkline({ points }: { readonly points: readonly Point[] }): Re
   const sizes = points.map(({ available, inFlight, delayed }) => available + inFlight + delayed);
   const most = Math.max(1, ...sizes);
   const drawn = points.map(({ atMs }, index) => {
-    const x = WIDTH - 2 - ((last.atMs - atMs) / HISTORY_MS) * (WIDTH - 4);
+    const x = WIDTH - 2 - ((last.atMs - atMs) / SAMPLES_KEPT_MS) * (WIDTH - 4);
     const y = HEIGHT - 2 - ((sizes[index] ?? 0) / most) * (HEIGHT - 4);
     return `${x.toFixed(1)},${y.toFixed(1)}`;
   });

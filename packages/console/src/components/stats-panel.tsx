@@ -5,7 +5,7 @@ import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { failureRateOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
-import { useHistory } from "../stats/stored-samples.ts";
+import { useSamples } from "../stats/stored-samples.ts";
 import { count, duration, plural, rate, shortCount } from "../text/format.ts";
 import { Link } from "./link.tsx";
 import { type Line, TimeChart } from "./time-chart.tsx";
@@ -28,7 +28,7 @@ const SPANS = [
   { label: "5 min", ms: 300_000 },
   { label: "15 min", ms: 900_000 },
 ] as const;
-const WHOLE_HISTORY = "All";
+const ALL_SAMPLES = "All";
 
 interface StatsPanelProps {
   readonly label: string;
@@ -39,7 +39,7 @@ interface StatsPanelProps {
   readonly queueCount?: number | undefined;
 }
 
-/** Shows the current statistics, and charts of their history. */
+/** Shows the current statistics, and charts of their samples. */
 export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
@@ -79,16 +79,16 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
   );
 }
 
-/** Charts the whole history, and offers the shorter spans once the history exceeds them. */
+/** Charts all samples, and offers the shorter spans once the samples exceed them. */
 function Charts({ queue }: { readonly queue: string }): ReactNode {
-  const [chosen, setChosen] = useState(WHOLE_HISTORY);
-  const history = useHistory(queue);
-  const endMs = history.at(-1)?.atMs ?? 0;
-  const historyMs = endMs - (history[0]?.atMs ?? endMs);
-  const spans = SPANS.filter(({ ms }) => ms < historyMs);
+  const [chosen, setChosen] = useState(ALL_SAMPLES);
+  const samples = useSamples(queue);
+  const endMs = samples.at(-1)?.atMs ?? 0;
+  const sampledMs = endMs - (samples[0]?.atMs ?? endMs);
+  const spans = SPANS.filter(({ ms }) => ms < sampledMs);
   const span = spans.find(({ label }) => label === chosen);
   const points =
-    span === undefined ? history : history.filter(({ atMs }) => atMs >= endMs - span.ms);
+    span === undefined ? samples : samples.filter(({ atMs }) => atMs >= endMs - span.ms);
   return (
     <>
       <div className="charts">
@@ -99,10 +99,10 @@ function Charts({ queue }: { readonly queue: string }): ReactNode {
         <ToggleGroup
           className="segments charts__spans"
           aria-label="Time span of the charts"
-          value={[span?.label ?? WHOLE_HISTORY]}
+          value={[span?.label ?? ALL_SAMPLES]}
           onValueChange={([next]) => next !== undefined && setChosen(next)}
         >
-          {[...spans.map(({ label }) => label), WHOLE_HISTORY].map((label) => (
+          {[...spans.map(({ label }) => label), ALL_SAMPLES].map((label) => (
             <Toggle key={label} value={label}>
               {label}
             </Toggle>

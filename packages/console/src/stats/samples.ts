@@ -16,7 +16,7 @@ export interface Point {
 }
 
 /** How long live samples are kept, which is the time span of the sparklines. */
-export const HISTORY_MS = 300_000;
+export const SAMPLES_KEPT_MS = 300_000;
 /** A node samples every two seconds, and sends an update when something changed or after ten seconds. */
 const SAMPLE_INTERVAL_MS = 2_000;
 const SILENCE_MS = 13_000;
@@ -26,13 +26,13 @@ const QUEUES_MAX = 500;
 /** The key for the totals of all queues. No queue can have this name. */
 export const ALL_QUEUES = "";
 
-const histories = new Map<string, readonly Point[]>();
+const samplesByQueue = new Map<string, readonly Point[]>();
 
-/** Adds a sample to a queue's history and drops expired ones. */
+/** Adds a sample of a queue and drops expired ones. */
 export function recordSample(stats: QueueStats, atMs: number): void {
-  const before = histories.get(stats.queue) ?? [];
+  const before = samplesByQueue.get(stats.queue) ?? [];
   // Also drop samples from the future, which remain after the clock is set back.
-  const kept = before.filter((point) => point.atMs > atMs - HISTORY_MS && point.atMs < atMs);
+  const kept = before.filter((point) => point.atMs > atMs - SAMPLES_KEPT_MS && point.atMs < atMs);
   const last = kept.at(-1);
   const silentMs = atMs - (last?.atMs ?? atMs);
   // No update means no change. Repeat the last sample, so that the chart shows a step and not a slope.
@@ -40,10 +40,10 @@ export function recordSample(stats: QueueStats, atMs: number): void {
     kept.push({ ...last, atMs: atMs - SAMPLE_INTERVAL_MS });
   }
   // Reinsert the entry, so that the least recently updated queue is evicted first.
-  histories.delete(stats.queue);
-  histories.set(stats.queue, [...kept, pointOf(stats, atMs)]);
-  const [oldest] = histories.keys();
-  if (histories.size > QUEUES_MAX && oldest !== undefined) histories.delete(oldest);
+  samplesByQueue.delete(stats.queue);
+  samplesByQueue.set(stats.queue, [...kept, pointOf(stats, atMs)]);
+  const [oldest] = samplesByQueue.keys();
+  if (samplesByQueue.size > QUEUES_MAX && oldest !== undefined) samplesByQueue.delete(oldest);
 }
 
 function pointOf(stats: QueueStats | QueueSample, atMs: number): Point {
@@ -65,8 +65,8 @@ export function isGap(fromMs: number, toMs: number, gapMs: number = SILENCE_MS):
 }
 
 /** Returns a queue's live samples, oldest first. */
-export function historyOf(queue: string): readonly Point[] {
-  return histories.get(queue) ?? [];
+export function samplesOf(queue: string): readonly Point[] {
+  return samplesByQueue.get(queue) ?? [];
 }
 
 /** The time between the samples that a node stores. Two missing samples make a gap. */
@@ -80,7 +80,7 @@ export function storedPointsOf(samples: readonly QueueSample[], nowMs: number): 
 }
 
 /** Returns the live samples, and the stored ones for the times without live samples. All lists are oldest first. */
-export function mergeHistories(stored: readonly Point[], live: readonly Point[]): readonly Point[] {
+export function mergeSamples(stored: readonly Point[], live: readonly Point[]): readonly Point[] {
   let next = 0;
   const uncovered = stored.filter(({ atMs }) => {
     while ((live[next]?.atMs ?? Number.POSITIVE_INFINITY) < atMs) next++;

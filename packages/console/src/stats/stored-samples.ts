@@ -1,17 +1,17 @@
-/** Loads the samples that the node took before the page was opened, so that a chart starts with a full history. */
+/** Loads the samples that the node took before the page was opened, so that a chart does not start empty. */
 import { useCallback } from "react";
 import { inspectApi } from "../api/clients.ts";
 import { usePolling } from "../api/live.ts";
-import { historyOf, mergeHistories, type Point, storedPointsOf } from "./samples.ts";
+import { mergeSamples, type Point, samplesOf, storedPointsOf } from "./samples.ts";
 
-/** This must be shorter than `HISTORY_MS`, so that the node's samples replace the live ones before those expire. */
+/** This must be shorter than `SAMPLES_KEPT_MS`, so that the node's samples replace the live ones before those expire. */
 const RELOAD_MS = 60_000;
 
 /**
  * Returns the node's samples of a queue merged with the live ones. If the node returns none, the chart starts
  * when the page opens.
  */
-export function useHistory(queue: string): readonly Point[] {
+export function useSamples(queue: string): readonly Point[] {
   const load = useCallback(
     async (signal: AbortSignal) => {
       const { samples } = await inspectApi.getQueueHistory({ queue }, { signal });
@@ -20,5 +20,5 @@ export function useHistory(queue: string): readonly Point[] {
     [queue],
   );
   const { value: stored = [] } = usePolling(load, RELOAD_MS);
-  return mergeHistories(stored, historyOf(queue));
+  return mergeSamples(stored, samplesOf(queue));
 }

@@ -11,9 +11,9 @@ import {
   type RepositoryOptions,
 } from "../../backups/repository.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
-import { CommandExit, exampleText, print } from "../../cluster/cluster-command.ts";
+import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 
 interface Options extends RepositoryOptions {
   readonly json: boolean | undefined;

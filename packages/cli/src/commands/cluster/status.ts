@@ -6,12 +6,11 @@ import { adminFor } from "../../cluster/admin-command.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { groupToJson, renderGroups } from "../../render/groups.ts";
 import { formatRole } from "../../render/role.ts";
 import { formatCount, renderTable } from "../../render/table.ts";

@@ -8,12 +8,11 @@ import { UsageError } from "../../args/usage-error.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatMessages } from "../../render/table.ts";
 import { printOutcomes } from "./receipts.ts";
 

@@ -14,12 +14,11 @@ import { durationParser, parseTime } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 
 interface Options extends ClusterOptions {
   readonly slot?: string;

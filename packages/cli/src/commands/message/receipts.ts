@@ -1,8 +1,8 @@
 /** Prints the per-receipt outcomes of `ack`, `extend` and `release`. */
 import type { ReceiptOutcome } from "@kqueuey/client";
-import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
+import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatMessages, renderTable } from "../../render/table.ts";
 
 /** How many characters of a receipt the table shows, which is enough to tell receipts apart. */

@@ -6,11 +6,10 @@ import { countParser, parseDuration } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { bodyText, messageToJson, renderJsonLine } from "../../render/json.ts";
 import { escapeControls, formatMessages, renderPairs } from "../../render/table.ts";
 

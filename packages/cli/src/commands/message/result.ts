@@ -9,11 +9,10 @@ import { durationParser } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE, type ExitCode } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE, type ExitCode } from "../../errors/exit-code.ts";
 import { renderJson } from "../../render/json.ts";
 import { escapeControls } from "../../render/table.ts";
 

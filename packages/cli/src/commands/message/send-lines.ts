@@ -4,9 +4,9 @@
  */
 import type { NewMessage, SendBatchOptions, SendBatchResult } from "@kqueuey/client";
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
-import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
+import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE, exitCodeOf } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE, exitCodeOf } from "../../errors/exit-code.ts";
 import { Progress } from "../../render/progress.ts";
 import { escapeControls, formatCount, formatMessages } from "../../render/table.ts";
 import type { MessageLines, Verb } from "./message-input.ts";

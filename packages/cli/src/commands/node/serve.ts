@@ -14,9 +14,9 @@ import {
 } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
-import { CommandExit, exampleText } from "../../cluster/cluster-command.ts";
+import { exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { SystemdNotifier } from "../../process/systemd-notifier.ts";
 import { whenAborted } from "../../process/when-aborted.ts";
 import { renderJson } from "../../render/json.ts";

@@ -1,10 +1,10 @@
 /** The confirmation prompt before a destructive operation. Only interactive users are asked, never scripts. */
 import type { Client } from "@kqueuey/client";
 import type { Command } from "commander";
-import { type ClusterOptions, CommandExit } from "../../cluster/cluster-command.ts";
+import type { ClusterOptions } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { escapeControls, formatMessages } from "../../render/table.ts";
 
 /** The options of a command that asks for confirmation. */

@@ -5,9 +5,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
-import { CommandExit, print } from "../../cluster/cluster-command.ts";
+import { print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { Progress } from "../../render/progress.ts";
 import { formatMessages } from "../../render/table.ts";
 

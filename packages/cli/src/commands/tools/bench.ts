@@ -7,12 +7,11 @@ import { countParser, parseSize } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { Progress } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
 import { Latencies } from "./latencies.ts";

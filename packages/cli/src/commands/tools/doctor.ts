@@ -5,7 +5,6 @@ import type { Command } from "commander";
 import {
   addClusterOptions,
   type ClusterOptions,
-  CommandExit,
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
@@ -17,7 +16,7 @@ import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkQueues } from "../../doctor/queue-checks.ts";
 import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { escapeControls } from "../../render/table.ts";
 

@@ -2,9 +2,9 @@
 import type { AttributeValue, Subscription } from "@kqueuey/client";
 import { compileFilter, type FilterAttribute, FilterInput, KQueueyError } from "@kqueuey/contract";
 import type { MessageObject } from "../../args/input/json-message.ts";
-import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
+import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { errorToJson, renderJsonLine } from "../../render/json.ts";
 import { escapeControls, formatCount, renderTable } from "../../render/table.ts";
 import type { MessageLines } from "../message/message-input.ts";

@@ -8,7 +8,7 @@ import { jobChangesIn } from "../../attributes/job-attributes.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Form } from "../../components/form.tsx";
 
-interface JobSettingsProps {
+interface DeliverySettingsProps {
   readonly description: DescribeQueueResponse;
   readonly isOpen: boolean;
   readonly onClose: () => void;
@@ -16,7 +16,7 @@ interface JobSettingsProps {
 }
 
 /** Shows the form in a dialog. */
-export function JobSettings({ isOpen, ...rest }: JobSettingsProps): ReactNode {
+export function DeliverySettings({ isOpen, ...rest }: DeliverySettingsProps): ReactNode {
   return (
     <Dialog
       isOpen={isOpen}
@@ -24,12 +24,12 @@ export function JobSettings({ isOpen, ...rest }: JobSettingsProps): ReactNode {
       title={`Retries and limits of ${rest.description.queue}`}
       text="Leave a field empty to turn its feature off."
     >
-      <JobSettingsForm {...rest} />
+      <DeliverySettingsForm {...rest} />
     </Dialog>
   );
 }
 
-function JobSettingsForm(props: Omit<JobSettingsProps, "isOpen">): ReactNode {
+function DeliverySettingsForm(props: Omit<DeliverySettingsProps, "isOpen">): ReactNode {
   const { onChange, onClose } = props;
   const toasts = Toast.useToastManager();
   // Compare with the attributes at the time the dialog opened, so that saving does not undo a concurrent change.

@@ -8,14 +8,14 @@ import { BlockedGroups } from "./blocked-groups.tsx";
 
 type Facts = (readonly [string, ReactNode])[];
 
-interface JobStatusProps {
+interface DeliveryStatusProps {
   readonly description: DescribeQueueResponse;
   /** The kind of limit that holds back available messages, or "" if none does. */
   readonly limitedBy: string;
 }
 
 /** Renders nothing for a standard queue that uses none of these features. */
-export function JobStatus({ description, limitedBy }: JobStatusProps): ReactNode {
+export function DeliveryStatus({ description, limitedBy }: DeliveryStatusProps): ReactNode {
   const facts = [
     ...limitFactsOf(description),
     ...countFactsOf(description),

@@ -6,8 +6,8 @@ import { usePolling } from "../../api/live.ts";
 import { FilterText } from "../../components/filter-text.tsx";
 import { Link } from "../../components/link.tsx";
 import { Loading } from "../../components/notice.tsx";
+import { Pager } from "../../components/pager.tsx";
 import { duration, plural } from "../../text/format.ts";
-import { Pager } from "../schedules/schedules.tsx";
 
 const PAGE_SIZE = 20;
 const REFRESH_MS = 10_000;

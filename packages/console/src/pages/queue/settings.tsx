@@ -16,7 +16,7 @@ import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { timestamp } from "../../text/format.ts";
-import { JobSettings } from "./delivery-settings.tsx";
+import { DeliverySettings } from "./delivery-settings.tsx";
 
 interface SettingsProps {
   readonly description: DescribeQueueResponse;
@@ -51,7 +51,7 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
         </button>
       </div>
       <Edit {...dialog} isOpen={open === "attributes"} />
-      <JobSettings {...dialog} isOpen={open === "jobs"} />
+      <DeliverySettings {...dialog} isOpen={open === "jobs"} />
     </section>
   );
 }

@@ -5,7 +5,7 @@ import { Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { queueFindings } from "../../health/findings.ts";
 import { plural } from "../../text/format.ts";
-import { JobStatus } from "./delivery-status.tsx";
+import { DeliveryStatus } from "./delivery-status.tsx";
 import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
@@ -36,7 +36,7 @@ export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
       {description.topics && <QueueTopics queue={queue} totals={description.topics} />}
       {mayRead && hasHistory && <TimingCharts queue={queue} />}
-      <JobStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
+      <DeliveryStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
       {mayRead ? (
         <MessageGroups description={description} onDenied={onDenied} />
       ) : (

@@ -5,7 +5,7 @@ import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Sparkline } from "../../components/sparkline.tsx";
 import { failureRateOf } from "../../stats/failure-rate.ts";
-import { historyOf } from "../../stats/samples.ts";
+import { samplesOf } from "../../stats/samples.ts";
 import { useStore } from "../../store.ts";
 import { age, count, plural, rate, shortCount } from "../../text/format.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
@@ -156,7 +156,7 @@ function Row({
         );
       })}
       <td className="extra table__spark">
-        <Sparkline points={historyOf(queue.queue)} />
+        <Sparkline points={samplesOf(queue.queue)} />
       </td>
     </tr>
   );

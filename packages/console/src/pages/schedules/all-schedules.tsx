@@ -4,11 +4,11 @@ import { type ReactNode, useCallback, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
+import { Pager } from "../../components/pager.tsx";
 import { SearchField } from "../../components/search-field.tsx";
 import { plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
-import { Pager } from "./schedules.tsx";
 
 const PAGE_SIZE = 100;
 /** A call covers 20 queues, so a page may take several. */

@@ -1,10 +1,12 @@
 /** The schedules tab of the queue page. */
+
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
+import { Pager } from "../../components/pager.tsx";
 import { SearchField } from "../../components/search-field.tsx";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
@@ -73,35 +75,5 @@ export function Schedules({ description, onChange }: SchedulesProps): ReactNode 
       )}
       <ScheduleDialog {...shared} isOpen={isCreating} onClose={() => setCreating(false)} />
     </section>
-  );
-}
-
-interface PagerProps {
-  readonly cursors: readonly string[];
-  readonly nextAfter: string | undefined;
-  readonly onChange: (cursors: readonly string[]) => void;
-}
-
-/** Turns the pages of a list. `cursors` has the cursor of each page up to the current one, except the first. */
-export function Pager({ cursors, nextAfter, onChange }: PagerProps): ReactNode {
-  return (
-    <div className="buttons">
-      <button
-        type="button"
-        className="button"
-        disabled={cursors.length === 0}
-        onClick={() => onChange(cursors.slice(0, -1))}
-      >
-        Previous page
-      </button>
-      <button
-        type="button"
-        className="button"
-        disabled={nextAfter === undefined}
-        onClick={() => nextAfter !== undefined && onChange([...cursors, nextAfter])}
-      >
-        Next page
-      </button>
-    </div>
   );
 }

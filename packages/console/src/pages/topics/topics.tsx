@@ -8,12 +8,12 @@ import { Field, Form, textIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
+import { Pager } from "../../components/pager.tsx";
 import { SearchField, useDebounced } from "../../components/search-field.tsx";
 import { topicFindings } from "../../health/topic-findings.ts";
 import { goTo } from "../../routes.ts";
 import { age, count, rate, shortCount } from "../../text/format.ts";
 import { Page } from "../page.tsx";
-import { Pager } from "../schedules/schedules.tsx";
 
 type Cell = (topic: TopicSummary) => string | undefined;
 
