@@ -27,8 +27,9 @@ import type {
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
 import { DeliveredMessage } from "./consumer/delivered-message.ts";
+import { type ReceiptRef, releaseAction } from "./consumer/receipt-operation.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
-import { type ReceiptRef, Receipts, releaseAction } from "./consumer/receipts.ts";
+import { Receipts } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
 import { QueueHandle } from "./handles/queue-handle.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";

@@ -23,6 +23,9 @@ const FIRST_PROTOCOL_VERSIONS = {
   topics: 17,
 } as const;
 
+/** The first protocol version whose nodes show that they are alive while a large request arrives. */
+export const UPLOAD_HEARTBEAT_VERSION = 17;
+
 /** Returns the requirement of a call that uses a feature. `description` replaces the feature's name in the error. */
 export function requires(
   feature: keyof typeof FIRST_PROTOCOL_VERSIONS,

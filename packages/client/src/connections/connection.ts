@@ -4,6 +4,7 @@
  * The states are connecting (until the node's welcome frame arrives), ready and closed. When a connection closes, its
  * calls in flight fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
  */
+
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
@@ -24,6 +25,7 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+import { UPLOAD_HEARTBEAT_VERSION } from "../compatibility/requirements.ts";
 import { SilenceDetector } from "./silence-detector.ts";
 
 /** The interval of the liveness check. */
@@ -33,8 +35,6 @@ const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
-/** The first protocol version whose nodes show that they are alive while a large request arrives. */
-const UPLOAD_HEARTBEAT_VERSION = 17;
 /** A process that was paused for this long, as a serverless function is, has often lost its connections. */
 const LONG_PAUSE_MS = 10_000;
 /** How long a node that announced its shutdown may take to finish the calls in flight. */

@@ -7,7 +7,7 @@ import { noop } from "../async/noop.ts";
 import { ManualTime } from "../testing/manual-time.ts";
 import { failedSocket } from "../testing/memory-transport.ts";
 import { streamUrls } from "./endpoint.ts";
-import { Pool, unreachableCluster } from "./pool.ts";
+import { Pool } from "./pool.ts";
 
 type Welcome = MessageInitShape<typeof StreamWelcomeSchema>;
 const PROD = { clusterId: "orders", clusterIdentity: "prod" };
@@ -178,7 +178,7 @@ test("after a long pause of the process, only a dropped connection is replaced, 
 
 test("a call that waits on a connected node is reported as timing out, not as unreachable", async () => {
   const t = await setUp(["http://a", "http://down"], { a: PROD });
-  expect(unreachableCluster(t.pool).code).toBe("DEADLINE_EXCEEDED");
+  expect(t.pool.unreachableError().code).toBe("DEADLINE_EXCEEDED");
   t.replace("a");
-  expect(unreachableCluster(t.pool).code).toBe("UNAVAILABLE");
+  expect(t.pool.unreachableError().code).toBe("UNAVAILABLE");
 });

@@ -54,8 +54,9 @@ test("the pool discovers new nodes however many unreachable ones it has seen", a
     pool.learnLeader("", `http://replaced-${i}.test:9324`);
     await cluster.settle();
   }
-  expect(pool.describe().split("; ")).toHaveLength(64);
-  expect(pool.describe()).toContain(streamUrl("http://replaced-199.test:9324"));
+  const { message } = pool.unreachableError();
+  expect(message.match(/ws:\/\//g)).toHaveLength(64);
+  expect(message).toContain(streamUrl("http://replaced-199.test:9324"));
   expect(pool.urls()).toEqual(urls);
   pool.close();
 });

@@ -24,14 +24,14 @@ import type { ParsedData } from "../validation/data-schema.ts";
 import type { LeaseBatch, Leased } from "./lease-batch.ts";
 import { type AttributeRecord, attributeRecordOf } from "./message-metadata.ts";
 import { PackedMessage } from "./packed-message.ts";
-import { extendArguments, releaseArguments } from "./receipt-options.ts";
 import {
   type OperationArguments,
   type ReceiptAction,
   type ReceiptRef,
-  type Receipts,
   releaseAction,
-} from "./receipts.ts";
+} from "./receipt-operation.ts";
+import { extendArguments, releaseArguments } from "./receipt-options.ts";
+import type { Receipts } from "./receipts.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 

@@ -3,7 +3,7 @@
  * for which a received message is hidden from other consumers. A message that is finished before its first renewal
  * costs only one array slot.
  */
-import type { ReceiptRef } from "./receipts.ts";
+import type { ReceiptRef } from "./receipt-operation.ts";
 
 /** The view of a received message that lease tracking needs. */
 export interface Leased {

@@ -4,7 +4,7 @@ import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
-import type { OperationArguments } from "./receipts.ts";
+import type { OperationArguments } from "./receipt-operation.ts";
 
 /** Returns the arguments of a release. */
 export function releaseArguments(options: ReleaseOptions): OperationArguments {

@@ -7,76 +7,23 @@
  * that is unavailable does not hold back the receipts of the others.
  */
 
-import { create, toBinary } from "@bufbuild/protobuf";
-import {
-  decodeReceiptResponse,
-  ExtendRequestSchema,
-  encodeTombstoneRequest,
-  groupOfReceipt,
-  type HotIndexedReceiptResult,
-  KQueueyError,
-  METHOD,
-  RELAXED_LIMITS,
-  ReleaseRequestSchema,
-  type WireWriter,
-} from "@kqueuey/contract";
-import type { CallOptions, ReceiptOutcome, ReleaseOptions } from "../api/types.ts";
+import { KQueueyError } from "@kqueuey/contract";
+import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
+import { allSettledOrThrow } from "../async/all-settled.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
-import type { Call, RpcClient } from "../rpc/rpc-client.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
-import { type PackedMessage, receiptRunsOf } from "./packed-message.ts";
-
-/** Refers to a delivery by its receipt handle or, more cheaply, by its row in a packed response. */
-export type ReceiptRef = string | PackedMessage;
-
-/**
- * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
- * count. `hold` is a release that also suspends the message's group. It has its own batches, so that a node that
- * refuses holds does not fail other releases. So does `postpone`, a release that does not count as an attempt.
- */
-export type ReceiptAction =
-  | "tombstone"
-  | "extend"
-  | "release"
-  | "releaseUnprocessed"
-  | "hold"
-  | "postpone";
-
-/** Returns the action of a release with the given options. */
-export function releaseAction({
-  holdGroupMs = 0,
-  postpone,
-}: Pick<ReleaseOptions, "holdGroupMs" | "postpone">): ReceiptAction {
-  if (postpone === true) return "postpone";
-  return holdGroupMs > 0 ? "hold" : "release";
-}
-
-/** A delivery and the arguments of the operation on it. */
-export interface ReceiptOperation {
-  readonly receipt: ReceiptRef;
-  /** The new lease length for an extension, or the delay for a release, in milliseconds. Other actions ignore it. */
-  readonly ms: number;
-  /** For a release: why processing failed. The next consumer reads it as `lastError`. */
-  readonly failure?: string | undefined;
-  /** For a release: the stack frames of the failure. */
-  readonly stack?: string | undefined;
-  /** For a release: the failure is permanent, so the message is dead-lettered. */
-  readonly isFinal?: true | undefined;
-  /** For a release: the queue's retry policy, if it has one, replaces `ms`. */
-  readonly usesRetryPolicy?: boolean | undefined;
-  /** For a hold: how long the message's group is suspended. */
-  readonly holdGroupMs?: number | undefined;
-  /** For an extension: the handler's latest progress. */
-  readonly progress?: string | undefined;
-  /** For an extension: only checks the lease, so `ms` does not apply. */
-  readonly keepsDeadline?: true | undefined;
-}
-
-/** The arguments of an operation, without its delivery. */
-export type OperationArguments = Omit<ReceiptOperation, "receipt" | "keepsDeadline">;
+import type { RequestHead } from "./receipt-call.ts";
+import { EFFECTIVE, receiptCall, toOutcome } from "./receipt-call.ts";
+import { BATCH_MAX, divide, groupOf } from "./receipt-groups.ts";
+import type {
+  OperationArguments,
+  ReceiptAction,
+  ReceiptOperation,
+  ReceiptRef,
+} from "./receipt-operation.ts";
 
 /** An operation with callbacks, one of which is called once with its result. */
 export interface ReceiptEntry extends ReceiptOperation {
@@ -92,18 +39,6 @@ export interface AwaitedEntry extends ReceiptEntry {
   endsMs: number;
 }
 
-interface BatchResponse {
-  readonly exceptions: readonly HotIndexedReceiptResult[];
-  readonly sentMs: number;
-}
-
-const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
-/** The actions that a node of an earlier release may not support. */
-const REQUIREMENTS: Partial<Record<ReceiptAction, Requirement>> = {
-  hold: requires("jobControl", "holdGroupMs"),
-  postpone: requires("postpone"),
-};
-const BATCH_MAX = RELAXED_LIMITS.batchEntries.max;
 /** The maximum number of batches in flight per batcher. */
 const IN_FLIGHT_MAX = 4;
 /** As with sends, an entry that arrives while a batch is in flight joins the next batch. */
@@ -243,7 +178,9 @@ export class Receipts {
     }
     const outcomes: ReceiptOutcome[] = receipts.map(() => EFFECTIVE);
     const calls = divide(receipts).map(async ({ receipts: some, positions }) => {
-      const call = this.#call(action, some, () => some.map((receipt) => ({ receipt, ...args })));
+      const call = receiptCall(action, this.#head(), some, () =>
+        some.map((receipt) => ({ receipt, ...args })),
+      );
       const { exceptions } = await this.#rpc.call(call, options);
       for (const result of exceptions) {
         const position = positions === undefined ? result.index : positions[result.index];
@@ -320,7 +257,7 @@ export class Receipts {
     { options, done }: { readonly options: CallOptions; readonly done: () => void },
   ): void {
     const receipts = entries.map(({ receipt }) => receipt);
-    const call = this.#call(action, receipts, () => entries);
+    const call = receiptCall(action, this.#head(), receipts, () => entries);
     this.#rpc.call(call, options).then(
       ({ exceptions, sentMs }) => {
         done();
@@ -339,158 +276,12 @@ export class Receipts {
     );
   }
 
-  /** A tombstone has no arguments, so it needs no object per receipt and never calls `operations`. */
-  #call(
-    action: ReceiptAction,
-    receipts: readonly ReceiptRef[],
-    operations: () => readonly ReceiptOperation[],
-  ): Call<BatchResponse> {
-    const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
-    return {
-      method: METHOD[action === "tombstone" || action === "extend" ? action : "release"],
-      queue: this.#queue,
-      partitionKey: receipts[0] === undefined ? 0 : groupOf(receipts[0]),
-      mutates: true,
-      isLongPoll: false,
-      requirement: REQUIREMENTS[action],
-      write: (writer) => {
-        if (action === "tombstone") writeTombstones(writer, head, receipts);
-        else writeRequest(writer, action, head, operations());
-      },
-      read: (bytes, start, timing) => ({
-        exceptions: decodeReceiptResponse(bytes, start),
-        sentMs: timing.firstSentMs,
-      }),
-    };
-  }
-}
-
-/** The receipts of one call. */
-interface Share {
-  readonly receipts: readonly ReceiptRef[];
-  /** Their positions in the caller's list. Absent if the call has the whole list. */
-  readonly positions?: readonly number[];
-}
-
-/** Divides a list into calls, each with the receipts of one Raft group. */
-function divide(receipts: readonly ReceiptRef[]): readonly Share[] {
-  if (isFromOneResponse(receipts) && receipts.length <= BATCH_MAX) return [{ receipts }];
-  const shares: Share[] = [];
-  const open = new Map<number, { receipts: ReceiptRef[]; positions: number[] }>();
-  receipts.forEach((receipt, position) => {
-    const group = groupOf(receipt);
-    let share = open.get(group);
-    if (share === undefined || share.positions.length === BATCH_MAX) {
-      share = { receipts: [], positions: [] };
-      open.set(group, share);
-      shares.push(share);
-    }
-    share.receipts.push(receipt);
-    share.positions.push(position);
-  });
-  return shares;
-}
-
-function isFromOneResponse(receipts: readonly ReceiptRef[]): boolean {
-  const [first] = receipts;
-  if (typeof first !== "object") return false;
-  for (const each of receipts)
-    if (typeof each !== "object" || each.packed !== first.packed) return false;
-  return true;
-}
-
-function groupOf(receipt: ReceiptRef): number {
-  return groupOfReceipt(typeof receipt === "string" ? receipt : receipt.packed.receipts.head);
-}
-
-interface RequestHead {
-  readonly queue: string;
-  readonly omitSuccesses: boolean;
-  readonly requestId: string;
-}
-
-function writeTombstones(
-  writer: WireWriter,
-  head: RequestHead,
-  receipts: readonly ReceiptRef[],
-): void {
-  const runs = receiptRunsOf(receipts);
-  const receiptHandles = runs === undefined ? receipts.map(handleOf) : [];
-  encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
-}
-
-function writeRequest(
-  writer: WireWriter,
-  action: Exclude<ReceiptAction, "tombstone">,
-  head: RequestHead,
-  entries: readonly ReceiptOperation[],
-): void {
-  switch (action) {
-    // The API accepts fractions of a millisecond, but the generated codecs accept only integers.
-    case "extend": {
-      const request = create(ExtendRequestSchema, {
-        ...head,
-        entries: entries.map(({ receipt, ms, progress, keepsDeadline }) => ({
-          receiptHandle: handleOf(receipt),
-          progress,
-          ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
-        })),
-      });
-      writer.raw(toBinary(ExtendRequestSchema, request));
-      return;
-    }
-    case "release":
-    case "hold":
-    case "postpone":
-    case "releaseUnprocessed": {
-      const request = create(ReleaseRequestSchema, {
-        ...head,
-        notBegun: action === "releaseUnprocessed",
-        entries: entries.map(
-          ({
-            receipt,
-            ms,
-            failure = "",
-            stack = "",
-            isFinal = false,
-            usesRetryPolicy = false,
-            holdGroupMs = 0,
-          }) => ({
-            receiptHandle: handleOf(receipt),
-            delayMs: Math.trunc(ms),
-            failure,
-            final: isFinal,
-            stack,
-            postpone: action === "postpone",
-            useRetryPolicy: usesRetryPolicy,
-            holdGroupMs: Math.ceil(holdGroupMs),
-          }),
-        ),
-      });
-      writer.raw(toBinary(ReleaseRequestSchema, request));
-      return;
-    }
+  #head(): RequestHead {
+    return { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
   }
 }
 
 function failEntry(entry: ReceiptEntry, error: KQueueyError, nowMs: number): void {
   if (entry.fail === undefined) entry.settle({ outcome: "error", error }, nowMs);
   else entry.fail(error);
-}
-
-function handleOf(receipt: ReceiptRef): string {
-  return typeof receipt === "string" ? receipt : receipt.receiptHandle;
-}
-
-function toOutcome(result: HotIndexedReceiptResult): ReceiptOutcome {
-  if (!result.ok) return { outcome: "error", error: result.error };
-  if (!result.effective) return { outcome: result.reason };
-  return result.isCancelled ? { outcome: "effective", isCancelled: true } : EFFECTIVE;
-}
-
-/** Waits for all promises and then throws the first error, so that nothing is still running when the caller resumes. */
-export async function allSettledOrThrow(promises: readonly Promise<void>[]): Promise<void> {
-  for (const settled of await Promise.allSettled(promises)) {
-    if (settled.status === "rejected") throw settled.reason;
-  }
 }

@@ -11,8 +11,9 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { ReceiveOptions } from "../api/types.ts";
+import type { Call } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
-import type { Call, RpcClient } from "../rpc/rpc-client.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
 import { DeliveredMessage, type MessageContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import { SharedPolls } from "./shared-polls.ts";

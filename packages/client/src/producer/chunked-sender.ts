@@ -9,7 +9,7 @@ import type { Timers } from "../api/transport.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
-import { cancelled } from "../rpc/rpc-client.ts";
+import { cancelled } from "../rpc/call.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import type { OutgoingMessage } from "./outgoing-message.ts";
 

@@ -11,7 +11,7 @@ import { Semaphore } from "../async/semaphore.ts";
 /** The maximum number of long polls in flight. */
 const PERMITS_MAX = 512;
 /** A poll keeps its permit at least this long, so that even a busy node has time to respond. */
-const HOLD_MIN_MS = 1_000;
+const PERMIT_MIN_MS = 1_000;
 /** How often permits are rotated while polls are waiting for one. */
 const ROTATE_INTERVAL_MS = 250;
 
@@ -77,7 +77,7 @@ export class LongPollScheduler {
     // A poll that gives up its permit joins the wait queue, so rotate only as many polls as were waiting beforehand.
     let wanted = this.#semaphore.waiting;
     for (const [poll, sinceMs] of this.#since) {
-      if (wanted === 0 || nowMs - sinceMs < HOLD_MIN_MS) return;
+      if (wanted === 0 || nowMs - sinceMs < PERMIT_MIN_MS) return;
       if (poll.yieldPermit()) wanted -= 1;
     }
   }

@@ -8,7 +8,7 @@ import {
   type RpcSchema,
   type SchemaMethod,
 } from "@kqueuey/contract";
-import type { Call } from "./rpc-client.ts";
+import type { Call } from "./call.ts";
 
 /** The methods whose request is the same in every attempt. `getResult` instead encodes the wait that remains. */
 export type ProtobufMethod = Exclude<SchemaMethod, "getResult">;

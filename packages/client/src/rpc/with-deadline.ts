@@ -3,7 +3,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
-import { cancelled } from "./rpc-client.ts";
+import { cancelled } from "./call.ts";
 
 /** Creates the error for a batched operation that timed out. */
 export function timeoutError(timeoutMs: number): KQueueyError {

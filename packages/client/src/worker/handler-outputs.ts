@@ -26,7 +26,7 @@ export interface HandlerOutputsDeps {
   featureLevel(): number;
 }
 
-/** One run of a handler, as `HandlerOutputs` sees it. */
+/** A handler that has started, as `HandlerOutputs` sees it. */
 interface RunningHandler {
   readonly message: DeliveredMessage;
   /** Undefined until the handler adds a follow-up message. */
@@ -35,7 +35,7 @@ interface RunningHandler {
   readonly hasEnded: boolean;
   /** Why the handler was aborted, if it was. */
   readonly abortReason: KQueueyError | undefined;
-  /** Cancels the timer of the run when the worker ends. */
+  /** Cancels the timer of the handler when the worker ends. */
   cancelTimeout: (() => void) | undefined;
 }
 
@@ -55,8 +55,12 @@ export class HandlerOutputs {
   }
 
   /** Adds a follow-up message for a queue handle, a queue name or a topic handle. */
-  send(run: RunningHandler, queue: string | { readonly name: string }, message: NewMessage): void {
-    if (run.hasEnded) {
+  send(
+    handler: RunningHandler,
+    queue: string | { readonly name: string },
+    message: NewMessage,
+  ): void {
+    if (handler.hasEnded) {
       const text =
         "context.send was called after the handler had ended: await the work that calls it";
       throw new KQueueyError("INVALID_ARGUMENT", text);
@@ -65,8 +69,8 @@ export class HandlerOutputs {
       throw invalidValue("the first argument of context.send", queue, "a queue or its name");
     }
     const traced = this.#deps.tracing?.inActiveTrace(message) ?? message;
-    run.followUps ??= new FollowUps(this.#deps.timers);
-    run.followUps.add(
+    handler.followUps ??= new FollowUps(this.#deps.timers);
+    handler.followUps.add(
       // A handle may come from another copy of this package, so its class does not identify a topic.
       typeof queue !== "string" && "publishBatch" in queue ? "topic" : "queue",
       typeof queue === "string" ? queue : queue.name,
@@ -89,10 +93,10 @@ export class HandlerOutputs {
 
   /**
    * Acknowledges the message of a handler that returned `value`, together with its outputs. While too many follow-up
-   * messages are in transit, it keeps trying until the run is aborted, so that the finished work does not run again.
+   * messages are in transit, it keeps trying until the handler is aborted, so that its work is not repeated.
    */
-  async complete(run: RunningHandler, value: unknown): Promise<CompletionOutcome> {
-    const { message, followUps } = run;
+  async complete(handler: RunningHandler, value: unknown): Promise<CompletionOutcome> {
+    const { message, followUps } = handler;
     const result = message.keepsResult ? value : undefined;
     const request = { receiptHandle: message.receiptHandle, result, followUps };
     for (let attempt = 1; ; attempt++) {
@@ -100,11 +104,11 @@ export class HandlerOutputs {
         return await complete(this.#deps.calls, request, {});
       } catch (error) {
         const hasNoRoom = error instanceof KQueueyError && error.code === "LIMIT_REACHED";
-        if (!hasNoRoom || run.abortReason !== undefined) throw error;
+        if (!hasNoRoom || handler.abortReason !== undefined) throw error;
         if (attempt === 1) this.#report(error, message);
       }
       await new Promise<void>((resolve) => {
-        run.cancelTimeout = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);
+        handler.cancelTimeout = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);
       });
     }
   }

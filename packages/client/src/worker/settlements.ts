@@ -7,12 +7,11 @@ import type { ReceiptOutcome } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import {
   type ReceiptAction,
-  type ReceiptEntry,
   type ReceiptOperation,
   type ReceiptRef,
-  type Receipts,
   releaseAction,
-} from "../consumer/receipts.ts";
+} from "../consumer/receipt-operation.ts";
+import type { ReceiptEntry, Receipts } from "../consumer/receipts.ts";
 import type { CompletionOutcome } from "../follow-ups/completion.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */

@@ -1,54 +1,40 @@
 /**
- * The handling side of a worker. The poller fills a bounded buffer of messages, handlers take messages from it, and the
- * leases of all held messages are renewed. Stopping cancels the polls, releases the messages that no handler has
- * started, and waits for the running handlers.
+ * A worker, which decides when each received message starts. The poller fills a bounded buffer of messages, handlers
+ * take messages from it, and the leases of all these messages are renewed. Stopping cancels the polls, releases the
+ * messages that no handler has started, and waits for the running handlers.
  *
  *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
  *                     \-> released (waited too long, worker stopped), dropped (lease lost)
  */
 
-import { KQueueyError } from "@kqueuey/contract";
+import type { KQueueyError } from "@kqueuey/contract";
 import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
-import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
-import { isPromiseLike } from "../async/promise-like.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
-import { Postpone } from "../failures/postpone.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
 import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
-import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
+import type { DeadLetters } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
 import { GroupSequencer } from "./group-sequencer.ts";
-import {
-  discardedOutputsError,
-  HandlerOutputs,
-  type HandlerOutputsDeps,
-  hasOutputs,
-  lostOutputsError,
-} from "./handler-outputs.ts";
+import { HandlerOutputs, type HandlerOutputsDeps } from "./handler-outputs.ts";
+import type { WorkerHandler } from "./handler-runner.ts";
+import { HandlerRunner } from "./handler-runner.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { hasExpired, PrefetchBuffer } from "./prefetch-buffer.ts";
-import { type Retry, Settlements } from "./settlements.ts";
+import { Releaser } from "./releaser.ts";
+import { Settlements } from "./settlements.ts";
 import { Shutdown } from "./shutdown.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
-
-/**
- * How long a redelivered message is held before it is released, if an earlier handler for the same message is still
- * running. After an immediate release, this worker would receive the message again at once.
- */
-const HOLD_MS = 1_000;
-/** The release of a message whose handler was interrupted by `stop`. */
-const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
 /** The collaborators of a worker. */
 export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
@@ -65,12 +51,9 @@ export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
   isClosed(): boolean;
 }
 
-type RunHandler = (message: Message, running: ActiveHandler) => unknown;
-
 /** The implementation of `Worker`. */
 export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
-  readonly #handler: RunHandler;
   readonly #outputs: HandlerOutputs;
   readonly #settings: WorkerSettings;
   readonly #deps: WorkerDeps;
@@ -87,10 +70,8 @@ export class QueueWorker implements Worker {
   /** Set for FIFO queues only. */
   readonly #groups: GroupSequencer | undefined;
   readonly #groupPrefetch = new GroupPrefetch();
-  /** The redelivered messages that are waiting for `HOLD_MS` to pass, each with the function that cancels its timer. */
-  readonly #heldBack = new Map<DeliveredMessage, () => void>();
-  #completed = 0;
-  #failed = 0;
+  readonly #releaser: Releaser;
+  readonly #runner: HandlerRunner;
   #lost = 0;
   readonly #prefetchTuner: PrefetchTuner;
   readonly #shutdown: Shutdown;
@@ -99,8 +80,7 @@ export class QueueWorker implements Worker {
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
-  constructor(handler: RunHandler, options: WorkOptions, deps: WorkerDeps) {
-    this.#handler = handler;
+  constructor(handler: WorkerHandler, options: WorkOptions, deps: WorkerDeps) {
     this.#settings = settingsOf(deps.queue, options, deps.random);
     this.#deps = deps;
     this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
@@ -145,6 +125,14 @@ export class QueueWorker implements Worker {
     });
     this.#waiting = this.#createBuffer();
     this.#shutdown = this.#createShutdown();
+    this.#releaser = new Releaser({
+      timers: deps.timers,
+      waiting: this.#waiting,
+      groups: this.#groups,
+      leases: this.#leases,
+      settlements: this.#settlements,
+    });
+    this.#runner = this.#createRunner(handler);
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
     });
@@ -161,8 +149,8 @@ export class QueueWorker implements Worker {
     return {
       running: this.#running.size,
       waiting: this.#waiting.length + (this.#groups?.blocked ?? 0),
-      completed: this.#completed,
-      failed: this.#failed,
+      completed: this.#runner.completed,
+      failed: this.#runner.failed,
       lost: this.#lost,
     };
   }
@@ -175,7 +163,7 @@ export class QueueWorker implements Worker {
   pause(): void {
     this.#isPaused = true;
     this.#poller.stopPrefetching();
-    this.#releaseWaiting();
+    this.#releaser.releaseWaiting();
   }
 
   resume(): void {
@@ -199,6 +187,24 @@ export class QueueWorker implements Worker {
     });
   }
 
+  #createRunner(handler: WorkerHandler): HandlerRunner {
+    return new HandlerRunner(handler, this.#settings, {
+      timers: this.#deps.timers,
+      deadLetters: this.#deps.deadLetters,
+      context: this.#context,
+      leases: this.#leases,
+      outputs: this.#outputs,
+      overdue: this.#overdue,
+      failurePolicy: this.#failurePolicy,
+      settlements: this.#settlements,
+      releaser: this.#releaser,
+      shutdown: this.#shutdown,
+      isPaused: () => this.#isPaused,
+      report: (error, message) => this.#report(error, message),
+      ended: (running) => this.#handlerEnded(running),
+    });
+  }
+
   get #occupiedSlots(): number {
     return this.#running.size - this.#overdue.freedSlots;
   }
@@ -213,7 +219,7 @@ export class QueueWorker implements Worker {
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
     if (this.#shutdown.hasBegun || this.#isPaused || this.#overdue.isStuck) {
-      for (const message of messages) this.#releaseUnprocessed(message);
+      for (const message of messages) this.#releaser.releaseUnprocessed(message);
       this.#shutdown.endIfIdle();
       return;
     }
@@ -231,11 +237,11 @@ export class QueueWorker implements Worker {
       if (message.settled) continue;
       const isOverdue = overdue.size > 0 && overdue.has(message.id);
       const isHead = heads === undefined || heads.has(message);
-      if (hasExpired(message, nowMs)) this.#releaseUnprocessed(message);
-      else if (isHead && isOverdue) this.#holdBack(message);
+      if (hasExpired(message, nowMs)) this.#releaser.releaseUnprocessed(message);
+      else if (isHead && isOverdue) this.#releaser.releaseLater(message);
       else if (isHead) this.#waiting.push(message);
       else if (isOverdue || this.#deps.deadLetters.isLastAttempt(message))
-        this.#releaseUnprocessed(message);
+        this.#releaser.releaseUnprocessed(message);
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     const free = Math.max(0, concurrency - this.#occupiedSlots);
@@ -245,8 +251,8 @@ export class QueueWorker implements Worker {
     if (untilLast !== undefined) {
       // Releasing the last attempt itself would resume prefetching, which would receive it again at once.
       this.#waiting.releaseBeyond(Math.max(free, untilLast));
-      this.#releaseBlocked();
-    } else if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
+      this.#releaser.releaseBlocked();
+    } else if (this.#groupPrefetch.isSlow) this.#releaser.releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
     this.#leases.track(kept, visibilityTimeoutMs);
     // Only a blocked event loop can delay messages that all have a free handler. A release would waste their tokens.
@@ -262,22 +268,9 @@ export class QueueWorker implements Worker {
     return new PrefetchBuffer({
       timers: this.#deps.timers,
       blocked: () => this.#groups?.listBlocked() ?? [],
-      release: (message) => this.#releaseUnprocessed(message),
+      release: (message) => this.#releaser.releaseUnprocessed(message),
       stalled: () => this.#poller.stopPrefetching(),
     });
-  }
-
-  /**
-   * Releases a message after a short delay, so that another worker can take it. No handler starts for the message, so
-   * the receive is not counted.
-   */
-  #holdBack(message: DeliveredMessage): void {
-    const ms = Math.min(HOLD_MS, message.remainingMs() / 2);
-    const end = this.#deps.timers.schedule(ms, () => {
-      this.#heldBack.delete(message);
-      this.#releaseUnprocessed(message);
-    });
-    this.#heldBack.set(message, end);
   }
 
   /**
@@ -294,7 +287,7 @@ export class QueueWorker implements Worker {
 
   #onLeaseLost(message: Leased, error: KQueueyError): void {
     this.#lost += 1;
-    this.#removeFromGroup(message);
+    this.#releaser.removeFromGroup(message);
     const running = this.#running.of(message);
     if (running !== undefined) {
       this.#overdue.lostLease(running);
@@ -319,20 +312,12 @@ export class QueueWorker implements Worker {
   #advanceGroup(message: DeliveredMessage, isDeleted: boolean): void {
     if (this.#groups === undefined) return;
     const next = isDeleted ? this.#groups.advanceGroup(message) : undefined;
-    if (next === undefined) this.#removeFromGroup(message);
+    if (next === undefined) this.#releaser.removeFromGroup(message);
     else {
       this.#waiting.push(next);
       this.#startHandlers();
     }
     this.#poller.fill();
-  }
-
-  #releaseBlocked(): void {
-    for (const message of this.#groups?.removeBlocked() ?? []) this.#releaseUnprocessed(message);
-  }
-
-  #removeFromGroup(message: Leased): void {
-    for (const blocked of this.#groups?.remove(message) ?? []) this.#releaseUnprocessed(blocked);
   }
 
   /**
@@ -354,7 +339,7 @@ export class QueueWorker implements Worker {
       if (message === undefined) break;
       if (this.#leases.isSafe(message, nowMs)) this.#startHandler(message, nowMs);
       else {
-        this.#removeFromGroup(message);
+        this.#releaser.removeFromGroup(message);
         if (this.#leases.drop(message)) this.#lost += 1;
       }
     }
@@ -369,9 +354,9 @@ export class QueueWorker implements Worker {
 
   #onAbandoned({ message, abortReason }: ActiveHandler): void {
     if (!message.settled && abortReason?.code !== "RECEIPT_STALE")
-      this.#retry(message, abortReason);
+      this.#runner.retry(message, abortReason);
     if (this.#overdue.isStuck) {
-      this.#releaseWaiting();
+      this.#releaser.releaseWaiting();
       this.#report(this.#overdue.stuckError(), undefined);
     } else this.#resume();
   }
@@ -383,138 +368,7 @@ export class QueueWorker implements Worker {
     if (this.#groups !== undefined) {
       message.whenSettled((isDeleted) => this.#advanceGroup(message, isDeleted));
     }
-    const { handlerTimeoutMs } = this.#settings;
-    if (handlerTimeoutMs !== undefined) {
-      running.cancelTimeout = this.#deps.timers.schedule(handlerTimeoutMs, () => {
-        this.#leases.drop(message);
-        this.#removeFromGroup(message);
-        const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
-        const details = { handlerTimeoutMs, messageId: message.id };
-        const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
-        this.#failed += 1;
-        this.#report(error, message);
-        running.abort(error);
-        this.#overdue.timedOut(running);
-      });
-    }
-    if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
-      this.#handlerThrew(running, message.dataError);
-      return;
-    }
-    let value: unknown;
-    try {
-      value = this.#context.run(this.#callHandler, message, running);
-    } catch (error) {
-      this.#handlerThrew(running, error);
-      return;
-    }
-    if (value instanceof Promise) {
-      value.then(
-        (result: unknown) => this.#handlerReturned(running, result),
-        (error: unknown) => this.#handlerThrew(running, error),
-      );
-    } else this.#handlerReturned(running, value);
-  }
-
-  /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
-  readonly #callHandler = (message: Message, running: ActiveHandler): unknown => {
-    const result = this.#handler(message, running);
-    return isPromiseLike(result) ? Promise.resolve(result) : result;
-  };
-
-  #handlerReturned(running: ActiveHandler, value: unknown): void {
-    const { message } = running;
-    running.hasEnded = true;
-    if (hasOutputs(running, value)) {
-      if (!message.settled) {
-        this.#complete(running, value);
-        return;
-      }
-      const error = discardedOutputsError(message);
-      running.span?.fail(error);
-      if (running.abortReason === undefined) this.#report(error, message);
-    }
-    // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
-    // expired.
-    if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
-    if (!message.settled) this.#settlements.tombstone(message, running.abortReason === undefined);
-    this.#handlerEnded(running);
-  }
-
-  /** The handler counts as running until the call ends, so that the lease is renewed and `stop` waits for it. */
-  #complete(running: ActiveHandler, value: unknown): void {
-    const { message, abortReason } = running;
-    running.cancelTimeout?.();
-    message.settled = true;
-    this.#outputs.complete(running, value).then(
-      (outcome) => {
-        if (abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
-        if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
-        this.#settlements.completed(message, outcome, abortReason === undefined);
-        this.#handlerEnded(running);
-      },
-      (error: unknown) => {
-        message.settled = false;
-        running.span?.fail(error);
-        this.#handlerThrew(running, error);
-      },
-    );
-  }
-
-  #handlerThrew(running: ActiveHandler, error: unknown): void {
-    const { message, abortReason } = running;
-    running.hasEnded = true;
-    const isInterrupted = this.#isInterrupted(running, error);
-    const isPostponed = Postpone.is(error);
-    // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
-    // already been reported.
-    if (abortReason === undefined && !isInterrupted && !isPostponed) {
-      this.#failed += 1;
-      this.#report(error, message);
-    }
-    // A message whose lease is lost may already belong to another worker, so it is not released.
-    if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
-      const reason = deadLetterReason(message, error, this.#settings.invalidData);
-      if (!isInterrupted || isPostponed) {
-        running.cancelTimeout?.();
-        if (reason === undefined) this.#retry(message, error, () => this.#handlerEnded(running));
-        else this.#deadLetter(running, reason, error);
-        return;
-      }
-      // The attempt counts, unless that could dead-letter the message.
-      if (this.#shutdown.hasBegun && message.isLastAttempt === false)
-        this.#release(message, INTERRUPTED);
-      else this.#releaseUnprocessed(message);
-    }
-    this.#handlerEnded(running);
-  }
-
-  /** Whether a shutdown or cancellation ended the handler. Libraries wrap abort errors, so any error qualifies. */
-  #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
-    if (abortReason !== undefined) return abortReason.code === "CANCELLED";
-    return this.#shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
-  }
-
-  /**
-   * Dead-letters the handler's message. The handler counts as running until that is requested, so the lease is still
-   * renewed and `stop` waits for it.
-   */
-  #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
-    const { message } = running;
-    this.#deps.deadLetters.prepare(message, reason).then(
-      (method) => {
-        if (method === "final") {
-          this.#removeFromGroup(message);
-          this.#settlements.deadLetter(message, finalReason(reason));
-        } else this.#settlements.tombstone(message, running.abortReason === undefined);
-        this.#handlerEnded(running);
-      },
-      (error: unknown) => {
-        this.#report(error, message);
-        this.#retry(message, cause);
-        this.#handlerEnded(running);
-      },
-    );
+    this.#runner.run(running);
   }
 
   #handlerEnded(running: ActiveHandler): void {
@@ -531,43 +385,9 @@ export class QueueWorker implements Worker {
     this.#prefetchTuner.recordHandler(running.startedMs, nowMs);
     if (this.#groups !== undefined) {
       this.#groupPrefetch.recordDuration(nowMs - running.startedMs);
-      if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
+      if (this.#groupPrefetch.isSlow) this.#releaser.releaseBlocked();
     }
     this.#resume();
-  }
-
-  /** Calls `done` at once, or when a hold is in force, because an earlier poll could get a message of its group. */
-  #release(message: DeliveredMessage, retry: Retry, done = noop): void {
-    this.#removeFromGroup(message);
-    this.#leases.drop(message);
-    if (retry.holdGroupMs === undefined) {
-      this.#settlements.release(message, retry);
-      done();
-      return;
-    }
-    // The group's prefetched messages must not start either. Releasing them before the hold would redeliver them.
-    const held = this.#waiting.remove(({ groupId }) => groupId === message.groupId);
-    this.#settlements.release(message, {
-      onSettled: () => {
-        for (const other of held) this.#releaseUnprocessed(other);
-        done();
-      },
-      ...retry,
-    });
-  }
-
-  #retry(message: DeliveredMessage, error: unknown, done = noop): void {
-    if (this.#isPaused && Postpone.is(error) && error.delayMs === 0) {
-      this.#releaseUnprocessed(message);
-      done();
-    } else this.#release(message, this.#failurePolicy.evaluate(message, error), done);
-  }
-
-  /** Releases a message that no handler started, or whose handler was interrupted, without counting the receive. */
-  #releaseUnprocessed(message: DeliveredMessage): void {
-    this.#removeFromGroup(message);
-    this.#leases.drop(message);
-    this.#settlements.releaseUnprocessed(message);
   }
 
   #report(error: unknown, message: Message | undefined): void {
@@ -575,21 +395,12 @@ export class QueueWorker implements Worker {
     this.#context.run(this.#settings.onError, error, message);
   }
 
-  /** Releases every message that no handler has started. */
-  #releaseWaiting(): void {
-    const waiting = this.#waiting.clear();
-    for (const end of this.#heldBack.values()) end();
-    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
-    this.#releaseBlocked();
-    this.#heldBack.clear();
-  }
-
   #beginStop(): void {
     if (this.#shutdown.hasBegun) return;
     this.#endSignal();
     this.#poller.stop();
     this.#shutdown.begin(this.#settings.stopTimeoutMs);
-    this.#releaseWaiting();
+    this.#releaser.releaseWaiting();
     this.#settlements.flush();
   }
 
@@ -613,7 +424,7 @@ export class QueueWorker implements Worker {
   #postponeLastAttempts(): void {
     for (const { message, abortReason } of this.#running.all) {
       if (abortReason?.code === "CANCELLED" && message.isLastAttempt === true && !message.settled)
-        this.#release(message, { postpone: true, ms: message.remainingMs() });
+        this.#releaser.release(message, { postpone: true, ms: message.remainingMs() });
     }
   }
 

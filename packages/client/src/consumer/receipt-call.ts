@@ -1,0 +1,137 @@
+/** Encodes the request for a batch of receipt operations, and decodes its response. */
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import {
+  decodeReceiptResponse,
+  ExtendRequestSchema,
+  encodeTombstoneRequest,
+  type HotIndexedReceiptResult,
+  METHOD,
+  ReleaseRequestSchema,
+  type WireWriter,
+} from "@kqueuey/contract";
+import type { ReceiptOutcome } from "../api/types.ts";
+import { type Requirement, requires } from "../compatibility/requirements.ts";
+import type { Call } from "../rpc/call.ts";
+import { receiptRunsOf } from "./packed-message.ts";
+import { groupOf } from "./receipt-groups.ts";
+import type { ReceiptAction, ReceiptOperation, ReceiptRef } from "./receipt-operation.ts";
+
+/** The fields with which every request starts. */
+export interface RequestHead {
+  readonly queue: string;
+  readonly omitSuccesses: boolean;
+  readonly requestId: string;
+}
+
+interface BatchResponse {
+  readonly exceptions: readonly HotIndexedReceiptResult[];
+  readonly sentMs: number;
+}
+
+/** The outcome of every receipt that a response does not mention. */
+export const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
+/** The actions that a node of an earlier release may not support. */
+const REQUIREMENTS: Partial<Record<ReceiptAction, Requirement>> = {
+  hold: requires("jobControl", "holdGroupMs"),
+  postpone: requires("postpone"),
+};
+/** Returns the call for one batch. A tombstone needs no object per receipt, so it never calls `operations`. */
+export function receiptCall(
+  action: ReceiptAction,
+  head: RequestHead,
+  receipts: readonly ReceiptRef[],
+  operations: () => readonly ReceiptOperation[],
+): Call<BatchResponse> {
+  return {
+    method: METHOD[action === "tombstone" || action === "extend" ? action : "release"],
+    queue: head.queue,
+    partitionKey: receipts[0] === undefined ? 0 : groupOf(receipts[0]),
+    mutates: true,
+    isLongPoll: false,
+    requirement: REQUIREMENTS[action],
+    write: (writer) => {
+      if (action === "tombstone") writeTombstones(writer, head, receipts);
+      else writeRequest(writer, action, head, operations());
+    },
+    read: (bytes, start, timing) => ({
+      exceptions: decodeReceiptResponse(bytes, start),
+      sentMs: timing.firstSentMs,
+    }),
+  };
+}
+
+/** Converts the result of a receipt that a response mentions. */
+export function toOutcome(result: HotIndexedReceiptResult): ReceiptOutcome {
+  if (!result.ok) return { outcome: "error", error: result.error };
+  if (!result.effective) return { outcome: result.reason };
+  return result.isCancelled ? { outcome: "effective", isCancelled: true } : EFFECTIVE;
+}
+
+function writeTombstones(
+  writer: WireWriter,
+  head: RequestHead,
+  receipts: readonly ReceiptRef[],
+): void {
+  const runs = receiptRunsOf(receipts);
+  const receiptHandles = runs === undefined ? receipts.map(handleOf) : [];
+  encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
+}
+
+function writeRequest(
+  writer: WireWriter,
+  action: Exclude<ReceiptAction, "tombstone">,
+  head: RequestHead,
+  entries: readonly ReceiptOperation[],
+): void {
+  switch (action) {
+    // The API accepts fractions of a millisecond, but the generated codecs accept only integers.
+    case "extend": {
+      const request = create(ExtendRequestSchema, {
+        ...head,
+        entries: entries.map(({ receipt, ms, progress, keepsDeadline }) => ({
+          receiptHandle: handleOf(receipt),
+          progress,
+          ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
+        })),
+      });
+      writer.raw(toBinary(ExtendRequestSchema, request));
+      return;
+    }
+    case "release":
+    case "hold":
+    case "postpone":
+    case "releaseUnprocessed": {
+      const request = create(ReleaseRequestSchema, {
+        ...head,
+        notBegun: action === "releaseUnprocessed",
+        entries: entries.map(
+          ({
+            receipt,
+            ms,
+            failure = "",
+            stack = "",
+            isFinal = false,
+            usesRetryPolicy = false,
+            holdGroupMs = 0,
+          }) => ({
+            receiptHandle: handleOf(receipt),
+            delayMs: Math.trunc(ms),
+            failure,
+            final: isFinal,
+            stack,
+            postpone: action === "postpone",
+            useRetryPolicy: usesRetryPolicy,
+            holdGroupMs: Math.ceil(holdGroupMs),
+          }),
+        ),
+      });
+      writer.raw(toBinary(ReleaseRequestSchema, request));
+      return;
+    }
+  }
+}
+
+function handleOf(receipt: ReceiptRef): string {
+  return typeof receipt === "string" ? receipt : receipt.receiptHandle;
+}

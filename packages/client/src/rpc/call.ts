@@ -1,0 +1,52 @@
+/** The description of a call, which its caller passes to `RpcClient`. */
+
+import { KQueueyError, type Method, type PartitionKey, type WireWriter } from "@kqueuey/contract";
+import type { Requirement } from "../compatibility/requirements.ts";
+
+/** Describes one call: how to encode the request, decode the response and schedule it. */
+export interface Call<A> {
+  readonly method: Method;
+  /** Selects the node to call. It is "" if the call does not concern a queue. */
+  readonly queue: string;
+  /** Selects the node to call if the queue is partitioned. `begin` may change it. */
+  partitionKey?: PartitionKey;
+  /** Whether executing the call twice would have an additional effect. Such a call carries a request id. */
+  readonly mutates: boolean;
+  /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
+  readonly isLongPoll: boolean;
+  /** Whether the caller already holds a permit for this call. */
+  readonly hasPermit?: boolean;
+  /** The call is never sent to a node that does not meet this requirement. */
+  readonly requirement?: Requirement | undefined;
+  /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
+  readonly permitTimeoutMs?: number | undefined;
+  /** Called each time the call gets a permit. The next `write` must encode a new request. */
+  begin?(): void;
+  /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */
+  mayYieldPermit?(): boolean;
+  /** Encodes the request of one attempt, for a node with the given protocol version. */
+  write(writer: WireWriter, protocolVersion: number): void;
+  /** Decodes the response, whose payload is `bytes` from `start` on. */
+  read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
+  /** Called when an attempt has failed with an error that may be retried. */
+  attemptFailed?(error: KQueueyError): void;
+  /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
+  abandoned?(): void;
+  /** Receives the response to a cancelled request, or undefined if none will arrive. */
+  late?(response: A | undefined): void;
+}
+
+/** Timing information about a response. */
+export interface ResponseTiming {
+  /** The monotonic time at which the first attempt was sent. The node cannot have acted before it. */
+  readonly firstSentMs: number;
+  /** An estimate of how long ago the node sent the response, in milliseconds. */
+  readonly roundTripMs: number;
+}
+
+/** Creates the error for a call whose signal was aborted. */
+export function cancelled(signal: AbortSignal): KQueueyError {
+  return new KQueueyError("CANCELLED", "the call was cancelled by its abort signal", {
+    cause: signal.reason,
+  });
+}

@@ -1,0 +1,345 @@
+/**
+ * Executes one call. The call waits for a permit (which limits the calls in flight) and for a connection. It is then
+ * retried on transient errors until its timeout.
+ *
+ * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
+ * twice. The cluster remembers request ids only for a limited window. Once most of that window has passed, a lost
+ * response is reported to the caller as OUTCOME_UNKNOWN.
+ */
+
+import { type Frame, KQueueyError, METHOD, REQUEST_ID_WINDOW_MS } from "@kqueuey/contract";
+import type { Transport } from "../api/transport.ts";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { noop } from "../async/noop.ts";
+import { unmetRequirementError } from "../compatibility/requirements.ts";
+import type { Connection, ResponseSink } from "../connections/connection.ts";
+import type { Pool } from "../connections/pool.ts";
+import { type Call, cancelled, type ResponseTiming } from "./call.ts";
+import type { LongPoll } from "./long-poll-scheduler.ts";
+import type { StuckCall, StuckCalls } from "./stuck-calls.ts";
+
+/** Backoff between attempts is random between 0 and a bound that doubles with each attempt. */
+const BACKOFF_FIRST_MS = 20;
+const BACKOFF_MAX_MS = 2_000;
+/** How many retries may follow a leader hint or a closed connection immediately, before backoff starts. */
+const IMMEDIATE_RETRIES_MAX = 3;
+/** A call whose response was lost is retried only within this time of its first attempt. */
+const RETRY_WINDOW_MS = REQUEST_ID_WINDOW_MS * 0.75;
+
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+  "THROTTLED",
+  "UNAVAILABLE",
+  "OUTCOME_UNKNOWN",
+  "DEADLINE_EXCEEDED",
+  "STORAGE_FULL",
+]);
+
+/** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
+export interface PermitSource {
+  acquire(run: () => void, call: LongPoll): () => void;
+  release(call: LongPoll): void;
+}
+
+interface RunningOptions<A> {
+  readonly timeoutMs: number;
+  /** Whether the timeout restarts each time that the call gets a permit, instead of covering the whole call. */
+  readonly isTimedPerPermit: boolean;
+  readonly signal: AbortSignal | undefined;
+  readonly permits: PermitSource;
+  readonly stuck: StuckCalls | undefined;
+  readonly resolve: (response: A) => void;
+  readonly reject: (error: KQueueyError) => void;
+  readonly onEnd: () => void;
+}
+
+/** Replaces the call once it has ended, so that its payload can be garbage-collected. */
+const NO_CALL: Call<never> = {
+  method: METHOD.send,
+  queue: "",
+  mutates: false,
+  isLongPoll: false,
+  write: noop,
+  read: () => {
+    throw new KQueueyError("INTERNAL", "the call has ended");
+  },
+};
+const NO_OPTIONS: RunningOptions<unknown> = {
+  timeoutMs: 0,
+  isTimedPerPermit: false,
+  signal: undefined,
+  permits: { acquire: () => noop, release: noop },
+  stuck: undefined,
+  resolve: noop,
+  reject: noop,
+  onEnd: noop,
+};
+
+/** The state of one call across its attempts. */
+export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
+  #call: Call<A>;
+  readonly #pool: Pool;
+  readonly #transport: Transport;
+  #options: RunningOptions<A>;
+  #ended = false;
+  #hasPermit = false;
+  #attempts = 0;
+  #immediateRetries = 0;
+  #firstSentMs: number | undefined;
+  #mayHaveHappened = false;
+  #lastError: KQueueyError | undefined;
+  #connection: Connection | undefined;
+  #id: number | undefined;
+  /** Cancels what the call is currently waiting for: a permit, a connection or a backoff timer. */
+  #cancelWait: () => void = noop;
+  #cancelDeadline: () => void = noop;
+  #endAbort: () => void = noop;
+
+  constructor(call: Call<A>, pool: Pool, transport: Transport, options: RunningOptions<A>) {
+    this.#call = call;
+    this.#pool = pool;
+    this.#transport = transport;
+    this.#options = options;
+  }
+
+  start(): void {
+    const { signal, isTimedPerPermit } = this.#options;
+    if (!isTimedPerPermit) this.#startTimeout();
+    this.#endAbort = whenAborted(signal, this.#onAbort);
+    this.#awaitPermit();
+  }
+
+  yieldPermit(): boolean {
+    // If a response may have been lost, the call must keep retrying the same request until it gets one.
+    if (this.#id === undefined || this.#mayHaveHappened) return false;
+    if (this.#call.mayYieldPermit?.() !== true) return false;
+    this.#abandon();
+    this.#firstSentMs = undefined;
+    this.#attempts = 0;
+    this.#immediateRetries = 0;
+    this.#lastError = undefined;
+    if (this.#options.isTimedPerPermit) this.#cancelDeadline();
+    this.#hasPermit = false;
+    this.#options.permits.release(this);
+    this.#awaitPermit();
+    return true;
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.#options;
+    this.#cancelDeadline = this.#transport.timers.schedule(timeoutMs, () => this.#onTimeout());
+  }
+
+  #awaitPermit(): void {
+    const { isTimedPerPermit, permits } = this.#options;
+    try {
+      const endWait = permits.acquire(() => {
+        this.#hasPermit = true;
+        if (isTimedPerPermit) this.#startTimeout();
+        this.#call.begin?.();
+        this.#attempt(undefined);
+      }, this);
+      // If the permit was granted synchronously, `#cancelWait` already belongs to the next wait.
+      if (!this.#hasPermit) this.#cancelWait = endWait;
+    } catch (error) {
+      this.fail(KQueueyError.from(error));
+    }
+  }
+
+  waitReason(): KQueueyError {
+    return this.#lastError ?? this.#pool.unreachableError();
+  }
+
+  /** Rejects the call and cancels its request if one is in flight. */
+  fail(error: KQueueyError): void {
+    if (this.#ended) return;
+    this.#abandon();
+    this.#end().reject(error);
+  }
+
+  response({ bytes, payloadStart: start, leaderUrl, partitions }: Frame): void {
+    const connection = this.#connection;
+    this.#id = undefined;
+    if (connection !== undefined && this.#lastError?.code === "UNAVAILABLE") {
+      this.#pool.learnRoute(this.#call.queue, this.#call.partitionKey, connection);
+    }
+    if (leaderUrl !== undefined) this.#learnLeader(leaderUrl, partitions);
+    let response: A;
+    try {
+      response = this.#call.read(bytes, start, this.#timing(connection));
+    } catch (cause) {
+      const message =
+        "the node's response could not be decoded: check that the client and the server are compatible versions";
+      this.fail(new KQueueyError("INTERNAL", message, { cause }));
+      return;
+    }
+    this.#end().resolve(response);
+  }
+
+  #learnLeader(leaderUrl: string, partitions: number): void {
+    const { queue, partitionKey } = this.#call;
+    if (partitions === 0 || partitionKey === undefined) this.#pool.learnLeader(queue, leaderUrl);
+    else this.#pool.learnPartitionLeader(queue, partitionKey, partitions, leaderUrl);
+  }
+
+  failed(error: KQueueyError, mayHaveHappened: boolean): void {
+    const connection = this.#connection;
+    this.#id = undefined;
+    this.#mayHaveHappened ||= mayHaveHappened;
+    if (!RETRYABLE_CODES.has(error.code)) {
+      this.fail(error);
+      return;
+    }
+    this.#lastError = error;
+    this.#call.attemptFailed?.(error);
+    this.#options.stuck?.add(this);
+    const { leaderUrl, retryAfterMs } = error.details;
+    const hinted = typeof leaderUrl === "string";
+    if (hinted) this.#pool.learnLeader(this.#call.queue, leaderUrl);
+    else if (connection !== undefined && error.code === "UNAVAILABLE") {
+      this.#pool.forgetLeader(this.#call.queue, connection);
+    }
+    if (this.#tooLateToRetry()) {
+      const message =
+        "the response was lost, and it is too late to retry safely: the call may have taken effect";
+      this.fail(new KQueueyError("OUTCOME_UNKNOWN", message, { cause: error }));
+      return;
+    }
+    const isImmediate =
+      (hinted || connection?.closed === true) && this.#immediateRetries < IMMEDIATE_RETRIES_MAX;
+    if (isImmediate) this.#immediateRetries += 1;
+    const delayMs = isImmediate
+      ? 0
+      : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
+    const avoid = error.code === "UNAVAILABLE" && !hinted ? connection : undefined;
+    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#attempt(avoid));
+  }
+
+  #attempt(avoid: Connection | undefined): void {
+    if (this.#ended) return;
+    if (this.#options.signal?.aborted === true) {
+      // The signal is shared. Its abort cancelled another call first, and that call's permit passed to this call before
+      // this call was notified.
+      this.#onAbort();
+      return;
+    }
+    const { queue, method, partitionKey, requirement } = this.#call;
+    const connection = this.#pool.pick(queue, avoid, partitionKey);
+    if (connection === undefined) {
+      const rejection = this.#pool.configurationError();
+      if (rejection !== undefined) {
+        this.fail(rejection);
+        return;
+      }
+      this.#options.stuck?.add(this);
+      this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
+      return;
+    }
+    this.#cancelWait = noop;
+    if (requirement !== undefined && connection.protocolVersion < requirement.protocolMin) {
+      this.fail(unmetRequirementError(requirement, connection.url));
+      return;
+    }
+    this.#connection = connection;
+    let id: number | undefined;
+    try {
+      id = connection.request(
+        method,
+        (writer) => this.#call.write(writer, connection.protocolVersion),
+        this,
+      );
+    } catch (error) {
+      this.fail(KQueueyError.from(error));
+      return;
+    }
+    if (id === undefined) {
+      const message = `the connection to ${connection.url} has reached its limit of calls in flight`;
+      this.failed(new KQueueyError("THROTTLED", message), false);
+      return;
+    }
+    this.#id = id;
+    this.#attempts += 1;
+    this.#firstSentMs ??= this.#transport.timers.nowMs();
+    // A long poll that has been sent is waiting for a message, not for the cluster.
+    if (this.#call.isLongPoll) this.#options.stuck?.delete(this);
+  }
+
+  #backoff(atLeastMs: number): number {
+    const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#attempts, 16));
+    // Add jitter to the delay that the node requested, so that its clients do not all retry at once.
+    return atLeastMs + bound * this.#transport.random();
+  }
+
+  #tooLateToRetry(): boolean {
+    if (!this.#call.mutates || !this.#mayHaveHappened || this.#firstSentMs === undefined) {
+      return false;
+    }
+    return this.#transport.timers.nowMs() - this.#firstSentMs > RETRY_WINDOW_MS;
+  }
+
+  #timing(connection: Connection | undefined): ResponseTiming {
+    const nowMs = this.#transport.timers.nowMs();
+    const firstSentMs = this.#firstSentMs ?? nowMs;
+    // A response cannot be older than its request.
+    const roundTripMs = Math.min(connection?.responseAgeMs ?? 0, nowMs - firstSentMs);
+    return { firstSentMs, roundTripMs };
+  }
+
+  #onTimeout(): void {
+    const { timeoutMs } = this.#options;
+    const last = this.#lastError;
+    if (this.#id === undefined && !this.#mayHaveHappened && this.#hasPermit) {
+      // No request is in flight and no attempt can have taken effect. Report why the last attempt failed, or that no
+      // node is reachable, because either is more useful than a timeout error.
+      this.fail(last ?? this.#pool.unreachableError());
+      return;
+    }
+    // The last error names what is unavailable, such as one partition, and many callers log only the message.
+    const why = last === undefined ? "" : `; an earlier attempt failed with: ${last.message}`;
+    const message = this.#hasPermit
+      ? `timed out: no response within ${timeoutMs} ms${why}`
+      : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
+    const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
+    const options = last === undefined ? { details } : { details, cause: last };
+    this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
+  }
+
+  readonly #onAbort = (): void => {
+    const { signal } = this.#options;
+    if (signal !== undefined) this.fail(cancelled(signal));
+  };
+
+  /** Cancels the request on the node. A response that is already on its way is passed to `late`. */
+  #abandon(): void {
+    const connection = this.#connection;
+    if (this.#id === undefined || connection === undefined) return;
+    const call = this.#call;
+    const late =
+      call.late === undefined
+        ? undefined
+        : (bytes: Uint8Array | undefined, start: number) =>
+            call.late?.(bytes && call.read(bytes, start, this.#timing(connection)));
+    call.abandoned?.();
+    connection.cancel(this.#id, late);
+    this.#id = undefined;
+  }
+
+  /** Releases the call's resources and returns the functions that settle its promise. */
+  #end(): Pick<RunningOptions<A>, "resolve" | "reject"> {
+    const options = this.#options;
+    this.#ended = true;
+    this.#cancelWait();
+    this.#cancelDeadline();
+    this.#endAbort();
+    if (this.#hasPermit) {
+      this.#hasPermit = false;
+      options.permits.release(this);
+    }
+    options.stuck?.delete(this);
+    options.onEnd();
+    // Maps and sets that held this object keep it alive until a full garbage collection. Drop the call's payload now,
+    // so that it can be collected earlier.
+    this.#call = NO_CALL;
+    this.#options = NO_OPTIONS;
+    return options;
+  }
+}

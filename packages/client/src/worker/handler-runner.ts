@@ -1,0 +1,215 @@
+/**
+ * Calls the handler for a message, enforces its timeout, and settles the message according to how the handler ended:
+ * the message is acknowledged, completed with its outputs, retried or dead-lettered.
+ */
+
+import { KQueueyError } from "@kqueuey/contract";
+import type { Timers } from "../api/transport.ts";
+import type { Message } from "../api/types.ts";
+import type { CallerContext } from "../async/caller-context.ts";
+import { isAbort } from "../async/is-abort.ts";
+import { noop } from "../async/noop.ts";
+import { isPromiseLike } from "../async/promise-like.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { Postpone } from "../failures/postpone.ts";
+import type { LeaseManager } from "../leases/lease-manager.ts";
+import type { ActiveHandler } from "./active-handlers.ts";
+import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
+import type { FailurePolicy } from "./failure-policy.ts";
+import {
+  discardedOutputsError,
+  type HandlerOutputs,
+  hasOutputs,
+  lostOutputsError,
+} from "./handler-outputs.ts";
+import type { OverdueHandlers } from "./overdue-handlers.ts";
+import type { Releaser } from "./releaser.ts";
+import type { Retry, Settlements } from "./settlements.ts";
+import type { Shutdown } from "./shutdown.ts";
+import type { WorkerSettings } from "./worker-settings.ts";
+
+/** The release of a message whose handler was interrupted by `stop`. */
+const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
+
+/** The user's handler, or the wrapper that traces it. */
+export type WorkerHandler = (message: Message, running: ActiveHandler) => unknown;
+
+interface HandlerRunnerDeps {
+  readonly timers: Timers;
+  readonly deadLetters: DeadLetters;
+  readonly context: CallerContext;
+  readonly leases: LeaseManager;
+  readonly outputs: HandlerOutputs;
+  readonly overdue: OverdueHandlers;
+  readonly failurePolicy: FailurePolicy;
+  readonly settlements: Settlements;
+  readonly releaser: Releaser;
+  readonly shutdown: Pick<Shutdown, "hasBegun">;
+  isPaused(): boolean;
+  /** Passes an error to the worker's `onError`. */
+  report(error: unknown, message: Message): void;
+  /** Called once for each handler, when it no longer counts as running. */
+  ended(running: ActiveHandler): void;
+}
+
+/** Runs the handlers of one worker, and counts how they end. */
+export class HandlerRunner {
+  completed = 0;
+  failed = 0;
+  readonly #handler: WorkerHandler;
+  readonly #settings: WorkerSettings;
+  readonly #deps: HandlerRunnerDeps;
+
+  constructor(handler: WorkerHandler, settings: WorkerSettings, deps: HandlerRunnerDeps) {
+    this.#handler = handler;
+    this.#settings = settings;
+    this.#deps = deps;
+  }
+
+  /** Calls the handler. `ended` follows when its message needs no further attention. */
+  run(running: ActiveHandler): void {
+    const { message } = running;
+    const { handlerTimeoutMs } = this.#settings;
+    if (handlerTimeoutMs !== undefined) {
+      running.cancelTimeout = this.#deps.timers.schedule(handlerTimeoutMs, () => {
+        this.#deps.leases.drop(message);
+        this.#deps.releaser.removeFromGroup(message);
+        const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
+        const details = { handlerTimeoutMs, messageId: message.id };
+        const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
+        this.failed += 1;
+        this.#deps.report(error, message);
+        running.abort(error);
+        this.#deps.overdue.timedOut(running);
+      });
+    }
+    if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
+      this.#handlerThrew(running, message.dataError);
+      return;
+    }
+    let value: unknown;
+    try {
+      value = this.#deps.context.run(this.#callHandler, message, running);
+    } catch (error) {
+      this.#handlerThrew(running, error);
+      return;
+    }
+    if (value instanceof Promise) {
+      value.then(
+        (result: unknown) => this.#handlerReturned(running, result),
+        (error: unknown) => this.#handlerThrew(running, error),
+      );
+    } else this.#handlerReturned(running, value);
+  }
+
+  /** Releases a message for another attempt after `error`. */
+  retry(message: DeliveredMessage, error: unknown, done: () => void = noop): void {
+    if (this.#deps.isPaused() && Postpone.is(error) && error.delayMs === 0) {
+      this.#deps.releaser.releaseUnprocessed(message);
+      done();
+    } else
+      this.#deps.releaser.release(message, this.#deps.failurePolicy.evaluate(message, error), done);
+  }
+
+  /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
+  readonly #callHandler = (message: Message, running: ActiveHandler): unknown => {
+    const result = this.#handler(message, running);
+    return isPromiseLike(result) ? Promise.resolve(result) : result;
+  };
+
+  #handlerReturned(running: ActiveHandler, value: unknown): void {
+    const { message } = running;
+    running.hasEnded = true;
+    if (hasOutputs(running, value)) {
+      if (!message.settled) {
+        this.#complete(running, value);
+        return;
+      }
+      const error = discardedOutputsError(message);
+      running.span?.fail(error);
+      if (running.abortReason === undefined) this.#deps.report(error, message);
+    }
+    // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
+    // expired.
+    if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
+    if (!message.settled)
+      this.#deps.settlements.tombstone(message, running.abortReason === undefined);
+    this.#deps.ended(running);
+  }
+
+  /** The handler counts as running until the call ends, so that the lease is renewed and `stop` waits for it. */
+  #complete(running: ActiveHandler, value: unknown): void {
+    const { message, abortReason } = running;
+    running.cancelTimeout?.();
+    message.settled = true;
+    this.#deps.outputs.complete(running, value).then(
+      (outcome) => {
+        if (abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
+        if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
+        this.#deps.settlements.completed(message, outcome, abortReason === undefined);
+        this.#deps.ended(running);
+      },
+      (error: unknown) => {
+        message.settled = false;
+        running.span?.fail(error);
+        this.#handlerThrew(running, error);
+      },
+    );
+  }
+
+  #handlerThrew(running: ActiveHandler, error: unknown): void {
+    const { message, abortReason } = running;
+    running.hasEnded = true;
+    const isInterrupted = this.#isInterrupted(running, error);
+    const isPostponed = Postpone.is(error);
+    // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
+    // already been reported.
+    if (abortReason === undefined && !isInterrupted && !isPostponed) {
+      this.failed += 1;
+      this.#deps.report(error, message);
+    }
+    // A message whose lease is lost may already belong to another worker, so it is not released.
+    if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
+      const reason = deadLetterReason(message, error, this.#settings.invalidData);
+      if (!isInterrupted || isPostponed) {
+        running.cancelTimeout?.();
+        if (reason === undefined) this.retry(message, error, () => this.#deps.ended(running));
+        else this.#deadLetter(running, reason, error);
+        return;
+      }
+      // The attempt counts, unless that could dead-letter the message.
+      if (this.#deps.shutdown.hasBegun && message.isLastAttempt === false)
+        this.#deps.releaser.release(message, INTERRUPTED);
+      else this.#deps.releaser.releaseUnprocessed(message);
+    }
+    this.#deps.ended(running);
+  }
+
+  /** Whether a shutdown or cancellation ended the handler. Libraries wrap abort errors, so any error qualifies. */
+  #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
+    if (abortReason !== undefined) return abortReason.code === "CANCELLED";
+    return this.#deps.shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
+  }
+
+  /**
+   * Dead-letters the handler's message. The handler counts as running until that is requested, so the lease is still
+   * renewed and `stop` waits for it.
+   */
+  #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
+    const { message } = running;
+    this.#deps.deadLetters.prepare(message, reason).then(
+      (method) => {
+        if (method === "final") {
+          this.#deps.releaser.removeFromGroup(message);
+          this.#deps.settlements.deadLetter(message, finalReason(reason));
+        } else this.#deps.settlements.tombstone(message, running.abortReason === undefined);
+        this.#deps.ended(running);
+      },
+      (error: unknown) => {
+        this.#deps.report(error, message);
+        this.retry(message, cause);
+        this.#deps.ended(running);
+      },
+    );
+  }
+}
