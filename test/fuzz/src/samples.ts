@@ -19,7 +19,6 @@ import {
   PARTITIONED,
   queueId,
   sequence,
-  sessionId,
 } from "@kqueuey/queue";
 import type { Entry, Identity, RaftMessage } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
@@ -201,7 +200,6 @@ function outcomeReplies(): readonly EngineReply[] {
     { kind: "settled", queueId: id, results: Uint8Array.of(0, 1, 2), replayed: false },
     { kind: "done", changed: true, replayed: false },
     { kind: "reserved", queueId: id, ...placed, created: true, replayed: false },
-    { kind: "session", sessionId: sessionId(4), replayed: false },
     { kind: "delivered", results: Uint8Array.of(0, 2) },
   ] as const;
   return outcomes.map((outcome) => ({ kind: "outcome", outcome }));

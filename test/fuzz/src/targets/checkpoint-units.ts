@@ -53,7 +53,7 @@ function samples(): readonly Uint8Array[] {
   const one = { size: 10 } as const;
   full.run([{ op: "init", secret: 1 }], 1_000);
   full.run([{ op: "create", queue: 1, attributes: {} }]);
-  full.run([{ op: "reserve", name: "orders" }, { op: "openSession" }]);
+  full.run([{ op: "reserve", name: "orders" }]);
   full.run([{ op: "send", queue: 1, messages: Array.from({ length: 8 }, () => one), id: "a" }]);
   full.run([{ op: "receive", queue: 1, limit: 3, id: "b" }]);
   full.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
