@@ -207,7 +207,7 @@ export class QueueMachine {
 
   /** The cluster's feature level, initially 1: every node can read the formats of this level. */
   get level(): number {
-    return this.#core.level;
+    return this.#core.rules.level;
   }
 
   /** In group 0, the placement of all data groups. In a data group, its own. It is immutable. */

@@ -5,7 +5,9 @@ import type { EndedHold } from "../format/cluster/freeze-commands.ts";
 import type { StoredLayout } from "../format/commands/command.ts";
 import type { MatchVector } from "../format/entries/entry.ts";
 import type { QueueId } from "../format/ids.ts";
-import { DELETED_QUEUES_MAX, UNIFORM_LEVEL } from "../format/limits.ts";
+import type { LevelRules } from "../format/level-rules.ts";
+import { rulesOf } from "../format/level-rules.ts";
+import { DELETED_QUEUES_MAX } from "../format/limits.ts";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import { ChainHash } from "./chain-hash.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
@@ -96,8 +98,8 @@ export class Core {
   /** The wall-clock time of the last entry. It is used for timestamps that users see, and after a restore. */
   wall = 0;
   secret: Uint8Array | undefined = undefined;
-  /** The cluster's feature level: every node can read the formats of this level. */
-  level = 1;
+  /** The group's feature level and its rules. Every node can read the formats of this level. */
+  rules: LevelRules = rulesOf(1);
   /** In group 0, the placement of all data groups. In a data group, its own placement. */
   layout: StoredLayout | undefined = undefined;
   /** The id of the backup that this state was restored from, until the next entry completes the restore. */
@@ -190,7 +192,9 @@ export class Core {
   roomIn(queue: QueueState): number {
     const most = queue.attributes.jobs?.maxMessages;
     if (most === undefined) return Number.POSITIVE_INFINITY;
-    const departed = this.level >= UNIFORM_LEVEL ? queue.inTransit : queue.jobs?.waitingFollowUps;
+    const departed = this.rules.lengthExcludesTransit
+      ? queue.inTransit
+      : queue.jobs?.waitingFollowUps;
     return most - queue.stored + (departed ?? 0);
   }
 

@@ -3,15 +3,9 @@
 import { toHex } from "@kqueuey/base";
 import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
 import { isNearLimit } from "../apply/limits/delivery-limits.ts";
-import {
-  firstSequenceOf,
-  idOfMoved,
-  reportsForeignIds,
-  resultKeyOf,
-} from "../apply/messages/job-index.ts";
+import { firstSequenceOf, idOfMoved, resultKeyOf } from "../apply/messages/job-index.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import type { QueueId } from "../format/ids.ts";
-import { UNIFORM_LEVEL } from "../format/limits.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import { definitionOf, type ScheduleDefinition } from "../format/schedules/schedule-commands.ts";
 import type { Core } from "../state/core.ts";
@@ -179,7 +173,7 @@ export class JobsView {
     const queue = core.queues.get(queueId);
     if (queue === undefined) return undefined;
     const own = ownSequence(core, queue, id);
-    if (own === undefined && !reportsForeignIds(core)) return UNKNOWN;
+    if (own === undefined && !core.rules.reportsForeignIds) return UNKNOWN;
     const record = queue.jobs?.results.get(own ?? toHex(id));
     const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
     // A message with any other result may have become a dead letter, which can come back.
@@ -188,7 +182,7 @@ export class JobsView {
     const state = found?.page.state(found.slot);
     const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
     // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
-    const mayBeElsewhere = reportsForeignIds(core) && (queue.jobs?.followUps ?? 0) > 0;
+    const mayBeElsewhere = core.rules.reportsForeignIds && (queue.jobs?.followUps ?? 0) > 0;
     if (found === undefined || sequence === 0 || state === STATE.outbox)
       return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
     const job = found.page.job(found.slot);
@@ -241,15 +235,15 @@ export class JobsView {
 
   /** Whether the queue exists, and this is the group that stores its schedules. */
   ownsSchedules(queueId: QueueId): boolean {
-    const { level, queues, catalogue } = this.#core;
-    return level < UNIFORM_LEVEL
-      ? queues.has(queueId)
-      : catalogue.byId(queueId)?.state === "active";
+    const { rules, queues, catalogue } = this.#core;
+    return rules.hasScheduleRegistry
+      ? catalogue.byId(queueId)?.state === "active"
+      : queues.has(queueId);
   }
 
   #schedulesOf(queueId: QueueId): ScheduleSet | undefined {
-    const { level, queues, schedules } = this.#core;
-    return level < UNIFORM_LEVEL ? queues.get(queueId)?.jobs : schedules.queues.get(queueId);
+    const { rules, queues, schedules } = this.#core;
+    return rules.hasScheduleRegistry ? schedules.queues.get(queueId) : queues.get(queueId)?.jobs;
   }
 
   schedule(queueId: QueueId, name: string): ScheduleView | undefined {
@@ -278,12 +272,12 @@ export class JobsView {
 
   /** Returns up to `limit` schedules that have not been planned or whose next tick is due, earliest first. */
   dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
-    const { jobs, level, queueOrder, schedules } = this.#core;
+    const { jobs, rules, queueOrder, schedules } = this.#core;
     if (wallMs < jobs.ticks.dueAt) return [];
     let due: { readonly id: QueueId; readonly record: ScheduleRecord }[] = [];
     let until = wallMs;
     jobs.ticks.dueAt = Number.POSITIVE_INFINITY;
-    for (const id of level < UNIFORM_LEVEL ? queueOrder : schedules.queues.keys()) {
+    for (const id of rules.hasScheduleRegistry ? schedules.queues.keys() : queueOrder) {
       const own = this.#schedulesOf(id);
       if (own === undefined) continue;
       jobs.ticks.dueAt = Math.min(jobs.ticks.dueAt, own.ticks.dueAt);

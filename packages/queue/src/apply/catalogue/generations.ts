@@ -3,11 +3,12 @@
  * generation is sealed only after every partition of the new one exists, so a send that is turned away always has a
  * partition to go to.
  */
+
 import type { GroupId } from "@kqueuey/base";
 import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
 import type { RejectionReason } from "../../format/commands/outcome.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { GENERATION_MAX, GENERATIONS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { GENERATION_MAX, GENERATIONS_MAX } from "../../format/limits.ts";
 import {
   generationsOf,
   PARTITION_STAGES,
@@ -109,7 +110,7 @@ export function confirmPartition(
     const { attributes } = remote.definition;
     const isLimited = created[0]?.isByGroup === true || needsDivisionByGroup(core, attributes);
     const keepsGroups = ({ count }: Partition): boolean =>
-      attributes.fifo === undefined ? isLimited && count === 1 : core.level >= UNIFORM_LEVEL;
+      attributes.fifo === undefined ? isLimited && count === 1 : core.rules.sealKeepsFifoGroups;
     partitions = partitions.map((each) => opened(each, next.version, keepsGroups(each)));
     if (record.state === "reserved") core.catalogue.setState(record, "active");
   }

@@ -3,7 +3,6 @@
  * explain a refusal, but only the log of group 0 orders two concurrent changes.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Partition } from "../../format/partitions/partition.ts";
 import type { PartitionQueueCommand } from "../../format/partitions/partition-commands.ts";
 import type { QueueAttributes } from "../../format/queues/attributes.ts";
@@ -17,7 +16,7 @@ import { needsDivisionByGroup } from "./new-generation.ts";
 
 /** Whether these attributes include a queue-wide limit or a maximum length, which only one partition can enforce. */
 export function needsOnePartition(core: Core, jobs: JobAttributes | undefined): boolean {
-  return core.level >= UNIFORM_LEVEL && (jobs?.limit ?? jobs?.maxMessages) !== undefined;
+  return core.rules.partitionsRespectLimits && (jobs?.limit ?? jobs?.maxMessages) !== undefined;
 }
 
 /** Returns the attributes without the limits that a `partitionQueue` turns off. */

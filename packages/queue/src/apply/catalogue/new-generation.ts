@@ -1,7 +1,7 @@
 /** Chooses the ids, groups and first numbers of a new generation of partitions. */
+
 import { type GroupId, must } from "@kqueuey/base";
 import type { QueueId } from "../../format/ids.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Partition } from "../../format/partitions/partition.ts";
 import type { QueueAttributeChanges } from "../../format/queues/attributes.ts";
 import { changeJobAttributes, hasGroupLimits } from "../../format/queues/job-attributes.ts";
@@ -21,7 +21,7 @@ export interface GenerationRequest {
 
 /** Whether a standard queue with these attributes must have each message group in one partition. */
 export function needsDivisionByGroup(core: Core, { fifo, jobs }: QueueAttributeChanges): boolean {
-  if (core.level < UNIFORM_LEVEL || fifo !== undefined) return false;
+  if (!core.rules.partitionsRespectLimits || fifo !== undefined) return false;
   return hasGroupLimits(changeJobAttributes(undefined, jobs));
 }
 

@@ -7,7 +7,6 @@
 import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
 import { PAUSE_FLAG } from "../../format/commands/command.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { GROUPS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
 import { changeAttributes, type QueueAttributes } from "../../format/queues/attributes.ts";
 import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
@@ -21,7 +20,7 @@ import { deleteManagedQueue } from "./managed-queues.ts";
 /** Applies an administrative command if it addresses a remote queue. Returns false, having read nothing, otherwise. */
 export function applyToRemoteQueue(core: Core, call: Call): boolean {
   const record = core.catalogue.byId(call.queueId as QueueId);
-  if (record === undefined || record.group === core.group || core.level < GROUPS_LEVEL)
+  if (record === undefined || record.group === core.group || !core.rules.hasDataGroups)
     return false;
   const { kind } = call;
   const { remote, state } = record;
@@ -113,7 +112,7 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
 /** Removes a dead-letter policy whose queue has been deleted. */
 function withoutDeletedTarget(core: Core, attributes: QueueAttributes): QueueAttributes {
   const target = attributes.deadLetter?.queueId;
-  if (core.level < UNIFORM_LEVEL || target === undefined) return attributes;
+  if (!core.rules.dropsDeletedDeadLetterTarget || target === undefined) return attributes;
   return core.catalogue.isDeleted(target) ? { ...attributes, deadLetter: undefined } : attributes;
 }
 

@@ -2,7 +2,6 @@
 
 import { type MessageChange, readChangeMessage } from "../../format/commands/job-commands.ts";
 import type { JobResult } from "../../format/commands/outcome.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import { STATE } from "../../state/pages/page.ts";
@@ -12,6 +11,7 @@ import { type Call, finishJob, queueOf, reject } from "../call.ts";
 import { originFor } from "../dead-letters/dead-letter.ts";
 import { recordCancellation } from "../dedup/cancelled-keys.ts";
 import { outlivesRetention } from "../leases/retry.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import { cancelLease } from "../messages/cancelled-lease.ts";
 import {
   hasExpired,
@@ -24,7 +24,7 @@ import { restartRetention } from "../messages/retention.ts";
 import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { putOutbox } from "../outbox/outbox.ts";
-import { raiseLevel, restartRetryWindow } from "../partitions/sealed.ts";
+import { restartRetryWindow } from "../partitions/sealed.ts";
 import { removeWaiting } from "../sends/store-message.ts";
 
 /** Applies `changeMessage`. */
@@ -32,10 +32,10 @@ export function applyChangeMessage(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   const wanted = readChangeMessage(call.reader());
-  // The level of this group follows that of group 0, and may not have done so yet.
-  if (wanted.origin !== undefined || wanted.includesRunning) raiseLevel(core, UNIFORM_LEVEL);
+  if (wanted.origin !== undefined || wanted.includesRunning)
+    raiseLevelFor(core, "cancelsAnyMessage");
   const result = change(core, queue, wanted);
-  const isSealed = queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL;
+  const isSealed = queue.sealedAtMs !== undefined && core.rules.sealKeepsSlots;
   const hasLeft =
     typeof wanted.message === "string" && queue.jobs?.slots.has(wanted.message) !== true;
   if (result === "gone" && isSealed && hasLeft) reject(core, call, "moved");

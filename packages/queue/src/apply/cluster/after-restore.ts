@@ -9,7 +9,6 @@
  * timestamp of the first entry is the only time that they all agree on.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
 import { SETTING_PREFIX } from "../../format/queues/setting-prefix.ts";
 import type { Core } from "../../state/core.ts";
@@ -74,7 +73,7 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
 export function advanceCounters(core: Core, wallMs: number): void {
   const times = { backupMs: core.wall, nowMs: usableWallMs(wallMs), offset: 0 };
   core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
-  if (core.group === 0 && core.level >= UNIFORM_LEVEL)
+  if (core.group === 0 && core.rules.hasScheduleRegistry)
     core.schedules.nextRun = advanced(core.schedules.nextRun, SEQUENCES, times);
   for (const queue of core.queues.values()) {
     core.touch(queue);

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "@kqueuey/base";
-import { FIFO_GROUPS_MAX, PARTITIONS_LEVEL } from "../../format/limits.ts";
+import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { DeadLetter } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
@@ -67,7 +67,7 @@ function isElsewhere(core: Core, { group, queueId }: DeadLetter): boolean {
   if (group !== core.group) return true;
   const target = core.queues.get(queueId);
   if (target !== undefined) return target.sealedAtMs !== undefined;
-  return core.level >= PARTITIONS_LEVEL && !core.deletedQueues.includes(queueId);
+  return core.rules.hasPartitions && !core.deletedQueues.includes(queueId);
 }
 
 /** Whether the queue currently has a usable dead-letter queue. */

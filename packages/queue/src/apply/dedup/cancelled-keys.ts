@@ -6,12 +6,12 @@
  * therefore only marks the message. A sender that finds its own call to be younger than that mark releases the key, and
  * repeats its send.
  */
+
 import { ByteWriter } from "@kqueuey/base";
 import { COMMAND, REQUEST_HASH } from "../../format/commands/command.ts";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
 import { fifoMarkOf, markHashOf, messageOfRecord } from "../../format/dedup/key-marks.ts";
 import { queueId, sequence } from "../../format/ids.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { hashAtPartition } from "../../format/routing/addressing.ts";
 import { sendHashesOf } from "../../format/routing/key-claim.ts";
 import type { Core } from "../../state/core.ts";
@@ -22,7 +22,7 @@ import type { Located } from "../messages/job-index.ts";
 /** Marks a message that is being cancelled. A dead letter has run, so its key is not freed. */
 export function recordCancellation(core: Core, { page, slot }: Located): void {
   const { queue } = page;
-  if (core.level < UNIFORM_LEVEL || page.sourceQueue(slot) !== 0) return;
+  if (!core.rules.cancellationFreesKey || page.sourceQueue(slot) !== 0) return;
   // The archive keeps a key for somewhat longer than its window.
   const hasKeys = queue.keyedAtMs !== undefined && core.now < queue.keyedAtMs + 2 * KEY_WINDOW_MS;
   if (queue.fifo === undefined && !hasKeys) return;

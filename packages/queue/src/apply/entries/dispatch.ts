@@ -23,10 +23,10 @@ import { applyStoreExcerpts } from "../history/recording.ts";
 import { applySettle } from "../leases/settle.ts";
 import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../leases/settle-jobs.ts";
 import { applyTombstone } from "../leases/tombstone.ts";
+import { raiseLevel } from "../levels/raise-level.ts";
 import { applyReportRoom } from "../moves/destination-room.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyHoldGroups } from "../partitions/group-holds.ts";
-import { raiseLevel } from "../partitions/sealed.ts";
 import {
   applyCatalogueStep,
   applyCreate,

@@ -11,11 +11,7 @@
  */
 
 import { must } from "@kqueuey/base";
-import {
-  FIFO_EXPIRY_BYTES_MAX,
-  HOUSEKEEPING_STEPS_MAX,
-  UNIFORM_LEVEL,
-} from "../../format/limits.ts";
+import { FIFO_EXPIRY_BYTES_MAX, HOUSEKEEPING_STEPS_MAX } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../../state/pages/lease-plane.ts";
@@ -183,7 +179,7 @@ function enforceRetention(core: Core, steps: number): number {
 
 /** Frees expired deduplication and receive attempt records. Returns false if the next entry has to continue. */
 function expireFifoRecords(core: Core): boolean {
-  let left = core.level >= UNIFORM_LEVEL ? FIFO_EXPIRY_BYTES_MAX : Number.POSITIVE_INFINITY;
+  let left = core.rules.boundsFifoExpiry ? FIFO_EXPIRY_BYTES_MAX : Number.POSITIVE_INFINITY;
   for (const id of core.queueOrder) {
     const queue = core.queues.get(id);
     if (queue?.fifo === undefined) continue;

@@ -10,7 +10,7 @@
 import { type Completion, readComplete } from "../../format/commands/job-commands.ts";
 import { SETTLED, type StoredMessage } from "../../format/commands/outcome.ts";
 import { queueId, sequence } from "../../format/ids.ts";
-import { OUTBOX_FOLLOW_UPS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { OUTBOX_FOLLOW_UPS_MAX } from "../../format/limits.ts";
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { copyOptions } from "../../format/messages/message-options.ts";
 import { isKeyedFollowUp } from "../../format/transfers/keyed-follow-up.ts";
@@ -104,7 +104,7 @@ function localTarget(
   if (queue.topic !== undefined) return undefined;
   const own = messages.filter(({ target }) => target === id);
   if (own.some(isKeyedFollowUp)) return undefined;
-  if (core.level < UNIFORM_LEVEL) return queue;
+  if (!core.rules.followUpsIgnoreLength) return queue;
   // The messages must not overtake those that have had to wait.
   if (source.lanes?.has(id) === true) return undefined;
   return exceedsHardLimits(queue, own) ? undefined : queue;
@@ -129,7 +129,10 @@ function rejectIfUnstorable(
       reject(core, call, "wrong-kind");
       return true;
     }
-    if (core.level < UNIFORM_LEVEL && exceedsLength(core, target, own, target === source ? 1 : 0)) {
+    if (
+      !core.rules.followUpsIgnoreLength &&
+      exceedsLength(core, target, own, target === source ? 1 : 0)
+    ) {
       rejectAsFull(core, call, target, own.length);
       return true;
     }

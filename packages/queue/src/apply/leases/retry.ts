@@ -1,6 +1,5 @@
 /** Decides when a message is delivered again after a failed attempt. */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { RetryPolicy } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { FLAG_BACKOFF } from "../../state/pages/page.ts";
@@ -42,7 +41,7 @@ export function retryExpiredLease(core: Core, page: QueuePage, slot: number): vo
   if (delayMs !== undefined || page.job(slot) !== undefined || page.queue.history !== undefined)
     recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
   const isDelayed = retryAfter(core, page, slot, delayMs ?? 0);
-  if (isDelayed && core.level >= UNIFORM_LEVEL) page.setFlag(slot, FLAG_BACKOFF);
+  if (isDelayed && core.rules.renewsDuringBackoff) page.setFlag(slot, FLAG_BACKOFF);
 }
 
 /** Makes a detached message available after a delay, if it has a further attempt. Returns whether it is delayed. */

@@ -10,7 +10,6 @@ import {
 } from "../../format/commands/job-commands.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
 import { readStoreTraces } from "../../format/history/history-commands.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import { FLAG_BACKOFF, STATE } from "../../state/pages/page.ts";
@@ -19,12 +18,12 @@ import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, queueOf } from "../call.ts";
 import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
 import { recordTrace } from "../history/recording.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import { holdGroup } from "../limits/delivery-limits.ts";
 import { dropsDetail, storeFailure } from "../limits/memory-cap.ts";
 import { isCancelled, type Located, locate, recordFailedAttempt } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { detach } from "../messages/state-transitions.ts";
-import { raiseLevel } from "../partitions/sealed.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
 
@@ -129,8 +128,7 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
 /** Ends a lease without counting its delivery. The message keeps the failure reason of its last counted attempt. */
 function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease): number {
   const { page, slot } = message;
-  // The level of this group follows that of group 0, and may not have done so yet.
-  raiseLevel(core, UNIFORM_LEVEL);
+  raiseLevelFor(core, "canPostpone");
   holdGroupOf(core, message, holdGroupMs);
   detach(core, page, slot);
   uncountReceive(page, slot);

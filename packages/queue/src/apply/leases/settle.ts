@@ -7,7 +7,7 @@
 import { assert } from "@kqueuey/base";
 import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../../format/commands/command.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
-import { JOBS_LEVEL, LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
+import { LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
 import { hasLimits } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
@@ -121,7 +121,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
       countEvent(queue, "failed");
-      if (core.level >= JOBS_LEVEL) recordFailedAttempt(core, { page, slot }, lease.failure);
+      if (core.rules.hasJobRecords) recordFailedAttempt(core, { page, slot }, lease.failure);
       if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
       return release(core, page, { slot, ms: lease.ms });
   }

@@ -10,7 +10,6 @@
  * Below level 6, the timers are in `QueueJobs.wakeups` and may differ between replicas, so all due ones run at once.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { JobAttributes, Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
@@ -60,7 +59,7 @@ export function skipIfLimited(
 /** Parks a group of a standard queue that has just got a lease or a ready message, if it is at its limit. */
 export function parkEarly(core: Core, queue: QueueState, group: number): void {
   const { fair } = queue;
-  if (group === 0 || fair === undefined || core.level < UNIFORM_LEVEL) return;
+  if (group === 0 || fair === undefined || !core.rules.replicatesParking) return;
   if (!limitsGroups(queue) || fair.ready(group) === 0 || fair.parked.has(group)) return;
   const restriction = groupRestriction(core, queue, group);
   if (restriction !== undefined) park(core, queue, group, restriction);
@@ -75,7 +74,7 @@ function park(core: Core, queue: QueueState, group: number, restriction: Restric
 }
 
 function setTimer(core: Core, queue: QueueState, group: number, { untilMs }: Restriction): void {
-  if (core.level >= UNIFORM_LEVEL) {
+  if (core.rules.replicatesParking) {
     queue.groups?.setParkedUntil(group, untilMs ?? UNTIL_LEASE_ENDS);
     scheduleReview(core, queue);
   } else if (untilMs !== undefined) setWakeup(jobsOf(core, queue), group, untilMs);
@@ -143,7 +142,7 @@ export function wakeGroups(core: Core, queue: QueueState, time: number): void {
 /** Applies new attributes to the parked groups of a queue that the caller has touched. */
 export function afterLimitsChanged(core: Core, queue: QueueState, before: JobAttributes): void {
   wakeGroups(core, queue, Number.POSITIVE_INFINITY);
-  if (core.level >= UNIFORM_LEVEL) reviewChangedGroups(core, queue, before);
+  if (core.rules.replicatesParking) reviewChangedGroups(core, queue, before);
   else for (const group of queue.fair?.parked ?? []) queue.fair?.unpark(group);
   core.wake(queue);
   wakeAtNextToken(core, queue);
@@ -170,7 +169,7 @@ function isSameLimit(a: Limit | undefined, b: Limit | undefined): boolean {
 
 /** Sets the timers of the groups that were parked when the checkpoint was taken. */
 export function restoreParkedGroups(core: Core, queue: QueueState): void {
-  if (core.level < UNIFORM_LEVEL) setFifoTimers(core, queue);
+  if (!core.rules.replicatesParking) setFifoTimers(core, queue);
   // The timers visit only the queues that have job state.
   else if (queue.reviewFrom > 0 || (queue.groups?.parkedCount ?? 0) > 0) jobsOf(core, queue);
   scheduleReview(core, queue);

@@ -6,12 +6,7 @@
 import { toHex } from "@kqueuey/base";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
 import { sequence as asSequence, queueId } from "../../format/ids.ts";
-import {
-  ATTEMPT_HISTORIES_MAX,
-  ATTEMPTS_MAX,
-  RESULTS_BYTES_MAX,
-  UNIFORM_LEVEL,
-} from "../../format/limits.ts";
+import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX, RESULTS_BYTES_MAX } from "../../format/limits.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { messageIdRun } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
@@ -139,19 +134,11 @@ export function isSuccessor(page: QueuePage, slot: number): boolean {
   return slotMates(page, slot)?.[1] === page.firstSequence + slot;
 }
 
-/**
- * Whether a queue reports on messages whose ids come from elsewhere, unless they are its dead letters. These are
- * follow-up messages from other Raft groups, and dead letters that were moved here or left an older partition.
- */
-export function reportsForeignIds(core: Core): boolean {
-  return core.level >= UNIFORM_LEVEL;
-}
-
 /** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
 export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
   const origin = page.originQueue(slot);
   if (origin === 0) return page.firstSequence + slot;
-  const isReported = reportsForeignIds(core) && page.sourceQueue(slot) === 0;
+  const isReported = core.rules.reportsForeignIds && page.sourceQueue(slot) === 0;
   return origin === page.queue.id || isReported ? page.originSequence(slot) : 0;
 }
 
@@ -222,7 +209,7 @@ export function storeResult(
 /** Makes room for a result. From feature level 6 the queue that uses the most loses results, and below it `own` does. */
 function evictResults(core: Core, own: QueueJobs, bytes: number): void {
   const budget = core.jobs.results;
-  const isFair = core.level >= UNIFORM_LEVEL;
+  const isFair = core.rules.evictsResultsFairly;
   // Level 5 can exceed the budget by one result per queue, and removing all of that excess would be unbounded work.
   const bytesMax = isFair ? Math.max(RESULTS_BYTES_MAX, budget.bytes) : RESULTS_BYTES_MAX;
   while (budget.bytes + bytes > bytesMax) {

@@ -4,7 +4,6 @@
  * therefore stops at the first message for a full destination, as it does within its Raft group.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { readRoomReport } from "../../format/transfers/transfer-commands.ts";
 import type { Core } from "../../state/core.ts";
 import { type MoveTask, ROOMS_MAX } from "../../state/moves/move-tasks.ts";
@@ -22,7 +21,7 @@ export interface RoomRequest {
 
 /** Uses up the room for one message. Returns false if the task, which the caller has touched, has to wait for more. */
 export function takeRoom(core: Core, task: MoveTask, destination: number): boolean {
-  if (core.level < UNIFORM_LEVEL || destination === 0) return true;
+  if (!core.rules.movesWaitForRoom || destination === 0) return true;
   const here = core.queues.get(destination);
   if (here !== undefined && here.sealedAtMs === undefined) return true;
   const room = task.rooms.get(destination) ?? 0;

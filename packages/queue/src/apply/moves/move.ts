@@ -11,12 +11,10 @@
 import { readSubscribedQueues } from "../../format/commands/subscribed-queues.ts";
 import {
   FIFO_GROUPS_MAX,
-  GROUPS_LEVEL,
   HOUSEKEEPING_STEPS_MAX,
   MOVE_DURATION_MS_MAX,
   MOVES_RUNNING_MAX,
   OUTBOX_MOVES_MAX,
-  UNIFORM_LEVEL,
 } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
@@ -41,11 +39,11 @@ import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { type Call, queueOf, reject } from "../call.ts";
 import { originFor, relocate } from "../dead-letters/dead-letter.ts";
 import { recordFinished } from "../history/recording.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import type { Located } from "../messages/job-index.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
-import { raiseLevel } from "../partitions/sealed.ts";
 import { takeRoom } from "./destination-room.ts";
 import { countSelected, nextSelected, sourceOf } from "./source-filter.ts";
 
@@ -60,8 +58,7 @@ export function applyStartMove(core: Core, call: Call): void {
   const selected = call.hasMore ? call.u48() : 0;
   const filter = selected === 0 ? undefined : { source: selected, counted: 0, next: 0 };
   const subscribedQueues = call.hasMore ? readSubscribedQueues(call) : undefined;
-  // The level of this group follows that of group 0, and may not have done so yet.
-  if ((filter ?? subscribedQueues) !== undefined) raiseLevel(core, UNIFORM_LEVEL);
+  if ((filter ?? subscribedQueues) !== undefined) raiseLevelFor(core, "movesSelectSources");
   const known = core.moves.of(source.id);
   // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
   const same = known?.find(id);
@@ -151,7 +148,7 @@ export function stepMoves(core: Core, steps: number): void {
     if (left === 0) return;
     core.moves.touch(tasks);
     // Without a share for each task, a fast one would use up the steps of every entry until it has finished.
-    const share = core.level >= UNIFORM_LEVEL ? Math.ceil(left / due) : left;
+    const share = core.rules.movesShareSteps ? Math.ceil(left / due) : left;
     left -= share - stepTask(core, { tasks, task }, share);
     due -= 1;
   }
@@ -336,7 +333,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   if (destination === 0) return "no-source";
   const here = core.queues.get(destination);
   const target = here?.sealedAtMs === undefined ? here : undefined;
-  const mayBeRemote = core.group !== 0 || core.level >= GROUPS_LEVEL;
+  const mayBeRemote = core.group !== 0 || core.rules.hasDataGroups;
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
   core.touch(page.queue);

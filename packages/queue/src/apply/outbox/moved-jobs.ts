@@ -3,7 +3,6 @@
  * in an outbox or is a dead letter. They apply again when it is retried or moved, and the time to live starts over.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import {
   carriedJob,
   hasSuspendedOptions,
@@ -20,7 +19,7 @@ import { enqueue, removeWaiting, waitingInSlot } from "../sends/store-message.ts
 /** Returns the record with which a message leaves its queue. */
 export function suspendedJob(core: Core, job: Job | undefined): Job | undefined {
   if (job === undefined) return undefined;
-  if (core.level < UNIFORM_LEVEL) return carriedJob({ ...job, ttlMs: 0 });
+  if (!core.rules.suspendsMovedOptions) return carriedJob({ ...job, ttlMs: 0 });
   if (job.slot === "" || job.movedSlot !== undefined) return carriedJob(job);
   return carriedJob({ ...job, movedSlot: { name: job.slot, leftAtMs: core.wall } });
 }

@@ -6,14 +6,12 @@
  */
 
 import { ID_END } from "../../format/ids.ts";
-import { PARTITIONS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { RoutingKeys } from "../../format/routing/key-routes.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
 import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { keyText } from "../../state/results/result-record.ts";
-import { convertParking } from "../limits/parking.ts";
 
 /** Takes the place of the sequence number of a message that was turned away. No message ever has it. */
 export const MOVED_SEQUENCE: number = ID_END - 1;
@@ -46,7 +44,7 @@ export function turnsMessageAway(
 ): boolean {
   if (queue.sealedAtMs === undefined) return false;
   if (queue.fifo === undefined && !(queue.keepsGroups && groupKey !== undefined))
-    return slot === undefined || core.level < UNIFORM_LEVEL || !keepsSlot(queue, slot);
+    return slot === undefined || !core.rules.sealKeepsSlots || !keepsSlot(queue, slot);
   if (groupKey === undefined) key.fill(0);
   else readKey(groupKey, 0, key);
   return turnsAway(queue, key);
@@ -63,36 +61,20 @@ function keepsSlot(queue: QueueState, slot: string): boolean {
 /** Whether a sealed partition may keep a routing key, apart from the FIFO message groups that have messages. */
 export function keepsAnyKey(core: Core, { keepsGroups, fair, jobs }: QueueState): boolean {
   if (keepsGroups && (fair?.tenants.count ?? 0) + (jobs?.buckets.size ?? 0) > 0) return true;
-  return core.level >= UNIFORM_LEVEL && (jobs?.slots.size ?? 0) > 0;
+  return core.rules.sealKeepsSlots && (jobs?.slots.size ?? 0) > 0;
 }
 
 /** Keeps a sealed partition for as long as the current command can be retried. The caller must have touched it. */
 export function restartRetryWindow(core: Core, queue: QueueState): void {
-  if (queue.sealedAtMs !== undefined && core.level >= UNIFORM_LEVEL) queue.sealedAtMs = core.now;
+  if (queue.sealedAtMs !== undefined && core.rules.sealOutlastsRetries) queue.sealedAtMs = core.now;
 }
 
 /** Keeps a partition, if it is or will be sealed, for as long as the batch that it has stored can be repeated. */
 export function keepForBatchKey(core: Core, queue: QueueState | undefined): void {
-  if (queue === undefined || core.level < UNIFORM_LEVEL) return;
+  if (queue === undefined || !core.rules.sealOutlastsRetries) return;
   core.touch(queue);
   // A FIFO partition stays for only five minutes after this time, so the time is set a day ahead.
   queue.keyedAtMs = core.now + (queue.fifo === undefined ? 0 : KEY_WINDOW_MS);
-}
-
-/** Raises the feature level. The level never decreases. */
-export function raiseLevel(core: Core, level: number): void {
-  if (level <= core.level) return;
-  const beginsTracking = core.level < PARTITIONS_LEVEL && level >= PARTITIONS_LEVEL;
-  const becomesUniform = core.level < UNIFORM_LEVEL && level >= UNIFORM_LEVEL;
-  core.level = level;
-  if (becomesUniform) convertParking(core);
-  if (!beginsTracking) return;
-  // Until now nothing has recorded whether a queue's sends had deduplication keys.
-  for (const queue of core.queues.values()) {
-    if (queue.fifo !== undefined || queue.nextSequence === 1) continue;
-    core.touch(queue);
-    queue.keyedAtMs = core.now;
-  }
 }
 
 /** Returns how far a sealed partition has drained at the cluster time `nowMs`. A stage that it has reached stays valid. */

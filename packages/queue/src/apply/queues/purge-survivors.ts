@@ -7,7 +7,6 @@
  * proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
  */
 
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { STATE } from "../../state/pages/page.ts";
@@ -32,7 +31,7 @@ export function purgeLanes(core: Core, queue: QueueState): ReadonlySet<QueuePage
   queue.outbox = 0;
   queue.outboxMoves = 0;
   for (const lane of queue.lanes?.values() ?? []) {
-    if (core.level >= UNIFORM_LEVEL && lane.retain(isKept) > 0) queue.outbox += lane.length;
+    if (core.rules.transitSurvivesPurge && lane.retain(isKept) > 0) queue.outbox += lane.length;
     else closeLane(core, queue, lane);
   }
   return pages;

@@ -5,7 +5,6 @@
 
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { QueueId } from "../../format/ids.ts";
-import { JOBS_LEVEL } from "../../format/limits.ts";
 import { readCandidates, readPartitionCount } from "../../format/partitions/partition-commands.ts";
 import type {
   QueueAttributeChanges,
@@ -38,10 +37,10 @@ import {
 import { needsDivisionByGroup, newGeneration } from "../catalogue/new-generation.ts";
 import { STATES } from "../dedup/replay.ts";
 import { configureHistory } from "../history/recording.ts";
+import { raiseLevel, raiseLevelFor } from "../levels/raise-level.ts";
 import { afterLimitsChanged } from "../limits/parking.ts";
 import { clearJobIndexes } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
-import { raiseLevel } from "../partitions/sealed.ts";
 import { beginHandover } from "../schedules/handover.ts";
 import { changeDelays } from "./fifo-delay.ts";
 import { keepSurvivors, purgeLanes } from "./purge-survivors.ts";
@@ -104,9 +103,8 @@ export function addNewQueue(
   return queue;
 }
 
-/** The level of a data group follows that of group 0, and may not have done so yet. */
 function useJobControl(core: Core, queue: QueueState): void {
-  raiseLevel(core, JOBS_LEVEL);
+  raiseLevelFor(core, "hasJobRecords");
   jobsOf(core, queue);
 }
 
@@ -428,9 +426,9 @@ export function applyInit(core: Core, call: Call): void {
 /** Applies `raiseLevel`. The feature level never decreases. */
 export function applyRaiseLevel(core: Core, call: Call): void {
   const level = call.u8();
-  const changed = level > core.level;
+  const before = core.rules;
   beginHandover(core, level);
   raiseLevel(core, level);
   hashQueueCommand(core, call, level);
-  finish(call, changed);
+  finish(call, core.rules !== before);
 }

@@ -2,15 +2,15 @@
  * Applies `syncQueue` in a data group. A former leader of group 0 may deliver a command at any later time, so a version
  * that the group has already passed must change nothing.
  */
+
 import { ByteReader } from "@kqueuey/base";
 import { decodeSyncQueue, type SyncQueueCommand } from "../../format/catalogue/sync-commands.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { PARTITIONS_LEVEL } from "../../format/limits.ts";
 import { changeAttributes, withJobs } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { type Call, finish, reject } from "../call.ts";
-import { raiseLevel } from "../partitions/sealed.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import {
   addNewQueue,
   deleteQueue,
@@ -29,12 +29,12 @@ export function applySyncQueue(core: Core, call: Call): void {
   const { version, queue: wanted, isRetirement } = command;
   const queue = core.queues.get(id);
   // Group 0 holds a remote queue's messages only if the queue was there before it was partitioned.
-  if (core.group === 0 && (queue === undefined ? core.level < PARTITIONS_LEVEL : !queue.synced)) {
+  if (core.group === 0 && (queue === undefined ? !core.rules.hasPartitions : !queue.synced)) {
     reject(core, call, "wrong-group");
     return;
   }
-  // The level of this group follows that of group 0, and may not have done so yet.
-  if (isRetirement === true || wanted?.partition !== undefined) raiseLevel(core, PARTITIONS_LEVEL);
+  if (isRetirement === true || wanted?.partition !== undefined)
+    raiseLevelFor(core, "hasPartitions");
   if (isRetirement === true) {
     retire(core, call, command.createdBelow);
     return;

@@ -2,7 +2,7 @@
 
 import { assert } from "@kqueuey/base";
 import { ID_END } from "../../format/ids.ts";
-import { HOUSEKEEPING_STEPS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { HOUSEKEEPING_STEPS_MAX } from "../../format/limits.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import { FLAG_LEASE } from "../../state/pages/page.ts";
@@ -39,7 +39,7 @@ export function openAllowance(
   bytes: number,
   leaseMs: number,
 ): Allowance {
-  const isShared = core.level >= UNIFORM_LEVEL;
+  const isShared = core.rules.receivesShareBudget;
   const moves = isShared ? Math.max(core.budget.moves, messages) : HOUSEKEEPING_STEPS_MAX;
   const parks = isShared ? Math.max(core.budget.parks, messages) : Number.POSITIVE_INFINITY;
   return { messages, bytes, moves, parks, isInterrupted: false, leaseMs };

@@ -8,7 +8,6 @@ import {
   RECEIVE_WORKER,
 } from "../../format/commands/command.ts";
 import type { GrantedOutcome } from "../../format/commands/outcome.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
@@ -225,7 +224,7 @@ function withLastAttempts(
   queue: QueueState,
 ): GrantedOutcome {
   const policy = queue.attributes.deadLetter;
-  if (policy === undefined || core.level < UNIFORM_LEVEL) return outcome;
+  if (policy === undefined || !core.rules.reportsLastAttempts) return outcome;
   if (outcome.receiveCounts.every((count) => count < policy.maximumReceives)) return outcome;
   const isLastAttempt = new Uint8Array(
     call.leased.map((page, slot) => Number(isExhausted(core, page, slot))),

@@ -5,7 +5,7 @@
  */
 
 import type { QueueId } from "../../format/ids.ts";
-import { JOBS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { rulesOf } from "../../format/level-rules.ts";
 import { readAdoptSchedules, readDropSchedules } from "../../format/schedules/handover-commands.ts";
 import type { Core } from "../../state/core.ts";
 import { resetTimer } from "../../state/schedules/schedule-registry.ts";
@@ -13,7 +13,8 @@ import { type Call, finish, reject } from "../call.ts";
 
 /** Records which groups may have schedules, if group 0 is about to leave feature level 5 for `level`. */
 export function beginHandover(core: Core, level: number): void {
-  if (core.group !== 0 || core.level !== JOBS_LEVEL || level < UNIFORM_LEVEL) return;
+  if (core.group !== 0 || !core.rules.queuesStoreSchedules || !rulesOf(level).hasScheduleRegistry)
+    return;
   const groups = new Set([0, ...core.catalogue.remotes.counts.keys()]);
   core.schedules.awaitedGroups = [...groups].sort((one, other) => one - other);
 }
@@ -72,12 +73,12 @@ export function applyDropSchedules(core: Core, call: Call): void {
  * happens if the state of group 0 is from before it adopted schedules that the data group has already dropped.
  */
 export function losesSchedules(metadata: Core, data: Core, queueId: QueueId): boolean {
-  if (data.level < UNIFORM_LEVEL || metadata.catalogue.byId(queueId)?.state !== "active")
+  if (!data.rules.hasScheduleRegistry || metadata.catalogue.byId(queueId)?.state !== "active")
     return false;
-  if (metadata.level >= UNIFORM_LEVEL && !awaitsHandover(metadata, queueId)) return false;
+  if (metadata.rules.hasScheduleRegistry && !awaitsHandover(metadata, queueId)) return false;
   const local = data.queues.get(queueId)?.jobs?.schedules;
   // An upgrade that skips level 5 awaits no group, so the data group would drop the rest as outdated.
-  if (metadata.level < JOBS_LEVEL && (local?.size ?? 0) > 0) return true;
+  if (!metadata.rules.hasJobRecords && (local?.size ?? 0) > 0) return true;
   // No schedule of an awaited group can be created or deleted, so comparing the numbers is exact.
   const adopted = [...(metadata.schedules.queues.get(queueId)?.schedules.values() ?? [])];
   const moved = adopted.filter(({ key }) => local?.get(key) === undefined);

@@ -6,10 +6,11 @@
  * From feature level 6, the schedules are in the registry of group 0, and a tick starts a run (see ../schedules). At
  * level 5, they are stored with their queue, and a tick stores its message in the same step.
  */
+
 import { equalBytes } from "@kqueuey/base";
 import type { JobResult } from "../../format/commands/outcome.ts";
 import { type QueueId, sequence } from "../../format/ids.ts";
-import { SCHEDULES_BYTES_MAX, SCHEDULES_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { SCHEDULES_BYTES_MAX, SCHEDULES_MAX } from "../../format/limits.ts";
 import {
   definitionOf,
   type LocatedTick,
@@ -52,7 +53,7 @@ interface Owner {
 
 /** Returns undefined, having rejected the command, if this group cannot change the queue's schedules. */
 function ownerOf(core: Core, call: Call): Owner | undefined {
-  if (core.level < UNIFORM_LEVEL) {
+  if (!core.rules.hasScheduleRegistry) {
     const queue = queueOf(core, call);
     return queue && { queue, set: queue.jobs };
   }
@@ -102,8 +103,8 @@ export function applyPutSchedule(core: Core, call: Call): void {
  * may use only as much as it leaves free, so that it cannot take the room of all the others.
  */
 function exceedsSize(core: Core, own: ScheduleSet, growth: number): boolean {
-  const { level, jobs, schedules, catalogue } = core;
-  if (level < UNIFORM_LEVEL) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
+  const { rules, jobs, schedules, catalogue } = core;
+  if (!rules.hasScheduleRegistry) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
   // A pending run can outlive its schedule.
   const bytes = Math.max(schedules.scheduleTotal.bytes, schedules.runTotal.bytes) + growth;
   const free = SCHEDULES_BYTES_MAX * (1 + Math.max(1, catalogue.remotes.counts.size)) - bytes;

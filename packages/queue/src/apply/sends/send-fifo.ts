@@ -6,12 +6,7 @@ import { fifoMarkOf } from "../../format/dedup/key-marks.ts";
 import { encodeOriginals } from "../../format/dedup/originals.ts";
 import { HAS_REPLACEMENTS } from "../../format/dedup/replacements.ts";
 import { sequence as asSequence, queueId, type Sequence } from "../../format/ids.ts";
-import {
-  DEDUPLICATION_BYTES_MAX,
-  FIFO_GROUPS_MAX,
-  FIFO_WINDOW_MS,
-  UNIFORM_LEVEL,
-} from "../../format/limits.ts";
+import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX, FIFO_WINDOW_MS } from "../../format/limits.ts";
 import { bodyRecordLength } from "../../format/messages/body-record.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
@@ -147,7 +142,7 @@ function sendOne(
  * returns their size.
  */
 export function expireDeduplications(core: Core, queue: QueueState, bytesMax: number): number {
-  const graceMs = core.level >= UNIFORM_LEVEL ? GRACE_MS : 0;
+  const graceMs = core.rules.followUpsKeepSendTime ? GRACE_MS : 0;
   const graceBytes = queue.isFollowUpTarget ? FOLLOW_UP_GRACE_BYTES : GRACE_BYTES;
   return queue.fifo?.deduplications.expireWithGrace(core.now, graceMs, graceBytes, bytesMax) ?? 0;
 }
@@ -166,7 +161,7 @@ export function recordDeduplication(
   if (ageMs > 0 && recorded && ageOfRecord(core, recorded, keys.deduplication) < ageMs) return;
   scratch.truncate(0);
   scratch.u48(sequence);
-  if (origin !== undefined && core.level >= UNIFORM_LEVEL) {
+  if (origin !== undefined && core.rules.followUpsKeepSendTime) {
     scratch.u48(ageMs);
     scratch.u48(origin.queue);
     scratch.u48(origin.sequence);

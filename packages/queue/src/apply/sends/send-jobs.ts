@@ -3,7 +3,6 @@
 import { markReplacement } from "../../format/dedup/replacements.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { sequence } from "../../format/ids.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { readSendMessages } from "../../format/routing/send-messages.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../call.ts";
@@ -58,7 +57,7 @@ export function applySendJobs(core: Core, call: Call): void {
   let replacements: Uint8Array | undefined;
   for (const [i, message] of messages.entries()) {
     const isMoved = isSelective && turnsMessageAway(core, queue, message.options);
-    const slot = isMoved || core.level < UNIFORM_LEVEL ? undefined : message.options.slot;
+    const slot = isMoved || !core.rules.reportsReplacements ? undefined : message.options.slot;
     if (slot !== undefined && waitingInSlot(queue, slot) !== undefined)
       replacements = markReplacement(replacements, i, messages.length);
     sequences[i] = isMoved

@@ -1,9 +1,9 @@
 /** Applies sends to standard queues. */
+
 import { QUEUE_DEFAULT } from "../../format/commands/command.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { durationMs } from "../../format/duration.ts";
 import type { Sequence } from "../../format/ids.ts";
-import { PARTITIONS_LEVEL } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
@@ -48,7 +48,7 @@ export function applySend(core: Core, call: Call): void {
   core.touch(queue);
   // The tag precedes the hash.
   const isKeyed = call.requestId !== undefined && isKeyHash(call.requestId, 1);
-  if (isKeyed && core.level >= PARTITIONS_LEVEL) queue.keyedAtMs = core.now;
+  if (isKeyed && core.rules.tracksKeyedSends) queue.keyedAtMs = core.now;
   const first = queue.nextSequence;
   const second = Math.floor(core.now / 1_000);
   const index = call.index;

@@ -7,7 +7,6 @@ import {
   DELAY_MS_MAX,
   FIFO_GROUPS_MAX,
   SLOTS_MAX,
-  UNIFORM_LEVEL,
 } from "../../format/limits.ts";
 import { type Job, jobFor } from "../../format/messages/job-record.ts";
 import type { MessageOptions } from "../../format/messages/message-options.ts";
@@ -164,7 +163,7 @@ export function removeWaiting(core: Core, message: Located): void {
 function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: NewMessage): boolean {
   if (page.state(slot) !== STATE.fresh) return false;
   const hasForeignId = origin !== undefined || page.originQueue(slot) !== 0;
-  if (hasForeignId && core.level < UNIFORM_LEVEL) return false;
+  if (hasForeignId && core.rules.replacementSharesId) return false;
   const group = page.group(slot);
   if (group === 0 || options.groupKey === undefined)
     return group === 0 && options.groupKey === undefined;
@@ -177,7 +176,7 @@ function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: Ne
  */
 function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: Job): number {
   const { page, slot } = waiting;
-  const sharesId = core.level < UNIFORM_LEVEL;
+  const sharesId = core.rules.replacementSharesId;
   const sequence = sharesId ? page.firstSequence + slot : skipSequence(core, page.queue, message);
   const keepResultMs = Math.max(job.keepResultMs, page.job(slot)?.keepResultMs ?? 0);
   core.touch(page);

@@ -4,9 +4,10 @@
  *
  * No queue gains room while copies are stored, so a copy never overtakes one that was refused for lack of room.
  */
+
 import { must } from "@kqueuey/base";
 import { type CopySize, measureCopy } from "../../format/envelopes/copy-size.ts";
-import { FIFO_GROUPS_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { type CopyOptions, storedCopyOptions } from "../../format/messages/body-record.ts";
 import { jobFor } from "../../format/messages/job-record.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
@@ -18,12 +19,13 @@ import { NO_ENVELOPE, setNotification } from "../../state/pages/notifications.ts
 import type { QueueState } from "../../state/queue.ts";
 import { recordCopy } from "../../state/statistics/fates.ts";
 import { NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import type { Located } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { appendMessage, openPage, putDue } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
-import { raiseLevel, turnsAway } from "../partitions/sealed.ts";
+import { turnsAway } from "../partitions/sealed.ts";
 import { enqueue } from "../sends/store-message.ts";
 
 interface Measured {
@@ -40,8 +42,7 @@ export function storeCopies(
   table: CopyTable,
   results: Uint8Array,
 ): void {
-  // The level of this group follows that of group 0, and may not have done so yet.
-  raiseLevel(core, UNIFORM_LEVEL);
+  raiseLevelFor(core, "hasTopics");
   const measured = table.messages.map((message) => ({
     message,
     isReferenced: false,

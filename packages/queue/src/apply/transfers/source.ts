@@ -4,7 +4,6 @@
  */
 
 import { must } from "@kqueuey/base";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import {
   DELIVERY,
   isOnlyForCopies,
@@ -92,7 +91,7 @@ export function applySettleShipment(core: Core, call: Call): void {
     else copies.settle(copy, result);
   }
   copies.finish();
-  if (core.level >= UNIFORM_LEVEL) pauseRefusedTasks(core, stream.items, results);
+  if (core.rules.movesWaitForRoom) pauseRefusedTasks(core, stream.items, results);
   finish(call, true);
 }
 
@@ -187,7 +186,7 @@ function isReturned(core: Core, item: ShippedItem, result: number): boolean {
     case "copy":
       return false;
     case "move":
-      if (result === DELIVERY.queueFull && core.level >= UNIFORM_LEVEL) return true;
+      if (result === DELIVERY.queueFull && core.rules.movesWaitForRoom) return true;
       return !isPostponed(result) || core.moves.of(item.queue)?.running === undefined;
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import type { Original, StoredMessage } from "../../format/commands/outcome.ts";
-import { FIFO_GROUPS_MAX, JOBS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { storedEnvelopeBytes } from "../../format/messages/body-record.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import {
@@ -21,8 +21,9 @@ import type { QueueState } from "../../state/queue.ts";
 import { recordFollowUp } from "../../state/statistics/fates.ts";
 import { type Call, reject } from "../call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import { suspendedJob } from "../outbox/moved-jobs.ts";
-import { raiseLevel, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
+import { turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 import { exceedsHardLimits, findOriginalId, storeMessage } from "../sends/store-message.ts";
 import { publishFollowUp } from "../topics/publish-follow-up.ts";
 import { storeCopies } from "../topics/store-copies.ts";
@@ -75,8 +76,8 @@ function store(
     return DELIVERY.noQueue;
   if ((queue.topic === undefined) !== (message.publish === undefined)) return DELIVERY.noQueue;
   const followUp = envelope.job?.followUp;
-  if (envelope.job?.movedSlot !== undefined || envelope.notification)
-    raiseLevel(core, UNIFORM_LEVEL);
+  if (envelope.job?.movedSlot !== undefined) raiseLevelFor(core, "suspendsMovedOptions");
+  if (envelope.notification) raiseLevelFor(core, "hasTopics");
   if (isTurnedAway(core, queue, envelope))
     return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
@@ -85,13 +86,12 @@ function store(
   if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
-  // The level of this group follows that of group 0, and may not have done so yet.
-  if (usesJobFields(envelope)) raiseLevel(core, JOBS_LEVEL);
+  if (usesJobFields(envelope)) raiseLevelFor(core, "hasJobRecords");
   core.touch(queue);
   if (followUp !== undefined) {
     const origin = { queue: envelope.originQueue, sequence: envelope.originSequence };
-    const ageMs = core.level >= UNIFORM_LEVEL ? envelope.ageMs : 0;
-    if (core.level >= UNIFORM_LEVEL && envelope.isFifo && followUp.options.deduplicationKey)
+    const ageMs = core.rules.followUpsKeepSendTime ? envelope.ageMs : 0;
+    if (core.rules.followUpsKeepSendTime && envelope.isFifo && followUp.options.deduplicationKey)
       queue.isFollowUpTarget = true;
     recordFollowUp(queue, "arrived", origin.queue, origin.sequence);
     storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });
@@ -133,6 +133,6 @@ function originalOf(
   queue: QueueState,
   { job, ageMs }: Envelope,
 ): StoredMessage | undefined {
-  if (core.level < UNIFORM_LEVEL || job?.followUp === undefined) return undefined;
+  if (!core.rules.followUpsKeepSendTime || job?.followUp === undefined) return undefined;
   return findOriginalId(core, queue, job.followUp.options, ageMs);
 }

@@ -18,13 +18,13 @@ import {
 } from "../commands/command.ts";
 import { decodeSubscribedQueues } from "../commands/subscribed-queues.ts";
 import { durationMs } from "../duration.ts";
+import { isKnownLevel } from "../level-rules.ts";
 import {
   COMMAND_OPERATIONS_MAX,
   DELAY_MS_MAX,
   FAILURE_BYTES_MAX,
   LAYOUT_BYTES_MAX,
   LEASE_MS_MAX,
-  LEVEL_MAX,
   MOVE_RATE_MAX,
   MOVE_SHARES_MAX,
   NAME_BYTES_MAX,
@@ -179,7 +179,7 @@ export function walkConfirmSync(reader: ByteReader): number {
 /** Walks a `raiseLevel`. */
 export function walkRaiseLevel(reader: ByteReader): number {
   const level = reader.u8();
-  if (level < 2 || level > LEVEL_MAX) reader.fail();
+  if (level === 1 || !isKnownLevel(level)) reader.fail();
   return 1;
 }
 

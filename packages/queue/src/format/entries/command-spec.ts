@@ -2,8 +2,10 @@
  * Looks up the properties of encoded commands. The rows of the command table are resolved once, into objects of one
  * shape that are indexed by kind byte, so that a lookup allocates nothing and property access stays monomorphic.
  */
+
 import { ByteReader, type GroupId, must } from "@kqueuey/base";
 import { COMMAND, type CommandKind, fieldsOffset } from "../commands/command.ts";
+import { levelOfEntryVersion } from "../level-rules.ts";
 import type { CommandRow } from "./command-row.ts";
 import { COMMANDS } from "./command-table.ts";
 
@@ -57,7 +59,7 @@ export function requiredLevel(spec: CommandSpec, command: Uint8Array, group: Gro
  * and each later level adds one version.
  */
 export function commandLevel(spec: CommandSpec, command: Uint8Array): number {
-  return Math.max(1, versionOf(spec, command) - 1);
+  return levelOfEntryVersion(versionOf(spec, command));
 }
 
 /** Returns true if a validated command needs disk space for message bodies. */

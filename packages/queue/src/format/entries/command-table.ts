@@ -24,15 +24,10 @@ import {
 import { walkSendBatch } from "../commands/stored-batch.ts";
 import { walkTombstoneRanges } from "../commands/tombstone-ranges.ts";
 import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
+import { firstLevelWith } from "../level-rules.ts";
 import { readHoldGroups } from "../limits/hold-groups-command.ts";
 import { readLimitMemory } from "../limits/limit-memory-command.ts";
-import {
-  ENTRY_OPERATIONS_MAX,
-  GROUPS_LEVEL,
-  JOBS_LEVEL,
-  PARTITIONS_LEVEL,
-  UNIFORM_LEVEL,
-} from "../limits.ts";
+import { ENTRY_OPERATIONS_MAX, GROUPS_LEVEL, JOBS_LEVEL, PARTITIONS_LEVEL } from "../limits.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
 import { readAdoptSchedules, readDropSchedules } from "../schedules/handover-commands.ts";
 import { readSettleRuns, readStoreRuns } from "../schedules/run-commands.ts";
@@ -113,7 +108,10 @@ const BOTH_JOB_FORMS: readonly EarlyAdmission[] = [
   { version: 7, fromLevel: JOBS_LEVEL, groups: "data" },
 ];
 /** A data group that has admitted a job command early raises its own level when it applies the command. */
-const RAISES_TO_JOBS = { admittedEarly: [JOBS_IN_DATA_GROUPS], raisesLevel: JOBS_LEVEL };
+const RAISES_TO_JOBS = {
+  admittedEarly: [JOBS_IN_DATA_GROUPS],
+  raisesLevel: firstLevelWith("hasJobRecords"),
+};
 
 /** The row of each kind of command. */
 export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
@@ -135,7 +133,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     recordedAs: "send",
     partitionBy: "route",
     admittedEarly: [{ ...JOBS_IN_DATA_GROUPS, version: 7 }],
-    raisesLevel: UNIFORM_LEVEL,
+    raisesLevel: firstLevelWith("hasStoredBatches"),
   },
   sendGrouped: {
     version: 2,
@@ -372,7 +370,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     recordedAs: "send",
     partitionBy: "route",
     admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
-    raisesLevel: JOBS_LEVEL,
+    raisesLevel: firstLevelWith("hasJobRecords"),
   },
   sendFifoJobs: {
     version: sendJobsVersion,
@@ -383,7 +381,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     recordedAs: "sendFifo",
     partitionBy: "messageGroup",
     admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
-    raisesLevel: JOBS_LEVEL,
+    raisesLevel: firstLevelWith("hasJobRecords"),
   },
   extendJobs: {
     version: extendJobsVersion,
@@ -412,7 +410,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: FOLLOW_UP_BODIES,
     replay: "job",
     admittedEarly: BOTH_FORMS_IN_DATA_GROUPS,
-    raisesLevel: JOBS_LEVEL,
+    raisesLevel: firstLevelWith("hasJobRecords"),
   },
   changeMessage: {
     version: changeMessageVersion,
@@ -421,7 +419,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     bodies: "none",
     replay: "job",
     admittedEarly: BOTH_JOB_FORMS,
-    raisesLevel: JOBS_LEVEL,
+    raisesLevel: firstLevelWith("hasJobRecords"),
   },
   claimKey: {
     version: 7,
@@ -561,7 +559,7 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     replay: "none",
     // Group 0 has runs only at level 6, and the receiving group raises its own level to match.
     admittedEarly: [{ version: 7, fromLevel: GROUPS_LEVEL, groups: "data" }],
-    raisesLevel: UNIFORM_LEVEL,
+    raisesLevel: firstLevelWith("hasScheduleRegistry"),
   },
   settleRuns: {
     version: 7,

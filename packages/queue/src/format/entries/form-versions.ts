@@ -15,10 +15,11 @@ import {
   readReleaseJobs,
   readSendJobs,
 } from "../commands/job-commands.ts";
+import { entryVersionOfLevel } from "../level-rules.ts";
 import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "../queues/attributes.ts";
-import { needsUniformLevel } from "../queues/job-attributes.ts";
+import { jobAttributesLevel } from "../queues/job-attributes.ts";
 import { isTopicName } from "../queues/topic-names.ts";
 import { isKeyedFollowUp } from "../transfers/keyed-follow-up.ts";
 import {
@@ -142,7 +143,7 @@ export function startMoveVersion(command: Uint8Array, fields: number): number {
 
 /** A `raiseLevel` has the version that its level introduces, so that a release without that level stops at it. */
 export function raiseLevelVersion(command: Uint8Array, fields: number): number {
-  return (command[fields] ?? 0) + 1;
+  return entryVersionOfLevel(command[fields] ?? 0);
 }
 
 /** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
@@ -185,6 +186,6 @@ function readSettingsVersion(reader: ByteReader): number {
 }
 
 function attributesVersion({ jobs, fifo, fairness }: QueueAttributeChanges): number {
-  if (jobs !== undefined) return needsUniformLevel(jobs) ? 7 : 6;
+  if (jobs !== undefined) return entryVersionOfLevel(jobAttributesLevel(jobs));
   return fifo !== undefined || fairness !== undefined ? 2 : 1;
 }

@@ -60,19 +60,24 @@ export interface JobAttributes {
   readonly historyMs?: number;
 }
 
-/** The fields, in the order of their bits in the mask. The mask is a varint, so level 5 has a single byte. */
-const FIELDS = [
-  "retry",
-  "limit",
-  "groupLimit",
-  "groupOverrides",
-  "maxMessages",
-  "deadLetterExpired",
-  "strictPriority",
-  "historyMs",
-] as const;
-/** The fields that need feature level 6. */
-const UNIFORM_FIELDS = FIELDS.slice(FIELDS.indexOf("historyMs"));
+/**
+ * The feature level that introduced each field. A new field needs a level that no release has yet, because a node
+ * accepts every entry of its own level. The order is that of the bits in the mask, so new fields go last.
+ */
+const FIELD_LEVELS: Readonly<Record<keyof JobAttributes, number>> = {
+  retry: 5,
+  limit: 5,
+  groupLimit: 5,
+  groupOverrides: 5,
+  maxMessages: 5,
+  deadLetterExpired: 5,
+  strictPriority: 5,
+  historyMs: 6,
+};
+const FIELDS = Object.keys(FIELD_LEVELS) as readonly (keyof JobAttributes)[];
+/** The level that introduced the mask itself. */
+const MASK_LEVEL = 5;
+const LONG_RATE_PERIOD_LEVEL = 6;
 const GROUP_ID_LENGTH_MAX = 128;
 
 /** Returns `current` with `changes` applied, or undefined if nothing is turned on. */
@@ -109,9 +114,12 @@ export function hasGroupLimits(jobs: JobAttributes | undefined): boolean {
   return (jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
 }
 
-/** Whether the attributes have a field that needs feature level 6, even one that is turned off. */
-export function needsUniformLevel(jobs: JobAttributes | undefined): boolean {
-  return UNIFORM_FIELDS.some((name) => jobs?.[name] !== undefined) || hasLongRatePeriod(jobs);
+/** Returns the lowest feature level that can decode the attributes. A field counts even if it is turned off. */
+export function jobAttributesLevel(jobs: JobAttributes): number {
+  const levels = FIELDS.filter((name) => jobs[name] !== undefined).map(
+    (name) => FIELD_LEVELS[name],
+  );
+  return Math.max(hasLongRatePeriod(jobs) ? LONG_RATE_PERIOD_LEVEL : MASK_LEVEL, ...levels);
 }
 
 /** The longest period of a rate limit below feature level 6: one day. */

@@ -13,14 +13,12 @@ import { linkToLane, type Slot } from "../../apply/outbox/outbox.ts";
 import { updateBacklogMemory } from "../../apply/topics/backlog-limits.ts";
 import { decodeMatchVector, type MatchVector } from "../../format/entries/entry.ts";
 import { ID_END, type QueueId, type SessionId } from "../../format/ids.ts";
+import { isKnownLevel, rulesOf } from "../../format/level-rules.ts";
 import {
   CLUSTER_TIME_END,
   DELETED_QUEUES_MAX,
   ENTRY_INDEX_END,
   FAILURE_BYTES_MAX,
-  GROUPS_LEVEL,
-  LEVEL_MAX,
-  PARTITIONS_LEVEL,
 } from "../../format/limits.ts";
 import { decodeJob } from "../../format/messages/job-record.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
@@ -56,7 +54,6 @@ import { findViolation } from "../invariants/invariants.ts";
 import { decodeGroupsHeader, encodeGroupsHeader } from "./groups-header.ts";
 import { loadRecordUnit, restoreJobTimers } from "./load-jobs.ts";
 
-const HEADER_VERSION = 1;
 /** The header version of a cluster above feature level 1, which also stores the level. */
 const LEVELLED_HEADER_VERSION = 2;
 /**
@@ -96,20 +93,18 @@ export class HeaderUnit extends TrackedUnit {
     writer.u16(core.deletedQueues.length);
     for (const id of core.deletedQueues) writer.u48(id);
     encodeMatches(writer, core.matchVector ?? []);
-    if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.level);
+    if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.rules.level);
     if (version >= RESTORED_HEADER_VERSION) writer.text(core.restoredFrom ?? "");
     if (version >= GROUPS_HEADER_VERSION) encodeGroupsHeader(writer, core);
   }
 }
 
 function headerVersionOf(core: Core): number {
-  // From level 4, each level has its own version, which tells older releases that they are too old.
-  if (core.level >= PARTITIONS_LEVEL) return core.level + 1;
-  if (core.level >= GROUPS_LEVEL || core.layout !== undefined || core.createdBelow > 0)
-    return GROUPS_HEADER_VERSION;
-  if (!core.transfers.isUnused) return GROUPS_HEADER_VERSION;
-  if (core.restoredFrom !== undefined) return RESTORED_HEADER_VERSION;
-  return core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION;
+  const { headerVersion } = core.rules;
+  if (core.layout !== undefined || core.createdBelow > 0 || !core.transfers.isUnused)
+    return Math.max(headerVersion, GROUPS_HEADER_VERSION);
+  if (core.restoredFrom !== undefined) return Math.max(headerVersion, RESTORED_HEADER_VERSION);
+  return headerVersion;
 }
 
 function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
@@ -381,7 +376,9 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   if (deleted > DELETED_QUEUES_MAX) return false;
   for (let i = 0; i < deleted; i++) core.deletedQueues.push(reader.u48() as QueueId);
   const vector = decodeMatchVector(reader);
-  if (version >= LEVELLED_HEADER_VERSION) core.level = reader.u8();
+  const level = version >= LEVELLED_HEADER_VERSION ? reader.u8() : 1;
+  if (!isKnownLevel(level)) return false;
+  core.rules = rulesOf(level);
   if (version >= RESTORED_HEADER_VERSION) core.restoredFrom = reader.text() || undefined;
   if (version >= GROUPS_HEADER_VERSION) decodeGroupsHeader(reader, core);
   core.matchVector = vector?.length === 0 ? undefined : vector;
@@ -393,8 +390,6 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
     core.now < CLUSTER_TIME_END &&
     core.nextUnit > 0 &&
     core.catalogue.nextQueueId > 0 &&
-    core.level >= 1 &&
-    core.level <= LEVEL_MAX &&
     equalBytes(core.units.bytesOf(reencoded), bytes)
   );
 }

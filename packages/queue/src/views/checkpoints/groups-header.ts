@@ -9,7 +9,6 @@
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { sortedEntries } from "../../state/units/sorted-entries.ts";
 
@@ -24,7 +23,7 @@ export function encodeGroupsHeader(writer: ByteWriter, core: Core): void {
   writer.u48(createdBelow);
   transfers.encode(writer);
   if (hasRegistry(core)) core.schedules.encodeHeader(writer);
-  else if (core.level >= UNIFORM_LEVEL) encodeHandedOver(core, writer);
+  else if (core.rules.hasScheduleRegistry) encodeHandedOver(core, writer);
   const { firstTopicId } = core.catalogue;
   if (hasRegistry(core) && firstTopicId !== undefined) writer.u48(firstTopicId);
 }
@@ -36,12 +35,12 @@ export function decodeGroupsHeader(reader: ByteReader, core: Core): void {
   core.createdBelow = reader.u48();
   core.transfers.decode(reader);
   if (hasRegistry(core)) core.schedules.decodeHeader(reader);
-  else if (core.level >= UNIFORM_LEVEL) decodeHandedOver(core, reader);
+  else if (core.rules.hasScheduleRegistry) decodeHandedOver(core, reader);
   if (hasRegistry(core) && reader.remaining > 0) core.catalogue.firstTopicId = reader.u48();
 }
 
-function hasRegistry({ group, level }: Core): boolean {
-  return group === 0 && level >= UNIFORM_LEVEL;
+function hasRegistry({ group, rules }: Core): boolean {
+  return group === 0 && rules.hasScheduleRegistry;
 }
 
 function encodeHandedOver({ schedules }: Core, writer: ByteWriter): void {

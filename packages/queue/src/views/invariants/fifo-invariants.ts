@@ -2,9 +2,9 @@
  * Checks the invariants of a FIFO queue. It walks the linked list of each message group, the round-robin list of groups
  * that can be served, and the deduplication records.
  */
+
 import type { ByteReader } from "@kqueuey/base";
 import { checkAttempt } from "../../apply/receives/receive-fifo.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { STATE } from "../../state/pages/page.ts";
@@ -92,7 +92,7 @@ function checkWindowLogs(core: Core, queue: QueueState, fifo: FifoState): string
   const checkSent = (reader: ByteReader): string | undefined => {
     const sequence = reader.u48();
     // The record of a follow-up message also has its time in transit and its id.
-    if (core.level >= UNIFORM_LEVEL && reader.remaining > 0) {
+    if (core.rules.followUpsKeepSendTime && reader.remaining > 0) {
       reader.u48();
       if (reader.u48() === 0 || reader.u48() === 0) reader.fail();
     }

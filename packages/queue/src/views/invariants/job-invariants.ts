@@ -2,7 +2,6 @@
 
 import { isSuccessor, successorOf } from "../../apply/messages/job-index.ts";
 import { purposeOf } from "../../apply/outbox/outbox.ts";
-import { JOBS_LEVEL, UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import { STATE } from "../../state/pages/page.ts";
@@ -22,7 +21,7 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
     for (let slot = 0; slot < page.used; slot++) {
       const job = page.job(slot);
       if (job === undefined) continue;
-      if (core.level < JOBS_LEVEL) return "a message has a job record below feature level 5";
+      if (!core.rules.hasJobRecords) return "a message has a job record below feature level 5";
       const found = checkJob(page, slot, job);
       if (found !== undefined) return `message ${page.firstSequence + slot} ${found}`;
       if (job.slot !== "") counted.inSlots += 1;
@@ -45,7 +44,7 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
 
 function checkParking(core: Core, { groups, fair, reviewFrom }: QueueState): string | undefined {
   const count = groups?.parkedCount ?? 0;
-  if (core.level < UNIFORM_LEVEL)
+  if (!core.rules.replicatesParking)
     return count + reviewFrom > 0 ? "parked groups are stored below feature level 6" : undefined;
   if (fair !== undefined && fair.parked.size !== count) return "a parked group has no timer";
   const isLate = groups !== undefined && groups.parkedDueAt < core.jobs.timers.dueAt;

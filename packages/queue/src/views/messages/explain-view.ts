@@ -4,7 +4,7 @@ import { type Restriction, restrictionOf } from "../../apply/limits/delivery-lim
 import { locateSent } from "../../apply/messages/job-index.ts";
 import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
-import { FIFO_IN_FLIGHT_MAX, UNIFORM_LEVEL } from "../../format/limits.ts";
+import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
 import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
@@ -132,7 +132,7 @@ function explainGone(
     (queue.attributes.deadLetter?.group ?? core.group) !== core.group ||
     deadLetterQueue?.partition !== undefined;
   // The brokers of earlier releases do not search a dead-letter queue in another Raft group once they have a fate.
-  if (hasRemoteDeadLetters && core.level < UNIFORM_LEVEL) return NOT_FOUND;
+  if (hasRemoteDeadLetters && !core.rules.reportsForeignIds) return NOT_FOUND;
   const wasSent = own === undefined ? has(queue, "sent") : own >= queue.observedFrom;
   const wasHere = has(queue, "arrived") || (wasSent && !has(queue, "forwarded"));
   const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];

@@ -16,7 +16,6 @@ import {
 } from "../../apply/partitions/sealed.ts";
 import { lookUpDuplicate } from "../../apply/sends/send-fifo.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import { splitSend } from "../../format/routing/addressing.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
@@ -88,7 +87,7 @@ export class PartitionView {
   /** Whether a partition may store new messages even while it is empty. It is always false below feature level 6. */
   isAccepting(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);
-    if (queue === undefined || this.#core.level < UNIFORM_LEVEL) return false;
+    if (queue === undefined || !this.#core.rules.sealKeepsSlots) return false;
     return queue.sealedAtMs === undefined || keepsAnyKey(this.#core, queue);
   }
 

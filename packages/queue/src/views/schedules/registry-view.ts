@@ -1,8 +1,8 @@
 /** The read-only view of the schedule registry, for the leaders that deliver runs and hand schedules over. */
+
 import type { GroupId } from "@kqueuey/base";
 import { awaitsHandover } from "../../apply/schedules/handover.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { UNIFORM_LEVEL } from "../../format/limits.ts";
 import type { LocalSchedule } from "../../format/schedules/handover-commands.ts";
 import {
   type RunOffer,
@@ -34,7 +34,7 @@ export class RegistryView {
   /** Whether this group cannot answer for a queue's schedules, because they have left it or have not all arrived. */
   isElsewhere(queueId: QueueId): boolean {
     const core = this.#core;
-    return core.level >= UNIFORM_LEVEL && (core.group !== 0 || awaitsHandover(core, queueId));
+    return core.rules.hasScheduleRegistry && (core.group !== 0 || awaitsHandover(core, queueId));
   }
 
   /** Returns the number of a queue's schedules in the registry. */
@@ -44,8 +44,8 @@ export class RegistryView {
 
   /** Returns the sorted names of the queues with schedules, or undefined while other groups may store schedules. */
   queueNames(): readonly string[] | undefined {
-    const { level, schedules, catalogue } = this.#core;
-    if (level < UNIFORM_LEVEL || schedules.awaitedGroups.length > 0) return undefined;
+    const { rules, schedules, catalogue } = this.#core;
+    if (!rules.hasScheduleRegistry || schedules.awaitedGroups.length > 0) return undefined;
     const ids = [...schedules.queues.keys()].filter((id) => this.count(id) > 0);
     return ids.flatMap((id) => catalogue.byId(id)?.name ?? []).sort();
   }
@@ -96,7 +96,7 @@ export class RegistryView {
   /** Yields the schedules that this group fires. It may be continued after further entries have been applied. */
   *names(): Generator<{ readonly queueId: QueueId; readonly name: string }, undefined> {
     const core = this.#core;
-    if (core.level < UNIFORM_LEVEL && this.hasLocalSchedules) {
+    if (!core.rules.hasScheduleRegistry && this.hasLocalSchedules) {
       for (const { queue, record } of localSchedulesOf(core))
         yield { queueId: queue, name: record.key };
     }
