@@ -170,7 +170,8 @@ export {
 export { FINISH_OUTCOMES, type FinishOutcome } from "./format/history/history-record.ts";
 export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./format/ids.ts";
-export { fencingToken, ID_END, queueId, sequence, sessionId } from "./format/ids.ts";
+export { fencingToken, ID_END, queueId, sequence, sessionId, TASK_ID_BYTES } from "./format/ids.ts";
+export { KEY_BYTES } from "./format/keys.ts";
 export { encodeHoldGroups } from "./format/limits/hold-groups-command.ts";
 export { encodeLimitMemory, type MemoryLimit } from "./format/limits/limit-memory-command.ts";
 export {
@@ -376,39 +377,27 @@ export type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
 export type { SubscriptionLimit } from "./state/catalogue/subscription-table.ts";
 export type { ArchivedGeneration } from "./state/dedup/archived-period.ts";
 export { KEY_WINDOW_MS } from "./state/dedup/dedup-key-archive.ts";
-export { KEY_BYTES } from "./state/dedup/key-index.ts";
 export { RETRY_WINDOW_MS } from "./state/dedup/request-archive.ts";
 export {
   MOVE_FAILURES,
   MOVE_STATUSES,
   type MoveFailure,
   type MoveStatus,
-  TASK_ID_BYTES,
 } from "./state/moves/move-tasks.ts";
 export type { RunLane } from "./state/schedules/schedule-registry.ts";
+export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./state/statistics/job-events.ts";
 export type { UndeliverableCopies } from "./state/topics/undeliverable-tally.ts";
 export type { CheckpointPart, CheckpointUnit } from "./state/units/units.ts";
-export {
-  PAUSE_SETTING_PREFIX,
-  SETTING_TEXT,
-  type SettingPage,
-  type SettingView,
-} from "./views/catalogue/settings-view.ts";
+export type { SettingPage, SettingView } from "./views/catalogue/settings-view.ts";
 export { newerEntry, newerUnit } from "./views/checkpoints/newer-format.ts";
 export {
   hasQueueCounts,
   type QueueCounts,
   readQueueCounts,
 } from "./views/checkpoints/queue-counts.ts";
-export {
-  type JobCounts,
-  NO_JOB_COUNTS,
-  RESULT_STATUSES,
-  type ResultView,
-  type ScheduleView,
-} from "./views/job-view.ts";
+export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
 export { earliestDeadline, endsAnyLease, leasesOf } from "./views/messages/grant-view.ts";
@@ -427,6 +416,9 @@ export type { JobMemory } from "./views/queues/job-memory.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./views/queues/load-view.ts";
 export type { MemoryView } from "./views/queues/memory.ts";
 export type { QueueView } from "./views/queues/queue-view.ts";
+export type { ResultView } from "./views/results/result-view.ts";
+export { RESULT_STATUSES } from "./views/results/result-view.ts";
+export type { ScheduleView } from "./views/schedules/schedule-view.ts";
 export type {
   SubscriptionLane,
   TopicEntry,

@@ -18,10 +18,11 @@ import {
 import { type CommandSpec, commandSpec, specOfKind } from "../format/entries/command-spec.ts";
 import { FLAG_WIDE_WINDOW } from "../format/entries/entry.ts";
 import type { QueueId } from "../format/ids.ts";
+import type { Key } from "../format/keys.ts";
+import { KEY_BYTES, readKey } from "../format/keys.ts";
 import { COMMAND_OPERATIONS_MAX } from "../format/limits.ts";
 import type { Core } from "../state/core.ts";
 import { STEP } from "../state/core.ts";
-import { KEY_BYTES, type Key, readKey } from "../state/dedup/key-index.ts";
 import type { QueueState } from "../state/queue.ts";
 import { countEvent } from "../state/statistics/job-events.ts";
 import { LeasedMessages } from "./leased-messages.ts";
@@ -213,4 +214,11 @@ export function queueOf(core: Core, call: Call): QueueState | undefined {
   if (queue !== undefined && queue.topic === undefined) return queue;
   reject(core, call, "queue-not-found");
   return undefined;
+}
+
+/** Adds an administrative command to the chain hash. */
+export function hashQueueCommand(core: Core, call: Call, id: number): void {
+  core.chain.mix(STEP.queue);
+  core.chain.mix(call.kind.length * 256 + call.kind.charCodeAt(0));
+  core.chain.number(id);
 }

@@ -43,3 +43,6 @@ export function sessionId(value: number): SessionId {
   assert(inRange(value), "session id must be 1 to 2^48 - 1");
   return value as SessionId;
 }
+
+/** The size of a move task id. */
+export const TASK_ID_BYTES = 16;

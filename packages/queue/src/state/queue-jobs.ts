@@ -2,27 +2,21 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { StoredMessage } from "../format/commands/outcome.ts";
+import { KEY_WORDS, keyText, readKey } from "../format/keys.ts";
 import type { Detail } from "../format/messages/job-record.ts";
 import { decodeFlag, type GroupOverride, type Limit } from "../format/queues/job-attributes.ts";
-import { KEY_WORDS, readKey } from "./dedup/key-index.ts";
-import type { UnitDeps } from "./dedup/window-log.ts";
+import type { GroupBucket } from "./limits/group-bucket.ts";
+import { decodeGroupBucket } from "./limits/group-bucket.ts";
 import type { Bucket } from "./limits/rate-bucket.ts";
 import { ResultBudget } from "./results/result-budget.ts";
-import {
-  decodeGroupBucket,
-  decodeResultRecord,
-  decodeScheduleRecord,
-  type GroupBucket,
-  keyText,
-  type ResultKey,
-  type ResultRecord,
-  type ScheduleRecord,
-} from "./results/result-record.ts";
+import { decodeResultRecord, type ResultKey, type ResultRecord } from "./results/result-record.ts";
 import { decodeRunDecision, type RunDecision } from "./schedules/run-records.ts";
+import type { ScheduleRecord } from "./schedules/schedule-record.ts";
+import { decodeScheduleRecord } from "./schedules/schedule-record.ts";
 import type { TimerColumn } from "./timers/timer-column.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timers/timer-heap.ts";
 import { type ByteTotal, RecordTable } from "./units/record-table.ts";
-import type { Unit } from "./units/units.ts";
+import type { Unit, UnitDeps } from "./units/units.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
 const TABLE = { buckets: 4, results: 5, schedules: 6, runDecisions: 14 } as const;

@@ -1,50 +1,28 @@
 /** The read-only views of job control: counts, results and schedules. */
 
-import { toHex } from "@kqueuey/base";
 import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
 import { isNearLimit } from "../apply/limits/delivery-limits.ts";
-import { firstSequenceOf, idOfMoved, resultKeyOf } from "../apply/messages/job-index.ts";
+import { resultKeyOf } from "../apply/results/results.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import type { QueueId } from "../format/ids.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
-import { definitionOf, type ScheduleDefinition } from "../format/schedules/schedule-commands.ts";
 import type { Core } from "../state/core.ts";
-import { STATE } from "../state/pages/page.ts";
+import { idOfMoved } from "../state/message-location.ts";
 import { NO_REFERENCE } from "../state/pages/page-pool.ts";
 import type { QueueState } from "../state/queue.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
-import {
-  ENDINGS,
-  type ScheduleProgress,
-  type ScheduleRecord,
-} from "../state/results/result-record.ts";
-import type { ScheduleSet } from "../state/schedules/schedule-registry.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
-import { findById, ownSequence } from "./messages/explain-view.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
+import type { ResultView } from "./results/result-view.ts";
+import { viewResult } from "./results/result-view.ts";
 import { RegistryView } from "./schedules/registry-view.ts";
-
-/** The states in which a lookup can find a message. */
-export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
-  "unknown",
-  "waiting",
-  "running",
-  ...ENDINGS,
-];
-
-/** The state or the result of one message. */
-export interface ResultView {
-  readonly status: (typeof RESULT_STATUSES)[number];
-  /** The sequence number under which `drainEnded` reports the message, or 0 if it is not needed or not known. */
-  readonly sequence: number;
-  /** False if the message's end will not be reported, because it was sent without the option to keep its result. */
-  readonly keepsResult: boolean;
-  readonly value: Uint8Array;
-  readonly progress: string;
-  readonly failure: string;
-  /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
-  readonly owner?: string | undefined;
-}
+import type { SchedulePage, ScheduleView } from "./schedules/schedule-view.ts";
+import {
+  dueSchedules,
+  listSchedules,
+  schedulesOf,
+  viewSchedule,
+} from "./schedules/schedule-view.ts";
 
 /** What the job features currently hold in a queue. */
 export interface JobCounts {
@@ -58,30 +36,6 @@ export interface JobCounts {
   readonly slots: number;
   readonly results: number;
 }
-
-/** A schedule and its progress. */
-export interface ScheduleView extends Omit<ScheduleProgress, "lastPartition"> {
-  readonly queueId: QueueId;
-  readonly name: string;
-  /** The encoded definition, which `definitionOf` decodes. The caller must not change it. */
-  readonly encodedDefinition: Uint8Array;
-  readonly definition: ScheduleDefinition;
-}
-
-/** A page of schedules: at most `limit` whose names follow `after`. */
-export interface SchedulePage {
-  readonly after: string;
-  readonly limit: number;
-}
-
-const UNKNOWN: ResultView = {
-  status: "unknown",
-  sequence: 0,
-  keepsResult: false,
-  value: new Uint8Array(0),
-  progress: "",
-  failure: "",
-};
 /** The counts of a queue that uses no job feature. */
 export const NO_JOB_COUNTS: JobCounts = {
   availableHigh: 0,
@@ -137,7 +91,7 @@ export class JobsView {
   /** Returns the counts that this group has for a queue, or undefined if it has neither the queue nor its schedules. */
   counts(queueId: QueueId): JobCounts | undefined {
     const queue = this.#core.queues.get(queueId);
-    const schedules = this.#schedulesOf(queueId)?.schedules.size ?? 0;
+    const schedules = schedulesOf(this.#core, queueId)?.schedules.size ?? 0;
     if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
     const { fair, fifo, jobs } = queue;
     const limitedGroups = fair?.parked.size ?? parkedFifoGroups(queue);
@@ -159,7 +113,7 @@ export class JobsView {
 
   /** Whether a validated `putSchedule` would add a schedule to the queue, or make one larger. */
   growsSchedules(queueId: QueueId, command: Uint8Array): boolean {
-    return growsSchedules(this.#schedulesOf(queueId), command);
+    return growsSchedules(schedulesOf(this.#core, queueId), command);
   }
 
   /** Returns the events that this replica has counted in a queue, or undefined if there were none. */
@@ -169,32 +123,7 @@ export class JobsView {
 
   /** Looks up the message with this 16-byte id. Returns undefined if the queue does not exist. */
   result(queueId: QueueId, id: Uint8Array): ResultView | undefined {
-    const core = this.#core;
-    const queue = core.queues.get(queueId);
-    if (queue === undefined) return undefined;
-    const own = ownSequence(core, queue, id);
-    if (own === undefined && !core.rules.reportsForeignIds) return UNKNOWN;
-    const record = queue.jobs?.results.get(own ?? toHex(id));
-    const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
-    // A message with any other result may have become a dead letter, which can come back.
-    if (kept?.status === "done" || kept?.status === "cancelled") return kept;
-    const found = findById(core, queue, { id, own });
-    const state = found?.page.state(found.slot);
-    const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
-    // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
-    const mayBeElsewhere = core.rules.reportsForeignIds && (queue.jobs?.followUps ?? 0) > 0;
-    if (found === undefined || sequence === 0 || state === STATE.outbox)
-      return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
-    const job = found.page.job(found.slot);
-    return {
-      status: state === STATE.leased ? "running" : "waiting",
-      sequence,
-      keepsResult: (job?.keepResultMs ?? 0) > 0,
-      value: UNKNOWN.value,
-      progress: job?.progress ?? "",
-      failure: found.page.failure(found.slot),
-      owner: job?.owner,
-    };
+    return viewResult(this.#core, queueId, id);
   }
 
   /** Returns up to `limit` messages that have a result here, but were sent to another queue or partition. */
@@ -241,28 +170,15 @@ export class JobsView {
       : queues.has(queueId);
   }
 
-  #schedulesOf(queueId: QueueId): ScheduleSet | undefined {
-    const { rules, queues, schedules } = this.#core;
-    return rules.hasScheduleRegistry ? schedules.queues.get(queueId) : queues.get(queueId)?.jobs;
-  }
-
   schedule(queueId: QueueId, name: string): ScheduleView | undefined {
-    const record = this.#schedulesOf(queueId)?.schedules.get(name);
+    const record = schedulesOf(this.#core, queueId)?.schedules.get(name);
     return record && viewSchedule(queueId, record);
   }
 
   /** Lists schedules by name. Returns undefined if the queue does not exist. */
-  schedules(queueId: QueueId, { after, limit }: SchedulePage): readonly ScheduleView[] | undefined {
+  schedules(queueId: QueueId, page: SchedulePage): readonly ScheduleView[] | undefined {
     if (!this.ownsSchedules(queueId)) return undefined;
-    let page: ScheduleRecord[] = [];
-    let last: string | undefined;
-    for (const record of this.#schedulesOf(queueId)?.schedules.values() ?? []) {
-      if (record.key <= after || (last !== undefined && record.key > last)) continue;
-      if (page.push(record) < 2 * limit) continue;
-      page = firstByName(page, limit);
-      last = page.at(-1)?.key;
-    }
-    return firstByName(page, limit).map((record) => viewSchedule(queueId, record));
+    return listSchedules(this.#core, queueId, page);
   }
 
   /** A lower bound of the wall-clock time at which a schedule is due or has to be planned, or infinity. */
@@ -272,34 +188,8 @@ export class JobsView {
 
   /** Returns up to `limit` schedules that have not been planned or whose next tick is due, earliest first. */
   dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
-    const { jobs, rules, queueOrder, schedules } = this.#core;
-    if (wallMs < jobs.ticks.dueAt) return [];
-    let due: { readonly id: QueueId; readonly record: ScheduleRecord }[] = [];
-    let until = wallMs;
-    jobs.ticks.dueAt = Number.POSITIVE_INFINITY;
-    for (const id of rules.hasScheduleRegistry ? schedules.queues.keys() : queueOrder) {
-      const own = this.#schedulesOf(id);
-      if (own === undefined) continue;
-      jobs.ticks.dueAt = Math.min(jobs.ticks.dueAt, own.ticks.dueAt);
-      if (own.ticks.dueAt > until) continue;
-      for (const record of own.ticks.dueBy(until, limit)) due.push({ id, record });
-      if (due.length < limit) continue;
-      due = due.sort((a, b) => a.record.dueAt - b.record.dueAt).slice(0, limit);
-      until = (due.at(-1)?.record.dueAt ?? until) - 1;
-    }
-    due.sort((a, b) => a.record.dueAt - b.record.dueAt);
-    return due.map(({ id, record }) => viewSchedule(id, record));
+    return dueSchedules(this.#core, wallMs, limit);
   }
-}
-
-function firstByName(records: ScheduleRecord[], limit: number): ScheduleRecord[] {
-  return records.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
-}
-
-function viewSchedule(queueId: QueueId, record: ScheduleRecord): ScheduleView {
-  const { key: name, definition: encodedDefinition, progress } = record;
-  const definition = definitionOf(encodedDefinition);
-  return { queueId, name, encodedDefinition, definition, ...progress };
 }
 
 function parkedFifoGroups({ fifo, jobs }: QueueState): number {

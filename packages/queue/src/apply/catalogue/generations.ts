@@ -21,9 +21,8 @@ import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 import { COUNTER_MAX } from "../../state/counter-clock.ts";
 import type { QueueState } from "../../state/queue.ts";
-import { findSetting, PAUSE_SETTING_PREFIX } from "../../views/catalogue/settings-view.ts";
-import { type Call, finish, reject } from "../call.ts";
-import { hashQueueCommand } from "../queues/queues.ts";
+import { findSetting, PAUSE_SETTING_PREFIX } from "../../state/settings.ts";
+import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
 import { needsOnePartition, withoutRemovedLimits } from "./limit-conflicts.ts";
 import { needsDivisionByGroup, newGeneration } from "./new-generation.ts";
 

@@ -11,8 +11,8 @@ import { changeAttributes, type QueueAttributes } from "../../format/queues/attr
 import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
-import { type Call, finish, reject } from "../call.ts";
-import { hashQueueCommand, readCreation, readUpdate } from "../queues/queues.ts";
+import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
+import { readCreation, readUpdate } from "../queues/queues.ts";
 import { confirmPartition } from "./generations.ts";
 import { addsConflictingLimit } from "./limit-conflicts.ts";
 import { deleteManagedQueue } from "./managed-queues.ts";

@@ -2,6 +2,7 @@
  * Applies the commands in group 0 that change subscriptions and delete topics. Each change raises the topic's version.
  * Once the topic's groups have confirmed that version, they reject every publish that was filtered before the change.
  */
+
 import { must } from "@kqueuey/base";
 import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
 import { type QueueId, queueId } from "../../format/ids.ts";
@@ -23,8 +24,7 @@ import {
 } from "../../format/topics/subscription-commands.ts";
 import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
-import { type Call, finish, reject } from "../call.ts";
-import { hashQueueCommand } from "../queues/queues.ts";
+import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
 
 interface Topic {
   readonly record: CatalogueRecord;

@@ -4,8 +4,11 @@ import { type MessageChange, readChangeMessage } from "../../format/commands/job
 import type { JobResult } from "../../format/commands/outcome.ts";
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import type { Located } from "../../state/message-location.ts";
+import { locate } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { isSuccessor } from "../../state/slots/slot-order.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf, reject } from "../call.ts";
 import { originFor } from "../dead-letters/dead-letter.ts";
@@ -13,13 +16,7 @@ import { recordCancellation } from "../dedup/cancelled-keys.ts";
 import { outlivesRetention } from "../leases/retry.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
 import { cancelLease } from "../messages/cancelled-lease.ts";
-import {
-  hasExpired,
-  isSuccessor,
-  type Located,
-  locate,
-  startTimeToLive,
-} from "../messages/job-index.ts";
+import { hasExpired, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";

@@ -18,9 +18,9 @@ import {
   NUMBERS_PER_MS,
   usableWallMs,
 } from "../../state/counter-clock.ts";
-import { FLAG_REISSUED, STATE } from "../../state/pages/page.ts";
+import { FLAG_REISSUED, STATE } from "../../state/pages/page-layout.ts";
 import { type QueuePage, QueueState } from "../../state/queue.ts";
-import { findSetting, SETTING_TEXT } from "../../views/catalogue/settings-view.ts";
+import { findSetting, SETTING_TEXT } from "../../state/settings.ts";
 import { undoLease } from "../leases/settle.ts";
 import { closeTail } from "../messages/state-transitions.ts";
 

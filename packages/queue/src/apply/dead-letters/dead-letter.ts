@@ -9,21 +9,23 @@
  */
 
 import { assert } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { DeadLetter } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
-import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
 import { notificationOf, setNotification } from "../../state/pages/notifications.ts";
 import type { Origin } from "../../state/pages/origin.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { successorOf } from "../../state/slots/slot-order.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { isManagedQueue } from "../catalogue/managed-queues.ts";
 import { arrivingJob, storeFailure } from "../limits/memory-cap.ts";
 import { dropIfCancelled } from "../messages/cancelled-lease.ts";
-import { attachJob, hasExpired, storeResult, successorOf } from "../messages/job-index.ts";
+import { attachJob, hasExpired } from "../messages/job-index.ts";
 import {
   appendMessage,
   deleteMessage,
@@ -36,6 +38,7 @@ import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { resumeJob, suspendedJob } from "../outbox/moved-jobs.ts";
 import { putOutbox } from "../outbox/outbox.ts";
+import { storeResult } from "../results/results.ts";
 
 /** The failure reason of a dead letter whose time to live has ended. */
 const EXPIRED = "expired";

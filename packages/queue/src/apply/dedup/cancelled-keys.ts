@@ -16,8 +16,8 @@ import { hashAtPartition } from "../../format/routing/addressing.ts";
 import { sendHashesOf } from "../../format/routing/key-claim.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { QueueState } from "../../state/queue.ts";
-import type { Located } from "../messages/job-index.ts";
 
 /** Marks a message that is being cancelled. A dead letter has run, so its key is not freed. */
 export function recordCancellation(core: Core, { page, slot }: Located): void {

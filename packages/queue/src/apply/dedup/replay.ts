@@ -2,6 +2,7 @@
  * Makes retries idempotent: rebuilds the outcome of a retried command from its retry record, the encoded outcome that
  * the first execution stored under the request id (see request-ledger.ts).
  */
+
 import type { GroupId } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import type { CommandKind } from "../../format/commands/command.ts";
@@ -17,10 +18,10 @@ import { decodeOriginals } from "../../format/dedup/originals.ts";
 import { decodeReplacements, HAS_REPLACEMENTS } from "../../format/dedup/replacements.ts";
 import { type CommandSpec, specOfKind } from "../../format/entries/command-spec.ts";
 import type { QueueId, Sequence, SessionId } from "../../format/ids.ts";
+import { TASK_ID_BYTES } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
-import { TASK_ID_BYTES } from "../../state/moves/move-tasks.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { type Call, reject } from "../call.ts";
 import { hasToken } from "../receives/granting.ts";
 import { grantedOutcome } from "../receives/receive.ts";

@@ -1,10 +1,9 @@
 /** Routes each command kind to the function that applies it. */
 
 import type { CommandKind } from "../../format/commands/command.ts";
-import { applyClaimKey } from "../../format/routing/key-claim.ts";
 import type { Core } from "../../state/core.ts";
-import { applyLimitMemory } from "../../views/queues/job-memory.ts";
 import type { Call } from "../call.ts";
+import { applyCatalogueStep, applyReserve } from "../catalogue/catalogue-steps.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../catalogue/generations.ts";
 import { applyConfirmSync, applyToRemoteQueue } from "../catalogue/remote-admin.ts";
 import {
@@ -15,29 +14,22 @@ import {
   applyRemoveSubscription,
 } from "../catalogue/topic-admin.ts";
 import { applyChangeMessage } from "../changes/change-message.ts";
+import { applyInit, applyOpenSession, applyRaiseLevel } from "../cluster/cluster-commands.ts";
 import { applyEndHold, applyHold } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
+import { applyClaimKey } from "../dedup/claim-key.ts";
 import { applyComplete } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
 import { applySettle } from "../leases/settle.ts";
 import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../leases/settle-jobs.ts";
 import { applyTombstone } from "../leases/tombstone.ts";
 import { raiseLevel } from "../levels/raise-level.ts";
+import { applyLimitMemory } from "../limits/limit-memory.ts";
 import { applyReportRoom } from "../moves/destination-room.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyHoldGroups } from "../partitions/group-holds.ts";
-import {
-  applyCatalogueStep,
-  applyCreate,
-  applyDelete,
-  applyInit,
-  applyOpenSession,
-  applyPurge,
-  applyRaiseLevel,
-  applyReserve,
-  applySet,
-} from "../queues/queues.ts";
+import { applyCreate, applyDelete, applyPurge, applySet } from "../queues/queues.ts";
 import { applySyncQueue } from "../queues/sync-queue.ts";
 import { applyReceive } from "../receives/receive.ts";
 import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.ts";

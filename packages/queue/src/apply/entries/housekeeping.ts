@@ -10,23 +10,23 @@
  * replicated state. Expired history is removed first, within a limit of its own.
  */
 
-import { must } from "@kqueuey/base";
+import { type ClusterTimeMs, must } from "@kqueuey/base";
 import { FIFO_EXPIRY_BYTES_MAX, HOUSEKEEPING_STEPS_MAX } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../../state/pages/lease-plane.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { MARK } from "../../state/units/units.ts";
 import { recordExpiry, requeue } from "../dead-letters/dead-letter.ts";
+import { expireDeduplications } from "../dedup/fifo-deduplication.ts";
 import { expireHistories } from "../history/recording.ts";
 import { retryExpiredLease } from "../leases/retry.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
-import { expireDeduplications } from "../sends/send-fifo.ts";
 import { runJobTimers } from "./job-timers.ts";
 
 /** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
@@ -276,4 +276,22 @@ function sweepPage(core: Core, page: QueuePage): void {
   }
   core.delays.removePage(page);
   core.pool.free(page);
+}
+
+/** Returns a lower bound of the next cluster time at which housekeeping has work. */
+export function nextDueTime(core: Core): ClusterTimeMs | undefined {
+  const deadline = core.wheel.nextDeadline() ?? Number.POSITIVE_INFINITY;
+  // Retention is enforced once per second, so a message that is already too old waits for the next second.
+  const second = Math.max(core.retentionDue, core.retentionSecond + 1);
+  const retention = core.stored > 0 ? second * 1_000 : Number.POSITIVE_INFINITY;
+  const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;
+  const due = Math.min(
+    deadline,
+    core.delays.dueAt,
+    retention,
+    move,
+    core.jobs.timers.dueAt,
+    core.histories.timers.dueAt,
+  );
+  return Number.isFinite(due) ? (Math.max(due, 0) as ClusterTimeMs) : undefined;
 }

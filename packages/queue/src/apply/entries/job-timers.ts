@@ -1,13 +1,16 @@
 /** Runs the timers of job control at the start of an entry, queue by queue in the order of their ids. */
+
 import { must } from "@kqueuey/base";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { locate } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import { expireMessage } from "../dead-letters/dead-letter.ts";
 import { reviewDueGroups, wakeGroups } from "../limits/parking.ts";
-import { dropResult, locate, updateExpiryTimer } from "../messages/job-index.ts";
+import { updateExpiryTimer } from "../messages/job-index.ts";
 import { detach } from "../messages/state-transitions.ts";
+import { dropResult } from "../results/results.ts";
 
 /** Performs up to `steps` of the transitions that are due, and returns the remaining steps. */
 export function runJobTimers(core: Core, steps: number): number {

@@ -15,20 +15,17 @@ import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { copyOptions } from "../../format/messages/message-options.ts";
 import { isKeyedFollowUp } from "../../format/transfers/keyed-follow-up.ts";
 import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import { locate } from "../../state/message-location.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { recordFollowUp } from "../../state/statistics/fates.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../call.ts";
 import { checkLease, hasLeaseEnded, settle } from "../leases/settle.ts";
-import {
-  attachJob,
-  isCancelled,
-  type Located,
-  locate,
-  storeResult,
-} from "../messages/job-index.ts";
+import { attachJob, isCancelled } from "../messages/job-index.ts";
 import { deleteMessage, detach } from "../messages/state-transitions.ts";
 import { linkLast } from "../order/fifo.ts";
 import { putOutbox } from "../outbox/outbox.ts";
+import { storeResult } from "../results/results.ts";
 import {
   append,
   exceedsHardLimits,

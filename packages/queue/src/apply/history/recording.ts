@@ -8,7 +8,7 @@ import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { MessageHistory } from "../../state/history/message-history.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { receiversOf } from "../../state/pages/page-receivers.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { type Call, finish } from "../call.ts";

@@ -2,7 +2,7 @@
 
 import type { RetryPolicy } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
-import { FLAG_BACKOFF } from "../../state/pages/page.ts";
+import { FLAG_BACKOFF } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import {
   dropIfObsolete,

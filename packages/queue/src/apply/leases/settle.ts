@@ -11,7 +11,7 @@ import { LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
 import { hasLimits } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
-import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../../state/pages/page.ts";
+import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import type { Call } from "../call.ts";
@@ -27,9 +27,10 @@ import {
 import { recordFinished } from "../history/recording.ts";
 import { storeFailure } from "../limits/memory-cap.ts";
 import { dropIfCancelled } from "../messages/cancelled-lease.ts";
-import { isCancelled, recordFailedAttempt, storeResult } from "../messages/job-index.ts";
+import { isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
 import { deleteMessage, detach, putDelayed, putLeased } from "../messages/state-transitions.ts";
 import { hasToken } from "../receives/granting.ts";
+import { storeResult } from "../results/results.ts";
 import { policyDelayMs } from "./retry.ts";
 
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";

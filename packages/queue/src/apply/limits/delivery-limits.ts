@@ -1,14 +1,16 @@
 /** Evaluates and charges the rate and concurrency limits of a queue and of its message groups. See also parking.ts. */
+
 import { must } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
+import { keyText } from "../../format/keys.ts";
 import { BUCKETS_MAX } from "../../format/limits.ts";
 import type { Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
+import { GroupBucket } from "../../state/limits/group-bucket.ts";
 import { nextTokenAt, takeTokens, tokensIn } from "../../state/limits/rate-bucket.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
-import { GroupBucket, keyText } from "../../state/results/result-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { NOT_SET } from "../../state/timers/timer-heap.ts";
 import { dropsDetail } from "./memory-cap.ts";

@@ -10,9 +10,10 @@
  * Below level 6, the timers are in `QueueJobs.wakeups` and may differ between replicas, so all due ones run at once.
  */
 
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import type { JobAttributes, Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import { UNTIL_LEASE_ENDS } from "../../state/order/group-table.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";

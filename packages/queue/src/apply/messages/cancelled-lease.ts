@@ -8,10 +8,12 @@
 
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { recordCancellation } from "../dedup/cancelled-keys.ts";
-import { isCancelled, type Located, storeResult } from "./job-index.ts";
+import { storeResult } from "../results/results.ts";
+import { isCancelled } from "./job-index.ts";
 import { deleteMessage } from "./state-transitions.ts";
 
 /** Marks a leased message as cancelled. */

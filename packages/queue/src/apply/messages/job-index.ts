@@ -1,51 +1,18 @@
 /**
- * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots, and its
- * result. It changes no message's state, so pages/state-transitions.ts can call it.
+ * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots and the
+ * count of attempt lists. It changes no message's state, so state-transitions.ts can call it.
  */
 
-import { toHex } from "@kqueuey/base";
-import type { StoredMessage } from "../../format/commands/outcome.ts";
-import { sequence as asSequence, queueId } from "../../format/ids.ts";
-import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX, RESULTS_BYTES_MAX } from "../../format/limits.ts";
+import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX } from "../../format/limits.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
-import { messageIdRun } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
 import { FairState } from "../../state/order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
-import { type Ending, type ResultKey, ResultRecord } from "../../state/results/result-record.ts";
-import { recordFinished } from "../history/recording.ts";
+import { successorOf } from "../../state/slots/slot-order.ts";
 import { dropsDetail } from "../limits/memory-cap.ts";
-
-const NO_VALUE = new Uint8Array(0);
-
-/** The location of a message. */
-export interface Located {
-  readonly page: QueuePage;
-  readonly slot: number;
-}
-
-/** Returns the location of a sequence number whose page exists. The message may have been deleted. */
-export function locate(queue: QueueState, sequence: number): Located | undefined {
-  const page = queue.find(sequence);
-  return page && { page, slot: sequence - page.firstSequence };
-}
-
-/** Like `locate`, for the number that a send has returned. A replacement in a slot may be at an earlier position. */
-export function locateSent(queue: QueueState, sequence: number): Located | undefined {
-  const position = queue.jobs?.positions.get(sequence);
-  if (position !== undefined) return locate(queue, position);
-  const found = locate(queue, sequence);
-  return found?.page.originQueue(found.slot) === 0 ? found : undefined;
-}
-
-/** Returns the id of the message at a position, or undefined if its id is derived from that position. */
-export function idOfMoved(queue: QueueState, sequence: number): StoredMessage | undefined {
-  const found = locate(queue, sequence);
-  const origin = found?.page.originQueue(found.slot) ?? 0;
-  if (found === undefined || origin === 0) return undefined;
-  return { queueId: queueId(origin), sequence: asSequence(found.page.originSequence(found.slot)) };
-}
+import { firstSequenceOf } from "../results/results.ts";
 
 /** Gives a detached message its job record, and adds it to the indexes. */
 export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
@@ -116,43 +83,6 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
   return successor;
 }
 
-/** Returns the messages of the slot that a message belongs to. */
-function slotMates(page: QueuePage, slot: number): readonly number[] | undefined {
-  const name = page.jobs?.options(slot)?.slot ?? "";
-  return name === "" ? undefined : page.queue.jobs?.slots.get(name);
-}
-
-/** Returns the message that waits for this one in its slot. */
-export function successorOf(page: QueuePage, slot: number): Located | undefined {
-  const [first, second] = slotMates(page, slot) ?? [];
-  const isFirst = first === page.firstSequence + slot;
-  return isFirst && second !== undefined ? locate(page.queue, second) : undefined;
-}
-
-/** Whether the message waits for the in-flight message of its slot. */
-export function isSuccessor(page: QueuePage, slot: number): boolean {
-  return slotMates(page, slot)?.[1] === page.firstSequence + slot;
-}
-
-/** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
-export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
-  const origin = page.originQueue(slot);
-  if (origin === 0) return page.firstSequence + slot;
-  const isReported = core.rules.reportsForeignIds && page.sourceQueue(slot) === 0;
-  return origin === page.queue.id || isReported ? page.originSequence(slot) : 0;
-}
-
-/** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */
-export function resultKeyOf(
-  core: Core,
-  queue: QueueState,
-  id: StoredMessage,
-): ResultKey | undefined {
-  if (id.queueId === queue.id) return id.sequence;
-  const run = { first: id.sequence, count: 1 };
-  return core.secret && toHex(messageIdRun(core.secret, id.queueId, run));
-}
-
 /** Adds a failed attempt to the record of a message whose page the caller has touched. */
 export function recordFailedAttempt(core: Core, { page, slot }: Located, failure: string): void {
   const job = page.job(slot) ?? PLAIN_JOB;
@@ -165,67 +95,6 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   const text = last?.failure === failure ? last.failure : failure;
   const attempt = { number: page.receiveCount(slot), failedAtMs: core.wall, failure: text };
   page.setJob(slot, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
-}
-
-/**
- * Stores how a message ends before it leaves its queue: in the history, and as a result if its sender wants one.
- */
-export function storeResult(
-  core: Core,
-  { page, slot }: Located,
-  status: Ending,
-  value: Uint8Array = NO_VALUE,
-): void {
-  recordFinished(core, page, slot, status);
-  const job = page.jobs?.options(slot);
-  if (job === undefined || job.keepResultMs === 0) return;
-  const first = firstSequenceOf(core, page, slot);
-  if (first === 0) return;
-  const id = {
-    queueId: queueId(page.originQueue(slot) || page.queue.id),
-    sequence: asSequence(first),
-  };
-  const key = resultKeyOf(core, page.queue, id);
-  if (key === undefined) return;
-  const jobs = jobsOf(core, page.queue);
-  // A dead letter that was retried has a result already.
-  const earlier = jobs.results.get(key);
-  if (earlier !== undefined) dropResult(jobs, earlier);
-  const failure = status === "done" ? "" : page.failure(slot);
-  const result = {
-    status,
-    value: new Uint8Array(value),
-    progress: job.progress,
-    failure,
-    owner: job.owner,
-  };
-  const record = new ResultRecord(key, result, typeof key === "string" ? id : undefined);
-  evictResults(core, jobs, record.bytes);
-  jobs.results.add(record);
-  if (record.origin !== undefined) jobs.foreignResults.add(record.origin);
-  jobs.resultTimers.set(record, core.now + job.keepResultMs);
-}
-
-/** Makes room for a result. From feature level 6 the queue that uses the most loses results, and below it `own` does. */
-function evictResults(core: Core, own: QueueJobs, bytes: number): void {
-  const budget = core.jobs.results;
-  const isFair = core.rules.evictsResultsFairly;
-  // Level 5 can exceed the budget by one result per queue, and removing all of that excess would be unbounded work.
-  const bytesMax = isFair ? Math.max(RESULTS_BYTES_MAX, budget.bytes) : RESULTS_BYTES_MAX;
-  while (budget.bytes + bytes > bytesMax) {
-    const jobs = isFair ? (core.queues.get(budget.largestQueue)?.jobs ?? own) : own;
-    const { first } = jobs.resultTimers;
-    if (first === undefined) return;
-    dropResult(jobs, first);
-    budget.evicted += 1;
-  }
-}
-
-/** Removes a result. */
-export function dropResult(jobs: QueueJobs, record: ResultRecord): void {
-  jobs.resultTimers.remove(record);
-  jobs.results.remove(record);
-  if (record.origin !== undefined) jobs.foreignResults.delete(record.origin);
 }
 
 /** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */

@@ -6,6 +6,7 @@
  * The resulting state and chain hash are exactly those of the general path, so runs appear in no stored format, and
  * replicas need not agree on them. page.ts and lease-plane.ts describe the words of a row.
  */
+
 import { assert } from "@kqueuey/base";
 import { nextRow, rowSizeClass } from "../../format/commands/stored-batch.ts";
 import { ID_END } from "../../format/ids.ts";
@@ -26,7 +27,7 @@ import {
   PAGE_SLOTS_MAX,
   STATE,
   STATE_MASK,
-} from "../../state/pages/page.ts";
+} from "../../state/pages/page-layout.ts";
 import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";

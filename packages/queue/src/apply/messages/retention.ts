@@ -5,8 +5,9 @@
  * Retention, dead-lettering and checkpoints therefore need no rule of their own for such a message. A message that was
  * never moved has the origin queue 0.
  */
+
 import type { Core } from "../../state/core.ts";
-import type { Located } from "./job-index.ts";
+import type { Located } from "../../state/message-location.ts";
 import { trackEnqueueSecond } from "./state-transitions.ts";
 
 /** Makes a message's retention period start at the cluster time `dueAt`. The caller must have touched its page. */

@@ -1,17 +1,18 @@
 /**
  * Tests message state transitions in standard, fair and FIFO queues against a list model, and the life cycle of pages.
  */
+
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
 import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
 import { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
 import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
 import { type QueuePage, QueueState } from "../../state/queue.ts";
 import { MARK } from "../../state/units/units.ts";
-import { HeaderUnit } from "../../views/checkpoints/checkpoint-loader.ts";
+import { HeaderUnit } from "../../views/checkpoints/header-unit.ts";
 import { findViolation } from "../../views/invariants/invariants.ts";
 import { runHousekeeping } from "../entries/housekeeping.ts";
 import { joinTenant } from "../order/fair.ts";

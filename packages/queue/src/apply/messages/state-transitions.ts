@@ -19,7 +19,7 @@ import {
   PAGE_SLOTS_MAX,
   PAGE_SLOTS_MIN,
   STATE,
-} from "../../state/pages/page.ts";
+} from "../../state/pages/page-layout.ts";
 import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { takeSequence } from "../../state/queue.ts";

@@ -9,6 +9,7 @@
  */
 
 import { readSubscribedQueues } from "../../format/commands/subscribed-queues.ts";
+import { TASK_ID_BYTES } from "../../format/ids.ts";
 import {
   FIFO_GROUPS_MAX,
   HOUSEKEEPING_STEPS_MAX,
@@ -18,6 +19,7 @@ import {
 } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
 import {
   CREDIT_PER_MESSAGE,
   creditFor,
@@ -29,10 +31,9 @@ import {
   type MoveTask,
   type MoveTasks,
   nextStepOf,
-  TASK_ID_BYTES,
 } from "../../state/moves/move-tasks.ts";
 import type { ReadyHeads } from "../../state/order/ready-heads.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
@@ -40,7 +41,6 @@ import { type Call, queueOf, reject } from "../call.ts";
 import { originFor, relocate } from "../dead-letters/dead-letter.ts";
 import { recordFinished } from "../history/recording.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
-import type { Located } from "../messages/job-index.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";

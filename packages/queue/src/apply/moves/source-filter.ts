@@ -4,12 +4,11 @@
  * passes costs one step of the entry, so both cursors are replicated.
  */
 
-import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { MoveTask, SourceFilter } from "../../state/moves/move-tasks.ts";
 import { notificationRow } from "../../state/pages/notifications.ts";
-import { isReady, STATE } from "../../state/pages/page.ts";
+import { isReady, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
-import type { Located } from "../messages/job-index.ts";
 
 /** The steps that a scan may still use. */
 export interface StepBudget {
@@ -62,15 +61,6 @@ export function nextSelected(
   if (budget.left === 0) return "out-of-steps";
   const slot = filter.next - page.firstSequence;
   return isReady(page.state(slot)) ? { page, slot } : "blocked";
-}
-
-/** Makes the queue's task find a message again that has returned from the outbox. */
-export function rewindFilter(core: Core, { page, slot }: Located): void {
-  const tasks = core.moves.of(page.queue.id);
-  const filter = tasks?.running?.filter;
-  if (tasks === undefined || filter === undefined) return;
-  core.moves.touch(tasks);
-  filter.next = Math.min(filter.next, page.firstSequence + slot);
 }
 
 /** Returns the sequence number of the stored message at which the scan stops or runs out of steps, or else `end`. */

@@ -3,10 +3,10 @@
  * also determines which tenants are noisy, that is, hold a large share of the in-flight messages.
  */
 
+import type { Key } from "../../format/keys.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import type { Priority } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import { FairState, TOP } from "../../state/order/fair-state.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
@@ -67,14 +67,6 @@ export function tenantNotReady(page: QueuePage, slot: number): void {
   );
 }
 
-/** The fairness statistics of a queue. */
-export interface FairnessView {
-  /** The number of message groups that are currently noisy. */
-  readonly noisyGroups: number;
-  /** The number of ready messages that do not belong to a noisy group. */
-  readonly availableQuiet: number;
-}
-
 /** Returns the noisy tenants, unordered. There are fewer than 100 / `inFlightPercent` of them. */
 export function noisyTenants(queue: QueueState): number[] {
   const { fair, attributes } = queue;
@@ -82,11 +74,4 @@ export function noisyTenants(queue: QueueState): number[] {
   const least = attributes.fairness?.inFlightMin ?? FAIR_IN_FLIGHT_MIN;
   const percent = attributes.fairness?.inFlightPercent ?? FAIR_PERCENT;
   return fair.busiest((count) => count >= least && count * 100 > percent * queue.inFlight);
-}
-
-/** Computes the fairness statistics of a queue. */
-export function viewFairness(queue: QueueState): FairnessView {
-  const noisy = noisyTenants(queue);
-  const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
-  return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };
 }

@@ -3,11 +3,12 @@
  * (its linked list of messages) and the round (the round-robin list of groups whose first message, the head, is ready).
  * See fifo-state.ts.
  */
+
 import { must } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
 import type { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 

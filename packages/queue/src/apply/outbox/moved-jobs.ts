@@ -10,10 +10,13 @@ import {
   type MovedSlot,
 } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import type { Located } from "../../state/message-location.ts";
+import { locate } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
-import { detachJob, type Located, locate, storeResult } from "../messages/job-index.ts";
+import { detachJob } from "../messages/job-index.ts";
 import { deleteMessage, putReady } from "../messages/state-transitions.ts";
+import { storeResult } from "../results/results.ts";
 import { enqueue, removeWaiting, waitingInSlot } from "../sends/store-message.ts";
 
 /** Returns the record with which a message leaves its queue. */

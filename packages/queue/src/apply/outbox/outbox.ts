@@ -1,38 +1,24 @@
 /**
  * The transitions into and out of a queue's outbox, where a message waits until a queue in another Raft group has
  * stored it. An outbox message is stored in its source queue, but cannot be received and does not expire.
- *
- * The message's slot holds everything that is replicated. Its token is its number in the outbox, its deadline is the
- * time at which it entered, and its lease duration is a tag: the index of its purpose times 2, plus 1 once it is
- * shipped, plus 256 once it has survived a purge. The tag of a copy has more fields: see topics/copy-tag.ts.
  */
 
 import { must } from "@kqueuey/base";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
-import type { OutboxItem } from "../../format/transfers/transfer-commands.ts";
 import { type Core, STEP } from "../../state/core.ts";
-import { FLAG_LEASE, STATE } from "../../state/pages/page.ts";
-import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { Located } from "../../state/message-location.ts";
+import { isShipped, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
+import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
+import type { QueueState } from "../../state/queue.ts";
 import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { PURPOSES, type Purpose } from "../../state/transfers/transfer-state.ts";
 import { attachJob } from "../messages/job-index.ts";
 import { deleteMessage, releaseJob } from "../messages/state-transitions.ts";
-import { rewindFilter } from "../moves/source-filter.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
 import { resumeJob, suspendedJob } from "./moved-jobs.ts";
 
-const SHIPPED = 1;
-const PURPOSE_MASK = 14;
-const SURVIVOR = 256;
-
 /** The lease words of a message that enters a lane. The object is reused, because a publish has many copies. */
 const entering = { token: 0, leaseMs: 0, firstReceived: 0, count: 0 };
-
-/** The location of a message. */
-export interface Slot {
-  readonly page: QueuePage;
-  readonly slot: number;
-}
 
 /** For each queue, the last returned message of each FIFO message group. It is valid within one command. */
 export type Returned = Map<number, Map<number, number>>;
@@ -40,7 +26,7 @@ export type Returned = Map<number, Map<number, number>>;
 /** Appends a detached message to its queue's outbox. The caller must have touched the page and the queue. */
 export function putOutbox(
   core: Core,
-  { page, slot }: Slot,
+  { page, slot }: Located,
   target: number,
   purpose: Purpose,
 ): void {
@@ -54,7 +40,7 @@ export function putOutbox(
 }
 
 /** Gives a message that is in no index the next outbox number and a tag, and appends it to the lane to `target`. */
-export function enterLane(core: Core, message: Slot, target: number, tag: number): void {
+export function enterLane(core: Core, message: Located, target: number, tag: number): void {
   const { page, slot } = message;
   const { queue } = page;
   entering.token = queue.nextOutboxNumber;
@@ -70,7 +56,7 @@ export function enterLane(core: Core, message: Slot, target: number, tag: number
 }
 
 /** Appends an outbox message to its lane, and opens the lane if necessary. */
-export function linkToLane(core: Core, message: Slot): void {
+export function linkToLane(core: Core, message: Located): void {
   const { page, slot } = message;
   const { queue } = page;
   const target = page.targetQueue(slot);
@@ -87,59 +73,14 @@ export function linkToLane(core: Core, message: Slot): void {
   else if (purposeOf(message) === "move") queue.outboxMoves += 1;
 }
 
-/** Returns the item's message if it is in the outbox and addressed to the item's target. */
-export function findInOutbox(core: Core, item: OutboxItem): Slot | undefined {
-  const page = core.outboxOwner(item.queue)?.find(item.sequence);
-  if (page === undefined) return undefined;
-  const slot = item.sequence - page.firstSequence;
-  const isThere = page.state(slot) === STATE.outbox && page.targetQueue(slot) === item.target;
-  return isThere ? { page, slot } : undefined;
-}
-
-/** Yields the messages of a lane, oldest first. The lane must not change meanwhile. */
-export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Slot> {
-  const { source: queue, target } = lane;
-  for (let position = 0; position < lane.length; position++) {
-    const message = findInOutbox(core, { queue, sequence: lane.at(position), target });
-    yield must(message, "an outbox message for each element of a lane");
-  }
-}
-
-/** Returns why the message is in the outbox, or undefined if its tag is invalid. */
-export function purposeOf({ page, slot }: Slot): Purpose | undefined {
-  const mask = page.queue.topic === undefined ? ~SURVIVOR : PURPOSE_MASK;
-  return PURPOSES[(page.leaseMs(slot) & mask) >>> 1];
-}
-
-/** Whether the outbox message is part of a shipment in flight, so that its target may already have it. */
-export function isShipped({ page, slot }: Slot): boolean {
-  return (page.leaseMs(slot) & SHIPPED) !== 0;
-}
-
-/** Marks an outbox message as shipped, or as waiting again. */
-export function setShipped(core: Core, { page, slot }: Slot, shipped: boolean): void {
-  core.touch(page);
-  page.setLeaseMs(slot, (page.leaseMs(slot) & ~SHIPPED) | (shipped ? SHIPPED : 0));
-}
-
-/** Whether the message's queue was purged or deleted after the message had left it. It can then never return. */
-export function isSurvivor({ page, slot }: Slot): boolean {
-  return (page.leaseMs(slot) & SURVIVOR) !== 0;
-}
-
-/** Records that an outbox message has survived a purge. The caller must have touched the page. */
-export function markSurvivor({ page, slot }: Slot): void {
-  page.setLeaseMs(slot, page.leaseMs(slot) | SURVIVOR);
-}
-
 /** Deletes an outbox message. */
-export function deleteFromOutbox(core: Core, message: Slot): void {
+export function deleteFromOutbox(core: Core, message: Located): void {
   leaveOutbox(core, message);
   deleteMessage(core, message.page, message.slot);
 }
 
 /** Makes an outbox message ready again, at its original position in the queue. */
-export function returnToQueue(core: Core, message: Slot, returned: Returned): void {
+export function returnToQueue(core: Core, message: Located, returned: Returned): void {
   const { page, slot } = message;
   leaveOutbox(core, message);
   const count = page.receiveCount(slot);
@@ -156,7 +97,7 @@ export function returnToQueue(core: Core, message: Slot, returned: Returned): vo
 /** Returns the messages that move tasks have put in the queue's outbox, except those that are shipped. */
 export function returnWaitingMoves(core: Core, queue: QueueState): void {
   if (queue.outboxMoves === 0) return;
-  const waiting: Slot[] = [];
+  const waiting: Located[] = [];
   for (const lane of queue.lanes?.values() ?? []) {
     const positions: number[] = [];
     let position = 0;
@@ -183,7 +124,7 @@ export function closeLane(core: Core, queue: QueueState, lane: OutboxLane): void
   core.transfers.lanes.delete(lane);
 }
 
-function leaveOutbox(core: Core, message: Slot): void {
+function leaveOutbox(core: Core, message: Located): void {
   const { page, slot } = message;
   const { queue } = page;
   const sequence = page.firstSequence + slot;
@@ -197,4 +138,13 @@ function leaveOutbox(core: Core, message: Slot): void {
   queue.outbox -= 1;
   if (purposeOf(message) === "move") queue.outboxMoves -= 1;
   if (lane.length === 0) closeLane(core, queue, lane);
+}
+
+/** Makes the queue's task find a message again that has returned from the outbox. */
+function rewindFilter(core: Core, { page, slot }: Located): void {
+  const tasks = core.moves.of(page.queue.id);
+  const filter = tasks?.running?.filter;
+  if (tasks === undefined || filter === undefined) return;
+  core.moves.touch(tasks);
+  filter.next = Math.min(filter.next, page.firstSequence + slot);
 }

@@ -6,16 +6,16 @@
 import { decodeSyncQueue } from "../../format/catalogue/sync-commands.ts";
 import { COMMAND } from "../../format/commands/command.ts";
 import { readReleaseJobs } from "../../format/commands/job-commands.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_BYTES, KEY_WORDS, keyText, readKey } from "../../format/keys.ts";
 import { readHoldGroups } from "../../format/limits/hold-groups-command.ts";
 import { fieldsOf } from "../../format/routing/addressing.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_BYTES, KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { locate } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
-import { keyText } from "../../state/results/result-record.ts";
 import { type Call, finish, queueOf, reject } from "../call.ts";
 import { holdKey } from "../limits/delivery-limits.ts";
-import { locate } from "../messages/job-index.ts";
 import { turnsAway } from "./sealed.ts";
 
 /** A hold of a message group. */

@@ -6,12 +6,12 @@
  */
 
 import { ID_END } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, keyText, readKey } from "../../format/keys.ts";
 import type { RoutingKeys } from "../../format/routing/key-routes.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
-import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import type { QueueState } from "../../state/queue.ts";
-import { keyText } from "../../state/results/result-record.ts";
 
 /** Takes the place of the sequence number of a message that was turned away. No message ever has it. */
 export const MOVED_SEQUENCE: number = ID_END - 1;

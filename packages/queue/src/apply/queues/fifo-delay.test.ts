@@ -1,13 +1,14 @@
 /** Tests that changing a FIFO queue's delay shifts the deadlines of its delayed messages. */
+
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../../format/ids.ts";
 import { Core } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { QueueState } from "../../state/queue.ts";
 import { MARK } from "../../state/units/units.ts";
-import { HeaderUnit } from "../../views/checkpoints/checkpoint-loader.ts";
+import { HeaderUnit } from "../../views/checkpoints/header-unit.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../messages/state-transitions.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { changeDelays } from "./fifo-delay.ts";

@@ -1,6 +1,7 @@
 /** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
+
 import type { Core } from "../../state/core.ts";
-import { FLAG_BACKOFF, STATE } from "../../state/pages/page.ts";
+import { FLAG_BACKOFF, STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { startTimeToLive } from "../messages/job-index.ts";
 import { detach, putDelayed } from "../messages/state-transitions.ts";

@@ -8,15 +8,17 @@
  */
 
 import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { markSurvivor, purposeOf } from "../../state/outbox-messages.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { NOT_SET } from "../../state/timers/timer-heap.ts";
 import { attachJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";
-import { closeLane, markSurvivor, purposeOf, type Slot } from "../outbox/outbox.ts";
+import { closeLane } from "../outbox/outbox.ts";
 
 /** Takes all messages but the survivors out of the queue's lanes, and returns the pages that hold a survivor. */
 export function purgeLanes(core: Core, queue: QueueState): ReadonlySet<QueuePage> {
@@ -65,14 +67,14 @@ export function keepSurvivors(
 }
 
 /** A follow-up message that a queue sends to itself is purged, as it would have been after its arrival. */
-function survives(message: Slot): boolean {
+function survives(message: Located): boolean {
   const { page, slot } = message;
   if (page.state(slot) !== STATE.outbox || purposeOf(message) === "move") return false;
   return page.targetQueue(slot) !== page.queue.publicId;
 }
 
 /** Adds a survivor to the indexes of its queue, which the purge has emptied. */
-function reindex(core: Core, message: Slot, formerGroups: GroupTable | undefined): void {
+function reindex(core: Core, message: Located, formerGroups: GroupTable | undefined): void {
   const { page, slot } = message;
   markSurvivor(message);
   const job = page.job(slot);

@@ -1,11 +1,7 @@
-/**
- * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, and
- * cluster initialisation.
- */
+/** Creates, updates, deletes and purges the queues whose messages are in this Raft group. */
 
-import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
+import { ByteReader } from "@kqueuey/base";
 import type { QueueId } from "../../format/ids.ts";
-import { readCandidates, readPartitionCount } from "../../format/partitions/partition-commands.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
@@ -21,36 +17,20 @@ import {
   withJobs,
 } from "../../format/queues/attributes.ts";
 import { isTopicName } from "../../format/queues/topic-names.ts";
-import type { CatalogueRecord, Creation } from "../../state/catalogue/catalogue.ts";
-import { whyNoNewTopic } from "../../state/catalogue/topic-rules.ts";
+import type { Creation } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
 import { jobsOf, QueueState } from "../../state/queue.ts";
 import { TopicState } from "../../state/topics/topic-state.ts";
-import { type Call, finish, queueOf, reject } from "../call.ts";
-import {
-  deleteManagedQueue,
-  reserveWithManagedQueue,
-  whyNotReservable,
-} from "../catalogue/managed-queues.ts";
-import { needsDivisionByGroup, newGeneration } from "../catalogue/new-generation.ts";
-import { STATES } from "../dedup/replay.ts";
+import { type Call, finish, hashQueueCommand, queueOf, reject } from "../call.ts";
 import { configureHistory } from "../history/recording.ts";
-import { raiseLevel, raiseLevelFor } from "../levels/raise-level.ts";
+import { raiseLevelFor } from "../levels/raise-level.ts";
 import { afterLimitsChanged } from "../limits/parking.ts";
 import { clearJobIndexes } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
-import { beginHandover } from "../schedules/handover.ts";
 import { changeDelays } from "./fifo-delay.ts";
 import { keepSurvivors, purgeLanes } from "./purge-survivors.ts";
-
-/** Adds an administrative command to the chain hash. */
-export function hashQueueCommand(core: Core, call: Call, id: number): void {
-  core.chain.mix(STEP.queue);
-  core.chain.mix(call.kind.length * 256 + call.kind.charCodeAt(0));
-  core.chain.number(id);
-}
 
 /** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
 export function readCreation(call: Call): { name: string; creation: Creation } {
@@ -277,158 +257,4 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.recent = undefined;
   queue.oldestSecond = Number.POSITIVE_INFINITY;
   for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups);
-}
-
-/** Applies `reserveQueue`. If the name already has a catalogue entry, the outcome describes that entry. */
-export function applyReserve(core: Core, call: Call): void {
-  if (core.group !== 0) {
-    reject(core, call, "wrong-group");
-    return;
-  }
-  const named = groupId(call.u16());
-  const { name, creation } = readCreation(call);
-  const reader = call.reader();
-  const candidates = reader.remaining > 0 ? readCandidates(reader) : [];
-  const count = reader.remaining > 0 ? readPartitionCount(reader) : undefined;
-  if (count !== undefined && creation.attributes.fifo?.deduplicationScope === "queue") {
-    reject(core, call, "wrong-kind");
-    return;
-  }
-  const group = chooseGroup(core, candidates, creation) ?? named;
-  const existing = core.catalogue.byName(name);
-  const reason =
-    existing === undefined
-      ? (whyNoNewTopic(core.catalogue, name, group) ?? whyNotReservable(core, name, creation))
-      : undefined;
-  if (reason !== undefined) {
-    reject(core, call, reason);
-    return;
-  }
-  const record = existing ?? reserveWithManagedQueue(core, { name, group, creation });
-  if (existing === undefined && count !== undefined) {
-    const isByGroup = needsDivisionByGroup(core, creation.attributes);
-    const partitions = newGeneration(core, {
-      before: [],
-      count,
-      candidates,
-      version: 1,
-      isByGroup,
-    });
-    core.catalogue.nextQueueId += count;
-    core.catalogue.setRemote(record, undefined, partitions);
-  }
-  hashQueueCommand(core, call, record.queueId);
-  completeReserve(call, record, existing === undefined);
-}
-
-/**
- * Returns the candidate group with the fewest queues, if there is any. A tie goes to the group of the
- * dead-letter queue, where dead-lettering takes a single step, and otherwise to the earlier candidate.
- */
-function chooseGroup(
-  core: Core,
-  candidates: readonly GroupId[],
-  { attributes }: Creation,
-): GroupId | undefined {
-  let best: GroupId | undefined;
-  let fewest = Number.POSITIVE_INFINITY;
-  for (const group of candidates) {
-    const count = core.catalogue.remotes.loadOf(group);
-    if (count < fewest || (count === fewest && group === attributes.deadLetter?.group)) {
-      best = group;
-      fewest = count;
-    }
-  }
-  return best;
-}
-
-function completeReserve(call: Call, record: CatalogueRecord, created: boolean): void {
-  const retryRecord = call.beginRecord();
-  retryRecord?.u48(record.queueId);
-  retryRecord?.u16(record.group);
-  retryRecord?.u32(record.placement);
-  retryRecord?.u8(STATES.indexOf(record.state));
-  retryRecord?.u8(created ? 1 : 0);
-  if (!call.needsOutcome) return;
-  call.outcome = {
-    kind: "reserved",
-    queueId: record.queueId,
-    group: record.group as GroupId,
-    placement: record.placement,
-    state: record.state,
-    created,
-    replayed: false,
-  };
-}
-
-/** Applies `confirmQueue`, `markDeleting` or `forgetQueue`. All three are idempotent. */
-export function applyCatalogueStep(core: Core, call: Call): void {
-  if (core.group !== 0) {
-    reject(core, call, "wrong-group");
-    return;
-  }
-  const record = core.catalogue.byId(call.queueId as QueueId);
-  if (record === undefined) {
-    if (call.kind === "forgetQueue") {
-      finish(call, false);
-      return;
-    }
-    reject(core, call, "queue-not-found");
-    return;
-  }
-  hashQueueCommand(core, call, record.queueId);
-  core.queueChanges += 1;
-  if (call.kind === "confirmQueue") {
-    if (record.state === "deleting") {
-      reject(core, call, "wrong-state");
-      return;
-    }
-    const changed = record.state === "reserved";
-    if (changed) core.catalogue.setState(record, "active");
-    finish(call, changed);
-    return;
-  }
-  if (call.kind === "markDeleting") {
-    const changed = record.state !== "deleting";
-    if (changed) core.catalogue.setState(record, "deleting");
-    deleteManagedQueue(core, record);
-    finish(call, changed);
-    return;
-  }
-  if (record.state !== "deleting") {
-    reject(core, call, "wrong-state");
-    return;
-  }
-  core.catalogue.remove(record);
-  finish(call, true);
-}
-
-/** Applies `openSession`. */
-export function applyOpenSession(core: Core, call: Call): void {
-  const sessionId = core.requests.openSession(call.index);
-  core.chain.mix(STEP.session);
-  core.chain.number(sessionId);
-  call.beginRecord()?.u48(sessionId);
-  if (call.needsOutcome) call.outcome = { kind: "session", sessionId, replayed: false };
-}
-
-/** Applies `initCluster`. Only the first such command sets the secret. */
-export function applyInit(core: Core, call: Call): void {
-  if (core.secret !== undefined) {
-    finish(call, false);
-    return;
-  }
-  core.secret = call.data.slice(call.at, call.at + 32);
-  hashQueueCommand(core, call, 0);
-  finish(call, true);
-}
-
-/** Applies `raiseLevel`. The feature level never decreases. */
-export function applyRaiseLevel(core: Core, call: Call): void {
-  const level = call.u8();
-  const before = core.rules;
-  beginHandover(core, level);
-  raiseLevel(core, level);
-  hashQueueCommand(core, call, level);
-  finish(call, core.rules !== before);
 }

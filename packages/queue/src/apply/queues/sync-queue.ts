@@ -9,13 +9,12 @@ import type { QueueId } from "../../format/ids.ts";
 import { changeAttributes, withJobs } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
-import { type Call, finish, reject } from "../call.ts";
+import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
 import {
   addNewQueue,
   deleteQueue,
   discardQueue,
-  hashQueueCommand,
   removeAllMessages,
   setAttributes,
 } from "./queues.ts";

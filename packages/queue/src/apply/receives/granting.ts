@@ -5,7 +5,7 @@ import { ID_END } from "../../format/ids.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../../format/limits.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
-import { FLAG_LEASE } from "../../state/pages/page.ts";
+import { FLAG_LEASE } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { expireMessage, isExhausted, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";

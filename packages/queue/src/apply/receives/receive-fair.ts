@@ -11,7 +11,7 @@ import { PRIORITIES, type Priority } from "../../format/messages/message-options
 import type { Core } from "../../state/core.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import type { ReadyLevel } from "../../state/order/ready-level.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";

@@ -5,6 +5,7 @@
  */
 
 import { type ByteReader, ByteWriter } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
 import {
   ATTEMPT_BYTES_MAX,
   COMMAND_OPERATIONS_MAX,
@@ -12,9 +13,8 @@ import {
 } from "../../format/limits.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
-import { FLAG_REISSUED, STATE } from "../../state/pages/page.ts";
+import { FLAG_REISSUED, STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";

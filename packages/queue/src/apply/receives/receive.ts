@@ -8,9 +8,10 @@ import {
   RECEIVE_WORKER,
 } from "../../format/commands/command.ts";
 import type { GrantedOutcome } from "../../format/commands/outcome.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS } from "../../format/keys.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
-import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";

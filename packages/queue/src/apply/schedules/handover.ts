@@ -8,6 +8,7 @@ import type { QueueId } from "../../format/ids.ts";
 import { rulesOf } from "../../format/level-rules.ts";
 import { readAdoptSchedules, readDropSchedules } from "../../format/schedules/handover-commands.ts";
 import type { Core } from "../../state/core.ts";
+import { ScheduleRecord } from "../../state/schedules/schedule-record.ts";
 import { resetTimer } from "../../state/schedules/schedule-registry.ts";
 import { type Call, finish, reject } from "../call.ts";
 
@@ -41,11 +42,12 @@ export function applyAdoptSchedules(core: Core, call: Call): void {
   }
   if (schedules.length === 0)
     registry.awaitedGroups = registry.awaitedGroups.filter((each) => each !== group);
-  for (const { queue, record } of schedules) {
+  for (const { queue, record: stored } of schedules) {
     if (core.catalogue.byId(queue)?.state !== "active") continue;
     const own = registry.of(queue);
-    if (own.schedules.get(record.key) !== undefined) continue;
-    record.progress = { ...record.progress, version: call.index, lastPartition: queue };
+    if (own.schedules.get(stored.key) !== undefined) continue;
+    const progress = { ...stored.progress, version: call.index, lastPartition: queue };
+    const record = new ScheduleRecord(stored.key, stored.definition, progress);
     own.schedules.add(record);
     resetTimer(own, record);
     core.chain.number(record.progress.nextTickMs);
@@ -66,21 +68,4 @@ export function applyDropSchedules(core: Core, call: Call): void {
     core.chain.number(queue);
   }
   finish(call, true);
-}
-
-/**
- * Whether a cluster that is rebuilt from these two states would lose schedules of a queue in the data group. That
- * happens if the state of group 0 is from before it adopted schedules that the data group has already dropped.
- */
-export function losesSchedules(metadata: Core, data: Core, queueId: QueueId): boolean {
-  if (!data.rules.hasScheduleRegistry || metadata.catalogue.byId(queueId)?.state !== "active")
-    return false;
-  if (metadata.rules.hasScheduleRegistry && !awaitsHandover(metadata, queueId)) return false;
-  const local = data.queues.get(queueId)?.jobs?.schedules;
-  // An upgrade that skips level 5 awaits no group, so the data group would drop the rest as outdated.
-  if (!metadata.rules.hasJobRecords && (local?.size ?? 0) > 0) return true;
-  // No schedule of an awaited group can be created or deleted, so comparing the numbers is exact.
-  const adopted = [...(metadata.schedules.queues.get(queueId)?.schedules.values() ?? [])];
-  const moved = adopted.filter(({ key }) => local?.get(key) === undefined);
-  return moved.length < (data.schedules.handedOver.get(queueId) ?? 0);
 }

@@ -3,6 +3,7 @@
  * each generation, oldest first. It leaves a lane only when that partition's result is in the log, so no two partitions
  * can both store it. See docs/internals/schedules.md.
  */
+
 import { ByteWriter, equalBytes, must } from "@kqueuey/base";
 import { COMMAND } from "../../format/commands/command.ts";
 import { JOB_RESULTS } from "../../format/commands/outcome.ts";
@@ -17,15 +18,11 @@ import {
   MISSED_AFTER_MS,
   NEVER,
 } from "../../format/schedules/schedule-commands.ts";
+import type { PreviousMessage, ScheduleProgress } from "../../format/schedules/stored-schedule.ts";
+import { PREVIOUS_MESSAGES_MAX } from "../../format/schedules/stored-schedule.ts";
 import type { Core } from "../../state/core.ts";
-import type { ScheduleProgress, ScheduleRecord } from "../../state/results/result-record.ts";
-import {
-  PREVIOUS_MESSAGES_MAX,
-  type PreviousMessage,
-  type Run,
-  type RunContent,
-  type RunTarget,
-} from "../../state/schedules/run-records.ts";
+import type { Run, RunContent, RunTarget } from "../../state/schedules/run-records.ts";
+import type { ScheduleRecord } from "../../state/schedules/schedule-record.ts";
 import { type QueueSchedules, resetTimer } from "../../state/schedules/schedule-registry.ts";
 import { type Call, finish, finishJob, reject } from "../call.ts";
 import { MOVED_SEQUENCE } from "../partitions/sealed.ts";

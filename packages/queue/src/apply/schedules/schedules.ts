@@ -18,9 +18,10 @@ import {
   readFireSchedule,
   readPutSchedule,
 } from "../../format/schedules/schedule-commands.ts";
+import type { ScheduleProgress } from "../../format/schedules/stored-schedule.ts";
 import type { Core } from "../../state/core.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
-import { type ScheduleProgress, ScheduleRecord } from "../../state/results/result-record.ts";
+import { ScheduleRecord } from "../../state/schedules/schedule-record.ts";
 import { resetTimer, type ScheduleSet } from "../../state/schedules/schedule-registry.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../call.ts";

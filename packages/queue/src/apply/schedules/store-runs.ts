@@ -11,12 +11,12 @@ import {
   SKIPPED_SEQUENCE,
 } from "../../format/schedules/run-commands.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { locateSent } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { RunDecision } from "../../state/schedules/run-records.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf } from "../call.ts";
-import { locateSent } from "../messages/job-index.ts";
 import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
 import { exceedsHardLimits, exceedsLength, storeMessage } from "../sends/store-message.ts";
 

@@ -1,10 +1,11 @@
 /** Tests the size limits of a FIFO queue's deduplication records and receive attempt records. */
+
 import { groupId } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { Driver } from "../../../test/driver.ts";
 import { queueId } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
 import { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import { WindowLog } from "../../state/dedup/window-log.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
 import { QueueState } from "../../state/queue.ts";

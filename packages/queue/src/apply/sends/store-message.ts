@@ -2,6 +2,8 @@
 
 import { must } from "@kqueuey/base";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, readKey, sameKey } from "../../format/keys.ts";
 import {
   DEDUPLICATION_BYTES_MAX,
   DELAY_MS_MAX,
@@ -12,20 +14,15 @@ import { type Job, jobFor } from "../../format/messages/job-record.ts";
 import type { MessageOptions } from "../../format/messages/message-options.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_WORDS, type Key, readKey, sameKey } from "../../state/dedup/key-index.ts";
+import type { Located } from "../../state/message-location.ts";
+import { locate } from "../../state/message-location.ts";
 import type { Origin } from "../../state/pages/origin.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { isSuccessor } from "../../state/slots/slot-order.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
-import {
-  attachJob,
-  hasExpired,
-  isSuccessor,
-  type Located,
-  locate,
-  startTimeToLive,
-  storeResult,
-} from "../messages/job-index.ts";
+import { lookUpDuplicate, recordDeduplication, recordedId } from "../dedup/fifo-deduplication.ts";
+import { attachJob, hasExpired, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import {
   appendMessage,
@@ -39,7 +36,7 @@ import {
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { MOVED_SEQUENCE, turnsAway } from "../partitions/sealed.ts";
-import { lookUpDuplicate, recordDeduplication, recordedId } from "./send-fifo.ts";
+import { storeResult } from "../results/results.ts";
 
 /** A message to store, and the location of its body record in the entry that is being applied. */
 export interface NewMessage {

@@ -2,6 +2,7 @@
  * Moves copies into and out of the lanes of their subscriptions. A copy leaves its topic only through `countEnd`, so
  * every match is either waiting or counted once.
  */
+
 import { must } from "@kqueuey/base";
 import { ENTRY_OPERATIONS_MAX } from "../../format/limits.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
@@ -9,20 +10,15 @@ import { readDiscardCopies } from "../../format/topics/publish-commands.ts";
 import type { UndeliverableCause } from "../../format/topics/undeliverable-cause.ts";
 import { DELIVERY } from "../../format/transfers/transfer-commands.ts";
 import { type Core, STEP } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import { isShipped, messagesOf, setShipped } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { causeOf, subscriptionOf, withCause } from "../../state/topics/copy-tag.ts";
 import type { CopyTotals, TopicState } from "../../state/topics/topic-state.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { type Call, finish, reject } from "../call.ts";
 import { deleteMessage } from "../messages/state-transitions.ts";
-import {
-  closeLane,
-  enterLane,
-  isShipped,
-  messagesOf,
-  type Slot,
-  setShipped,
-} from "../outbox/outbox.ts";
+import { closeLane, enterLane } from "../outbox/outbox.ts";
 import { removeIfDrained } from "../queues/queues.ts";
 import { overflows, updateBacklogMemory } from "./backlog-limits.ts";
 
@@ -50,14 +46,14 @@ export class CopyDepartures {
   readonly #lanes = new Map<OutboxLane, LaneChange>();
   /** The change to the lane of the previous copy. A shipment lists the copies of a lane together. */
   #recent: LaneChange | undefined;
-  readonly #undeliverable: { readonly copy: Slot; readonly cause: UndeliverableCause }[] = [];
+  readonly #undeliverable: { readonly copy: Located; readonly cause: UndeliverableCause }[] = [];
 
   constructor(core: Core) {
     this.#core = core;
   }
 
   /** Acts on the `DELIVERY` result for a shipped copy. */
-  settle(copy: Slot, result: number): void {
+  settle(copy: Located, result: number): void {
     if (result === DELIVERY.stored) {
       this.#depart(copy).isFull ??= false;
       this.#delete(copy, true, causeOf(copy));
@@ -69,7 +65,7 @@ export class CopyDepartures {
   }
 
   /** Drops a copy, or moves it to its dead-letter lane if `deadLetters` is true and it is not there already. */
-  giveUp(copy: Slot, cause: UndeliverableCause, deadLetters: boolean): void {
+  giveUp(copy: Located, cause: UndeliverableCause, deadLetters: boolean): void {
     this.#depart(copy);
     const first = causeOf(copy);
     if (!deadLetters || first !== undefined) {
@@ -99,7 +95,7 @@ export class CopyDepartures {
     }
   }
 
-  #depart(copy: Slot): LaneChange {
+  #depart(copy: Located): LaneChange {
     const { page, slot } = copy;
     const change = this.#changeOf(copy);
     this.#core.touch(page);
@@ -110,7 +106,7 @@ export class CopyDepartures {
     return change;
   }
 
-  #changeOf({ page, slot }: Slot): LaneChange {
+  #changeOf({ page, slot }: Located): LaneChange {
     const { queue } = page;
     const target = page.targetQueue(slot);
     if (this.#recent?.queue === queue && this.#recent.lane.target === target) return this.#recent;
@@ -125,7 +121,7 @@ export class CopyDepartures {
     return change;
   }
 
-  #deadLetter(copy: Slot, cause: UndeliverableCause): void {
+  #deadLetter(copy: Located, cause: UndeliverableCause): void {
     const { page, slot } = copy;
     const lane = subscriptionOf(copy) + 1;
     if (overflows(this.#core, page.queue, lane)) {
@@ -137,7 +133,7 @@ export class CopyDepartures {
     enterLane(this.#core, copy, lane, withCause(page.leaseMs(slot), cause));
   }
 
-  #delete(copy: Slot, isStored: boolean, cause: UndeliverableCause | undefined): void {
+  #delete(copy: Located, isStored: boolean, cause: UndeliverableCause | undefined): void {
     const { page, slot } = copy;
     countEnd(this.#core, page.queue, { subscription: subscriptionOf(copy), isStored, cause });
     page.queue.outbox -= 1;
@@ -150,7 +146,7 @@ export function applyDiscardCopies(core: Core, call: Call): void {
   const queue = addressedTopic(core, call);
   if (queue === undefined) return;
   const { subscription, before } = readDiscardCopies(call.reader());
-  const copies: Slot[] = [];
+  const copies: Located[] = [];
   for (const id of [subscription, subscription + 1]) {
     const lane = queue.lanes?.get(id);
     for (const copy of lane === undefined ? [] : messagesOf(core, lane)) {

@@ -5,9 +5,12 @@
  * The messages take their sequence numbers before any copy does. Their numbers are therefore consecutive, and the
  * retry record of a batch is as small as that of a send.
  */
+
 import type { Original } from "../../format/commands/outcome.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { sequence as asSequence } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import {
   countMatches,
@@ -19,15 +22,15 @@ import {
   subscriptionAt,
 } from "../../format/topics/publish-commands.ts";
 import { type Core, STEP } from "../../state/core.ts";
-import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { copyTag, withCause } from "../../state/topics/copy-tag.ts";
 import { type Call, reject } from "../call.ts";
+import { lookUpDuplicate, recordDeduplication } from "../dedup/fifo-deduplication.ts";
 import { appendMessage, openPage, skipPosition } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";
 import { enterLane } from "../outbox/outbox.ts";
 import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
-import { completeSend, lookUpDuplicate, recordDeduplication } from "../sends/send-fifo.ts";
+import { completeSend } from "../sends/send-fifo.ts";
 import { exceedsHardLimits, findDuplicate, findOriginalId } from "../sends/store-message.ts";
 import {
   limitsOf,

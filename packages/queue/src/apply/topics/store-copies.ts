@@ -7,6 +7,7 @@
 
 import { must } from "@kqueuey/base";
 import { type CopySize, measureCopy } from "../../format/envelopes/copy-size.ts";
+import { NO_ENVELOPE } from "../../format/envelopes/notification.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { type CopyOptions, storedCopyOptions } from "../../format/messages/body-record.ts";
 import { jobFor } from "../../format/messages/job-record.ts";
@@ -15,12 +16,12 @@ import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
 import { CopyRow, type CopyTable, type SharedMessage } from "../../format/transfers/copy-table.ts";
 import { DELIVERY } from "../../format/transfers/transfer-commands.ts";
 import type { Core } from "../../state/core.ts";
-import { NO_ENVELOPE, setNotification } from "../../state/pages/notifications.ts";
+import type { Located } from "../../state/message-location.ts";
+import { setNotification } from "../../state/pages/notifications.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { recordCopy } from "../../state/statistics/fates.ts";
 import { NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
-import type { Located } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { appendMessage, openPage, putDue } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";

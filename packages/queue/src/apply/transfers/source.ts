@@ -13,6 +13,14 @@ import {
   readShip,
 } from "../../format/transfers/transfer-commands.ts";
 import { type Core, STEP } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import {
+  findInOutbox,
+  isShipped,
+  isSurvivor,
+  purposeOf,
+  setShipped,
+} from "../../state/outbox-messages.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { type Call, finish, reject } from "../call.ts";
@@ -21,15 +29,9 @@ import { forgetRooms } from "../moves/destination-room.ts";
 import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
 import {
   deleteFromOutbox,
-  findInOutbox,
-  isShipped,
-  isSurvivor,
-  purposeOf,
   type Returned,
   returnToQueue,
   returnWaitingMoves,
-  type Slot,
-  setShipped,
 } from "../outbox/outbox.ts";
 import { removeIfDrained } from "../queues/queues.ts";
 import { CopyDepartures } from "../topics/copy-lanes.ts";
@@ -128,7 +130,7 @@ export function applyRecall(core: Core, call: Call): void {
   finish(call, changed);
 }
 
-function describe(message: Slot): ShippedItem {
+function describe(message: Located): ShippedItem {
   const { page, slot } = message;
   return {
     queue: page.queue.id,
@@ -167,7 +169,7 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
   else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item);
 }
 
-function remove(core: Core, message: Slot): void {
+function remove(core: Core, message: Located): void {
   deleteFromOutbox(core, message);
   removeIfDrained(core, message.page.queue);
 }

@@ -5,10 +5,10 @@
 
 import type { ByteWriter, Crc32 } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
-import { TASK_ID_BYTES } from "../../state/moves/move-tasks.ts";
 import { durationWord } from "../duration.ts";
 import type { QueueId } from "../ids.ts";
+import { TASK_ID_BYTES } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { encodeBodyRecord, encodePlainRecord, plainRecordHead } from "../messages/body-record.ts";
 import { writeKey } from "../messages/message-options.ts";
 import { RECEIPT_PART_BYTES, sequenceOfPart, tokenOffsetOfPart } from "../messages/receipt.ts";

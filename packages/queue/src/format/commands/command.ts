@@ -10,8 +10,8 @@
  */
 
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import type { FencingToken, QueueId, Sequence, SessionId } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import type { BodyRecord } from "../messages/body-record.ts";
 import type {
   QueueAttributeChanges,

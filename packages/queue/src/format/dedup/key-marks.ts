@@ -8,11 +8,13 @@
  *
  * jobs/cancelled-keys.ts explains who writes each mark.
  */
+
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import { KEY_BYTES, KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import { COMMAND } from "../commands/command.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
 import type { QueueId, Sequence } from "../ids.ts";
+import type { Key } from "../keys.ts";
+import { KEY_BYTES, KEY_WORDS, readKey } from "../keys.ts";
 import { asKeyHash } from "./request-hash.ts";
 
 /** These values are part of the stored hashes, so they must never change. */

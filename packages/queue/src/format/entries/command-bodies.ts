@@ -1,9 +1,9 @@
 /** Describes where each command that stores messages has their body records. */
 
 import type { ByteReader } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import { readComplete, readSendJobs } from "../commands/job-commands.ts";
 import { walkSendBatch } from "../commands/stored-batch.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
 import { readStoreRuns } from "../schedules/run-commands.ts";
 import { readFireSchedule } from "../schedules/schedule-commands.ts";

@@ -4,8 +4,6 @@
  */
 
 import { type ByteReader, decodeUtf8 } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
-import { TASK_ID_BYTES } from "../../state/moves/move-tasks.ts";
 import {
   DEAD_LETTER_NOW,
   EXTEND_REVIVES,
@@ -18,6 +16,8 @@ import {
 } from "../commands/command.ts";
 import { decodeSubscribedQueues } from "../commands/subscribed-queues.ts";
 import { durationMs } from "../duration.ts";
+import { TASK_ID_BYTES } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { isKnownLevel } from "../level-rules.ts";
 import {
   COMMAND_OPERATIONS_MAX,

@@ -8,8 +8,6 @@
  */
 
 import type { ByteReader } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
-import { TASK_ID_BYTES } from "../../state/moves/move-tasks.ts";
 import { decodeSyncQueue } from "../catalogue/sync-commands.ts";
 import { END_HOLD_BYTES, HOLD_BYTES } from "../cluster/freeze-commands.ts";
 import { readRecoverGroup } from "../cluster/recover-command.ts";
@@ -24,6 +22,8 @@ import {
 import { walkSendBatch } from "../commands/stored-batch.ts";
 import { walkTombstoneRanges } from "../commands/tombstone-ranges.ts";
 import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
+import { TASK_ID_BYTES } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { firstLevelWith } from "../level-rules.ts";
 import { readHoldGroups } from "../limits/hold-groups-command.ts";
 import { readLimitMemory } from "../limits/limit-memory-command.ts";

@@ -4,7 +4,6 @@
  */
 
 import { ByteReader } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import {
   COMMAND_HEADER_BYTES,
   type CommandKind,
@@ -17,6 +16,7 @@ import {
 import { readSendJobs } from "../commands/job-commands.ts";
 import { durationMs } from "../duration.ts";
 import type { QueueId } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
 import { commandSpec, findCommandSpec } from "./command-spec.ts";
 

@@ -2,11 +2,12 @@
  * The command that copies holds of message groups to another partition of their queue. Each Raft group has its own
  * cluster time, so the command states how long each hold has left. It has no request id, because a repeat is harmless.
  */
+
 import { type ByteReader, type ByteWriter, raw, repeated, struct, u32 } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import { COMMAND, NO_REQUEST_ID } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import type { QueueId } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
 
 /** The remainder of one hold. */

@@ -7,10 +7,11 @@
  * From feature level 6, the delay can be the marker `FROM_DUE_TIME`, which is followed by a u48 delay, and
  * the time to keep the result can have the flag `HAS_OWNER`, which is followed by a text.
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import { durationMs, durationWord } from "../duration.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { DELAY_MS_MAX, DUE_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
 
 /** The priorities, in the order of delivery. The index is persisted. */

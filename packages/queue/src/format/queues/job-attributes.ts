@@ -1,6 +1,7 @@
 /** The job control attributes of a queue: their types, valid ranges and codec. They need feature level 5. */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
+import { KEY_BYTES } from "../keys.ts";
 import {
   DELAY_MS_MAX,
   GROUP_OVERRIDES_MAX,

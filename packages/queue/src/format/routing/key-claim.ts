@@ -11,15 +11,13 @@
  */
 
 import { ByteWriter } from "@kqueuey/base";
-import { type Call, queueOf, reject } from "../../apply/call.ts";
-import type { Core } from "../../state/core.ts";
 import { COMMAND } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import type { Outcome, StoredMessage } from "../commands/outcome.ts";
 import { markHashOf } from "../dedup/key-marks.ts";
 import { withContent } from "../dedup/request-hash.ts";
 import { commandSpec } from "../entries/command-spec.ts";
-import { type QueueId, sequence } from "../ids.ts";
+import type { QueueId } from "../ids.ts";
 import { encodeOptions } from "../messages/message-options.ts";
 import { fieldsOf, queueIdOf } from "./addressing.ts";
 import { routeOfSlot } from "./key-routes.ts";
@@ -43,7 +41,7 @@ export interface KeyClaim {
 export const REVOCATIONS_MAX = 16;
 
 /** Takes the place of the fingerprint in a revocation. */
-const REVOKED = 0;
+export const REVOKED = 0;
 
 /** Distinguishes the request id of the message from that of the claim. It must never change. */
 const CLAIMED_CONTENT = 0x6d69_6c63;
@@ -101,26 +99,4 @@ function claimCommand(queueId: QueueId, hash: Uint8Array, fingerprint: number): 
 /** Returns the fingerprint with which a key was claimed, or undefined if the outcome is not that of a claim. */
 export function claimedFingerprint(outcome: Outcome): number | undefined {
   return outcome.kind === "sent" && outcome.count === 0 ? outcome.firstSequence - 1 : undefined;
-}
-
-/** Applies `claimKey`. If the key is known, the command is a retry and never gets here. */
-export function applyClaimKey(core: Core, call: Call): void {
-  const queue = queueOf(core, call);
-  if (queue === undefined) return;
-  const fingerprint = call.u32();
-  // A sealed partition records a revocation, because it may still keep the routing key of the missing message.
-  if (queue.sealedAtMs !== undefined && fingerprint !== REVOKED) {
-    reject(core, call, "moved");
-    return;
-  }
-  core.touch(queue);
-  queue.keyedAtMs = core.now;
-  // The fingerprint takes the place of a sequence number, which cannot be 0.
-  const firstSequence = sequence(fingerprint + 1);
-  core.chain.number(firstSequence);
-  const record = call.beginRecord();
-  record?.u48(firstSequence);
-  record?.u16(0);
-  if (call.needsOutcome)
-    call.outcome = { kind: "sent", queueId: queue.id, firstSequence, count: 0, replayed: false };
 }

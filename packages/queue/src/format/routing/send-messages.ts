@@ -1,9 +1,10 @@
 /** Decodes the messages of any kind of send, for the code that decides on each message of a batch separately. */
+
 import type { ByteReader } from "@kqueuey/base";
-import { KEY_BYTES } from "../../state/dedup/key-index.ts";
 import { type CommandKind, QUEUE_DEFAULT } from "../commands/command.ts";
 import { readSendJobs } from "../commands/job-commands.ts";
 import { durationMs } from "../duration.ts";
+import { KEY_BYTES } from "../keys.ts";
 import { bodyRecordLength } from "../messages/body-record.ts";
 import type { MessageOptions } from "../messages/message-options.ts";
 import { readPublish } from "../topics/publish-commands.ts";

@@ -4,18 +4,20 @@
  *     adoptSchedules  u16 source group · u8 count · schedules: u48 queue · schedule record
  *     dropSchedules   u8 count · schedules: u48 queue · text name
  */
+
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { custom, list, nonZero, struct, text, u8, u48 } from "@kqueuey/base";
-import { decodeScheduleRecord, type ScheduleRecord } from "../../state/results/result-record.ts";
 import { COMMAND, NO_REQUEST_ID } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import { type QueueId, queueId } from "../ids.ts";
 import { SCHEDULE_BATCH_MAX } from "./run-commands.ts";
+import type { StoredSchedule } from "./stored-schedule.ts";
+import { readStoredSchedule, writeStoredSchedule } from "./stored-schedule.ts";
 
 /** A schedule that is stored with its queue. */
 export interface LocalSchedule {
   readonly queue: QueueId;
-  readonly record: ScheduleRecord;
+  readonly record: StoredSchedule;
 }
 
 interface ScheduleName {
@@ -24,10 +26,7 @@ interface ScheduleName {
 }
 
 const QUEUE = nonZero(u48, queueId);
-const RECORD = custom<ScheduleRecord>(
-  (writer, record) => record.encode(writer),
-  decodeScheduleRecord,
-);
+const RECORD = custom(writeStoredSchedule, readStoredSchedule);
 const SCHEDULES = list(
   u8,
   struct<LocalSchedule>({ queue: QUEUE, record: RECORD }),

@@ -5,8 +5,8 @@
  *                 · [options · body record]
  *     settleRuns  u8 count · results: u48 number · u48 result
  */
+
 import { type ByteReader, type ByteWriter, list, struct, u8, u48 } from "@kqueuey/base";
-import { PREVIOUS_MESSAGES_MAX } from "../../state/schedules/run-records.ts";
 import { COMMAND, NO_REQUEST_ID } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import { ID_END, type QueueId } from "../ids.ts";
@@ -17,6 +17,7 @@ import {
   encodeOptions,
   type MessageOptions,
 } from "../messages/message-options.ts";
+import { PREVIOUS_MESSAGES_MAX } from "./stored-schedule.ts";
 
 /** The maximum number of runs or schedules in one command. */
 export const SCHEDULE_BATCH_MAX = 250;

@@ -8,10 +8,12 @@
  *              u16 distance, plus 32,768 for a dead letter and 16,384 more if that is raw
  *              u48 subscription, or 0 for a raw copy that is not a dead letter
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
-import type { Notification } from "../../state/pages/notifications.ts";
+import type { Notification } from "../envelopes/notification.ts";
 import { ID_END } from "../ids.ts";
+import type { Key } from "../keys.ts";
+import { KEY_WORDS } from "../keys.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
 
 const FIFO = 1;

@@ -19,9 +19,10 @@
 
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
-import { KEY_WORDS, type Key } from "../../state/dedup/key-index.ts";
-import { readNotification, writeNotification } from "../../state/pages/notifications.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "../commands/command.ts";
+import { readNotification, writeNotification } from "../envelopes/notification.ts";
+import type { Key } from "../keys.ts";
+import { KEY_WORDS } from "../keys.ts";
 import {
   ENTRY_OPERATIONS_MAX,
   FAILURE_BYTES_MAX,

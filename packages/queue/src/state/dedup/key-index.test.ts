@@ -1,7 +1,10 @@
 /** Tests `KeyIndex` against a map, with many colliding keys. */
+
 import { Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { type Key, KeyIndex, readKey, sameKey } from "./key-index.ts";
+import type { Key } from "../../format/keys.ts";
+import { readKey, sameKey } from "../../format/keys.ts";
+import { KeyIndex } from "./key-index.ts";
 
 /** Stores keys by position, like a real owner. */
 class Owner {

@@ -3,13 +3,8 @@
  * the full keys. Keys are truncated cryptographic hashes, so their first word serves as the hash code.
  */
 
-/** A 16-byte key (a message group, deduplication or attempt key) as four words. */
-export type Key = Uint32Array;
+import type { Key } from "../../format/keys.ts";
 
-/** The size of a `Key` in bytes. */
-export const KEY_BYTES = 16;
-/** The size of a `Key` in 32-bit words. */
-export const KEY_WORDS = 4;
 const SLOTS_MIN = 64;
 
 /** Stores the full keys, and confirms whether a given position holds a given key. */
@@ -97,26 +92,6 @@ export class KeyIndex {
       this.#table[slot * 2 + 1] = wordOf(old, at + 1);
     }
   }
-}
-
-/** Whether two keys are equal. */
-export function sameKey(a: Key, b: Key): boolean {
-  return a[0] === b[0] && a[1] === b[1] && a[2] === b[2] && a[3] === b[3];
-}
-
-/** Reads the key at offset `at` into `into`. */
-export function readKey(bytes: Uint8Array, at: number, into: Key): void {
-  for (let word = 0; word < KEY_WORDS; word++) into[word] = wordAt(bytes, at + word * 4);
-}
-
-/** Reads a little-endian 32-bit word. */
-export function wordAt(bytes: Uint8Array, at: number): number {
-  const high = (byteAt(bytes, at + 3) << 8) | byteAt(bytes, at + 2);
-  return ((high << 16) | (byteAt(bytes, at + 1) << 8) | byteAt(bytes, at)) >>> 0;
-}
-
-function byteAt(bytes: Uint8Array, at: number): number {
-  return bytes[at] ?? 0;
 }
 
 /** Reads a word at an index that is known to be in bounds. */

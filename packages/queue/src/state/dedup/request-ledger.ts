@@ -14,6 +14,7 @@ import { REQUEST_HASH } from "../../format/commands/command.ts";
 import { markHashOf, messageOfRecord } from "../../format/dedup/key-marks.ts";
 import { isBatchHash, isKeyHash } from "../../format/dedup/request-hash.ts";
 import type { SessionId } from "../../format/ids.ts";
+import { wordAt } from "../../format/keys.ts";
 import {
   IDEMPOTENCY_BYTES_MAX,
   IDEMPOTENCY_BYTES_NARROW,
@@ -23,7 +24,6 @@ import {
 } from "../../format/limits.ts";
 import { sortedEntries } from "../units/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
-import { wordAt } from "./key-index.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;

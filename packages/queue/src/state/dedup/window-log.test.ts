@@ -1,9 +1,10 @@
 /** Tests the expiry, chunking, checkpointing and validation of `WindowLog`. */
+
 import { ByteReader, ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import type { Key } from "../../format/keys.ts";
 import { FIFO_WINDOW_MS } from "../../format/limits.ts";
 import { type CheckpointUnit, MARK, type Unit, UnitTracker } from "../units/units.ts";
-import type { Key } from "./key-index.ts";
 import { decodeFifoUnit, FIFO_UNIT, WindowLog } from "./window-log.ts";
 
 const QUEUE = 0x1234_5678_9abc;

@@ -6,18 +6,14 @@
  *
  *     16 bytes of key · u48 cluster time · u16 length · content
  */
+
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
+import { KEY_BYTES, KEY_WORDS, readKey, sameKey } from "../../format/keys.ts";
 import { FIFO_WINDOW_MS } from "../../format/limits.ts";
-import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
-import {
-  KEY_BYTES,
-  KEY_WORDS,
-  type Key,
-  KeyIndex,
-  type KeyOwner,
-  readKey,
-  sameKey,
-} from "./key-index.ts";
+import type { UnitDeps } from "../units/units.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
+import { KeyIndex, type KeyOwner } from "./key-index.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 24;
@@ -65,12 +61,6 @@ class WindowChunk extends TrackedUnit {
     encodeFifoUnit(writer, this.#content, this.#queueId);
     writer.raw(this.records.view());
   }
-}
-
-/** The parts of the machine that a window log or group table needs to manage its checkpoint units. */
-export interface UnitDeps {
-  readonly units: UnitTracker;
-  takeUnit(): number;
 }
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;

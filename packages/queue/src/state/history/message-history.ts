@@ -1,9 +1,10 @@
 /** The history of one queue, and what the histories of a Raft group share. See docs/internals/history.md. */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { QueueId } from "../../format/ids.ts";
-import type { UnitDeps } from "../dedup/window-log.ts";
 import { ResultBudget } from "../results/result-budget.ts";
 import { NOT_SET, type NumberedTimer, TimerHeap } from "../timers/timer-heap.ts";
+import type { UnitDeps } from "../units/units.ts";
 import { BodyPins } from "./body-pins.ts";
 import { HistoryChunk } from "./history-chunk.ts";
 

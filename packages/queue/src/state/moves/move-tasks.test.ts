@@ -1,7 +1,8 @@
 /** Tests the checkpoint encoding, the rate limiting and the bookkeeping of move tasks. */
+
 import { ByteReader, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { ID_END } from "../../format/ids.ts";
+import { ID_END, TASK_ID_BYTES } from "../../format/ids.ts";
 import { CLUSTER_TIME_END, MOVE_RATE_MAX, MOVE_TASKS_MAX } from "../../format/limits.ts";
 import { MARK, UnitTracker } from "../units/units.ts";
 import {
@@ -10,7 +11,6 @@ import {
   type MoveTasks,
   MoveTaskTable,
   nextStepOf,
-  TASK_ID_BYTES,
 } from "./move-tasks.ts";
 
 function taskOf(changes: Partial<MoveTask> = {}): MoveTask {

@@ -10,7 +10,7 @@ import {
   type SubscribedQueues,
   writeSubscribedQueues,
 } from "../../format/commands/subscribed-queues.ts";
-import { ID_END } from "../../format/ids.ts";
+import { ID_END, TASK_ID_BYTES } from "../../format/ids.ts";
 import {
   CLUSTER_TIME_END,
   MOVE_CREDIT_MS,
@@ -33,8 +33,6 @@ const FILTER_UNIT_VERSION = 4;
 const SUBSCRIPTIONS_UNIT_VERSION = 5;
 /** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
 export const ROOMS_MAX = 1_024;
-/** The size of a move task id. */
-export const TASK_ID_BYTES = 16;
 /**
  * The rate limiter is a token bucket whose content is called credit. This is the credit needed to move one message.
  * Credit is the rate per second times elapsed ms, so it is always an integer.

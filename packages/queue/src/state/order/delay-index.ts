@@ -5,9 +5,11 @@
  * The delayed messages of a page form a sorted, doubly linked list, whose links are slot numbers in the page's lease
  * plane. A heap orders the pages by their first message. No operation does more than walk one page and update the heap.
  */
+
 import { must } from "@kqueuey/base";
 import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../pages/lease-plane.ts";
-import { PAGE_SLOTS_MAX, type Page } from "../pages/page.ts";
+import type { Page } from "../pages/page.ts";
+import { PAGE_SLOTS_MAX } from "../pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { NOT_SET, type Timer, TimerHeap } from "../timers/timer-heap.ts";
 

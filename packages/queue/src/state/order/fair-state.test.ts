@@ -2,15 +2,16 @@
  * Tests the heaps that order the tenants (message groups) of a fair queue against a simple model, and the thresholds
  * for noisy groups.
  */
+
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { joinTenant, noisyTenants, viewFairness } from "../../apply/order/fair.ts";
+import { joinTenant, noisyTenants } from "../../apply/order/fair.ts";
 import { queueId } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
 import { Core } from "../core.ts";
-import type { Key } from "../dedup/key-index.ts";
-import { STATE } from "../pages/page.ts";
+import { STATE } from "../pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
 import { FairState } from "./fair-state.ts";

@@ -9,11 +9,11 @@
  * Messages with neither a group nor a priority are in no heap; they use the ready bitmaps of their pages, as in any
  * other queue.
  */
+
 import type { Priority } from "../../format/messages/message-options.ts";
-import type { UnitDeps } from "../dedup/window-log.ts";
-import { STATE, TREE_WORDS } from "../pages/page.ts";
+import { STATE, TREE_WORDS } from "../pages/page-layout.ts";
 import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
-import type { Unit } from "../units/units.ts";
+import type { Unit, UnitDeps } from "../units/units.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
 import { LEVEL_WORDS, ReadyLevel, SeparateWords, tenantNodes } from "./ready-level.ts";

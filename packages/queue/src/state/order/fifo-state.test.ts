@@ -1,7 +1,8 @@
 /** Tests the checkpoint units and the memory accounting of `FifoState`. */
+
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { HeaderUnit } from "../../views/checkpoints/checkpoint-loader.ts";
+import { HeaderUnit } from "../../views/checkpoints/header-unit.ts";
 import { Core } from "../core.ts";
 import { FifoState } from "./fifo-state.ts";
 

@@ -10,8 +10,8 @@
  * end of the round. It then gets a ticket: an increasing number that records its position and is never reused.
  */
 
-import { FIFO_UNIT, type UnitDeps, WindowLog } from "../dedup/window-log.ts";
-import type { Unit } from "../units/units.ts";
+import { FIFO_UNIT, WindowLog } from "../dedup/window-log.ts";
+import type { Unit, UnitDeps } from "../units/units.ts";
 import { GroupTable } from "./group-table.ts";
 import { ReadyHeads } from "./ready-heads.ts";
 

@@ -1,9 +1,10 @@
 /** Tests `GroupTable` against a simple model, including its checkpoints and the rejection of malformed units. */
+
 import { ByteReader, ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { HeaderUnit } from "../../views/checkpoints/checkpoint-loader.ts";
+import type { Key } from "../../format/keys.ts";
+import { HeaderUnit } from "../../views/checkpoints/header-unit.ts";
 import { Core } from "../core.ts";
-import type { Key } from "../dedup/key-index.ts";
 import { decodeFifoUnit } from "../dedup/window-log.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";

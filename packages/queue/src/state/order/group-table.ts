@@ -14,13 +14,17 @@
  * Only keys, tickets and the times until which groups are parked (see jobs/parking.ts) are checkpointed. Everything
  * else is rebuilt from the messages when a machine is loaded.
  */
+
 import { assert, type ByteReader, type ByteWriter, must } from "@kqueuey/base";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
-import { KEY_WORDS, type Key, KeyIndex, type KeyOwner } from "../dedup/key-index.ts";
-import { encodeFifoUnit, FIFO_UNIT, type UnitDeps } from "../dedup/window-log.ts";
+import { KeyIndex, type KeyOwner } from "../dedup/key-index.ts";
+import { encodeFifoUnit, FIFO_UNIT } from "../dedup/window-log.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 import { TimerColumn } from "../timers/timer-column.ts";
 import { TimerHeap } from "../timers/timer-heap.ts";
+import type { UnitDeps } from "../units/units.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
 
 const CHUNK_GROUPS = 256;

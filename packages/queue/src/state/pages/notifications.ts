@@ -6,23 +6,16 @@
  *     1  subscription, high 16 bits | distance << 16
  */
 
-import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import type { Notification } from "../../format/envelopes/notification.ts";
+import { NO_ENVELOPE } from "../../format/envelopes/notification.ts";
 import type { EnvelopeOrigin } from "../../format/envelopes/shown-record.ts";
 
 /** The number of words per row of the plane. */
 export const NOTIFICATION_WORDS = 2;
-/** The distance of a raw dead letter, whose row only records the subscription for a redrive. */
-export const NO_ENVELOPE = 0xffff;
 const HIGH = 0x1_0000_0000;
 
-/** What the envelope of a copy shows beyond its body record. It follows the copy to every other queue. */
-export interface Notification {
-  readonly subscription: number;
-  /** The copy's origin sequence number minus the sequence number of its publish. It is at least 1. */
-  readonly distance: number;
-}
-
-interface NotificationPage {
+/** The parts of a `Page` that this plane needs. */
+export interface NotificationPage {
   readonly used: number;
   readonly rowCount: number;
   notifications: Uint32Array | undefined;
@@ -65,24 +58,6 @@ export function hasNotifications(page: NotificationPage): boolean {
   for (let slot = 0; slot < page.used && page.notifications !== undefined; slot++)
     if (page.state(slot) !== 0 && notificationRow(page, slot) !== undefined) return true;
   return false;
-}
-
-/** Appends a u16 distance, which is 0 for no notification, and otherwise a u48 subscription. */
-export function writeNotification(writer: ByteWriter, value: Notification | undefined): void {
-  writer.u16(value?.distance ?? 0);
-  if (value !== undefined) writer.u48(value.subscription);
-}
-
-/** Reads the notification of the message with this origin sequence number. Invalid fields fail the reader. */
-export function readNotification(
-  reader: ByteReader,
-  originSequence: number,
-): Notification | undefined {
-  const distance = reader.u16();
-  if (distance === 0) return undefined;
-  const subscription = reader.u48();
-  if (subscription === 0 || (distance >= originSequence && distance !== NO_ENVELOPE)) reader.fail();
-  return { subscription, distance };
 }
 
 /** Returns what the envelope of a message is rendered from, or undefined if it has none. */

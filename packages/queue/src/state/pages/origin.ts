@@ -1,6 +1,7 @@
 /** The contents of a row in a page's origin plane. See page.ts. */
-import type { Key } from "../dedup/key-index.ts";
-import type { Notification } from "./notifications.ts";
+
+import type { Notification } from "../../format/envelopes/notification.ts";
+import type { Key } from "../../format/keys.ts";
 
 /** The origin metadata of a moved message. */
 export interface Origin {

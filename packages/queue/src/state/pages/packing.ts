@@ -4,9 +4,11 @@
  * maps slots to rows. Packing is local to a replica and changes neither slots, sequence numbers nor the checkpoint
  * encoding.
  */
+
 import { LEASE_WORDS } from "./lease-plane.ts";
 import { NOTIFICATION_WORDS } from "./notifications.ts";
-import { BASE_WORDS, ORIGIN_WORDS, type Page, STATE, TREE_WORDS } from "./page.ts";
+import type { Page } from "./page.ts";
+import { BASE_WORDS, ORIGIN_WORDS, STATE, TREE_WORDS } from "./page-layout.ts";
 
 /** By default, a page is packed when it has at least this many slots per live message. */
 export const SPARSE_SLOTS = 8;

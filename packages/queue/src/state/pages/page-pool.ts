@@ -1,9 +1,11 @@
 /** Allocates the pages of a machine, resolves 32-bit message references, and recycles the memory of freed pages. */
+
 import { assert, must } from "@kqueuey/base";
 import { LEASE_WORDS } from "./lease-plane.ts";
 import { firstPackedAt, packPage, SPARSE_SLOTS } from "./packing.ts";
 import type { PageOwner, PageStart } from "./page.ts";
-import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, Page } from "./page.ts";
+import { Page } from "./page.ts";
+import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN } from "./page-layout.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
 const SPARE_MAX = 64;

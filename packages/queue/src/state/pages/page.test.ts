@@ -1,4 +1,5 @@
 /** Tests that the bit-packed fields of a page store every value exactly and do not overwrite each other. */
+
 import { ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../../format/ids.ts";
@@ -7,7 +8,8 @@ import { QueueState } from "../queue.ts";
 import type { Lease } from "./lease-plane.ts";
 import type { Origin } from "./origin.ts";
 import { packPage } from "./packing.ts";
-import { FLAG_REISSUED, type Page, STATE } from "./page.ts";
+import type { Page } from "./page.ts";
+import { FLAG_REISSUED, STATE } from "./page-layout.ts";
 
 const SLOTS = 16;
 const HALF = 0x8000_0000;

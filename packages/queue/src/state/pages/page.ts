@@ -1,39 +1,8 @@
-/**
- * A page of the message index. Slot i holds the message with sequence number `firstSequence + i`. There is no object
- * per message: a slot is a row of 32-bit words in each of several typed arrays, called planes.
- *
- * base plane, 24 bytes, always present:
- *     0  log index of the body's entry, low 32 bits
- *     1  offset of the body record in its entry (24 bits) << 8 | flags (8 bits)
- *     2  visible-at, low 32 bits: the cluster time at which a delay or lease ends
- *     3  message group (24 bits, 0: none) << 8 | size class of the body record
- *     4  next message of the group, as a reference into the page pool; not checkpointed
- *         (in a standard queue: left child in the heap of the group's ready messages)
- *     5  log index, high 8 bits << 24 | visible-at, high 8 bits << 16 | enqueue time in seconds after the page's base
- *
- * chain plane, 4 bytes, in FIFO queues: previous message of the group.
- *
- * tree plane, 12 bytes, in pages of standard queues with grouped messages: right child, parent and rank in the heap.
- *
- * lease plane, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
- *
- * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
- *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
- *     3  origin queue, high 16 | origin sequence, high 16 << 16
- *     4  source queue, high 16 | enqueue second, high 16 << 16
- *     5  enqueue second, low 32 (biased by 2^40, because it may precede this Raft group's time 0)
- *     6  receive count on arrival
- *
- * notification plane, 8 bytes, in pages that hold a copy with an SNS envelope: see notifications.ts.
- *
- * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
- * References, links and ready bitmaps always use slot numbers.
- */
+/** A page of the message index, with the accessors for the words that page-layout.ts describes. */
 
 import { assert, type ByteWriter } from "@kqueuey/base";
-import { encodeOptionalJob, type Job } from "../../format/messages/job-record.ts";
+import type { Job } from "../../format/messages/job-record.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
-import { writeBaseRows } from "./base-rows.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
 import {
   baseFor,
@@ -50,57 +19,21 @@ import {
   TOKEN_WORD,
   widenColumn,
 } from "./lease-plane.ts";
-import { hasNotifications, notificationRow, writeNotification } from "./notifications.ts";
 import type { Origin } from "./origin.ts";
+import { encodePage } from "./page-encoding.ts";
 import { PageJobs } from "./page-jobs.ts";
-import { encodeReceivers, type Receiver } from "./page-receivers.ts";
+import {
+  BASE_WORDS,
+  FLAG_FAILED,
+  FLAG_LEASE,
+  FLAG_ORIGIN,
+  ORIGIN_WORDS,
+  STATE_MASK,
+} from "./page-layout.ts";
+import type { Receiver } from "./page-receivers.ts";
 
-/**
- * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
- */
-export const STATE = {
-  dead: 0,
-  delayed: 1,
-  fresh: 2,
-  redelivered: 3,
-  leased: 4,
-  outbox: 5,
-} as const;
-
-/** Extracts the state from a slot's flags. */
-export const STATE_MASK = 7;
-/** The slot's lease words are valid: the message has a receive count and possibly a token. */
-export const FLAG_LEASE = 8;
-/** The slot's origin words are valid: the message was moved here, unless its origin queue is 0. */
-export const FLAG_ORIGIN = 16;
-/** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
-export const FLAG_REISSUED = 32;
-/** The message has a failure reason in the queue's `failures` table. */
-export const FLAG_FAILED = 64;
-/** The delay follows an expired lease, which can still be renewed, or else the postponement of a FIFO message. */
-export const FLAG_BACKOFF = 128;
-/** The number of words per row of the base plane. */
-export const BASE_WORDS = 6;
-/** The number of words per row of the origin plane. */
-export const ORIGIN_WORDS = 7;
-/** The smallest page size. Page sizes are powers of two. */
-export const PAGE_SLOTS_MIN = 16;
-/** The largest page size. */
-export const PAGE_SLOTS_MAX = 512;
-/** The number of words per row of the tree plane. */
-export const TREE_WORDS = 3;
 const HIGH = 0x1_0000_0000;
 const SECOND_BIAS = 0x100_0000_0000;
-/** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
-export const PAGE_SECONDS_MAX = 0xffff;
-/** The unit version of a page without failure reasons. */
-export const PAGE_UNIT_VERSION = 2;
-/** The unit version of a page with failure reasons, each of which follows its slot. */
-export const FAILED_PAGE_UNIT_VERSION = 3;
-/** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
-export const JOB_PAGE_UNIT_VERSION = 4;
-/** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
-export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
 
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
@@ -352,7 +285,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   leaseMs(slot: number): number {
-    return this.#leaseMsAndCount(slot) & LEASE_MS_MASK;
+    return this.leaseMsAndCount(slot) & LEASE_MS_MASK;
   }
 
   firstReceived(slot: number): number {
@@ -362,14 +295,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return word === 0 ? 0 : this.firstReceivedBase + word;
   }
 
-  #leaseMsAndCount(slot: number): number {
+  /** Returns the word of the lease plane that has the lease duration and the receive count. */
+  leaseMsAndCount(slot: number): number {
     return this.lease?.[this.row(slot) * LEASE_WORDS + 1] ?? 0;
   }
 
   /** Returns the number of receives so far, excluding those that were undone. */
   receiveCount(slot: number): number {
     if ((this.flags(slot) & FLAG_LEASE) === 0) return 0;
-    const count = this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS;
+    const count = this.leaseMsAndCount(slot) >>> LEASE_MS_BITS;
     return count < COUNT_IN_TABLE ? count : this.#countInTable(slot);
   }
 
@@ -570,63 +504,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return word * 32 + (31 - Math.clz32(bits & -bits));
   }
 
-  /** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
-  get unitVersion(): number {
-    if (hasNotifications(this)) return NOTIFICATION_PAGE_UNIT_VERSION;
-    if ((this.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
-    for (let slot = 0; slot < this.used && this.queue.failures.size > 0; slot++) {
-      if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0)
-        return FAILED_PAGE_UNIT_VERSION;
-    }
-    return PAGE_UNIT_VERSION;
-  }
-
   encode(writer: ByteWriter): void {
-    const version = this.unitVersion;
-    writer.u8(version);
-    writer.u48(this.queue.id);
-    writer.u48(this.firstSequence);
-    writer.u48(this.baseSecond);
-    writer.u16(this.size);
-    writer.u16(this.used);
-    writer.u16(this.live);
-    for (let slot = 0; slot < this.used; slot++) {
-      if (this.state(slot) === STATE.dead) continue;
-      const first = slot;
-      // Messages that have only been sent consist of their base rows, so they are written together.
-      const last = version < JOB_PAGE_UNIT_VERSION ? this.used - 1 : slot;
-      while (slot < last && this.flags(slot) === STATE.fresh && isReady(this.state(slot + 1)))
-        slot++;
-      writeBaseRows(writer, this, first, slot);
-      this.#encodeDetails(writer, slot);
-      if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, this.job(slot));
-      if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(this, slot));
-    }
-    encodeReceivers(writer, this);
+    encodePage(writer, this);
   }
-
-  #encodeDetails(writer: ByteWriter, slot: number): void {
-    const flags = this.flags(slot);
-    if ((flags & FLAG_LEASE) !== 0) {
-      // Write absolute values instead of offsets, so that equal states produce equal bytes.
-      writer.u48(this.token(slot));
-      writer.u32(this.#leaseMsAndCount(slot));
-      writer.u48(this.firstReceived(slot));
-      if (this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
-        writer.u32(this.#countInTable(slot));
-      }
-      if ((flags & STATE_MASK) === STATE.outbox) writer.u48(this.targetQueue(slot));
-    }
-    if ((flags & FLAG_ORIGIN) !== 0) {
-      for (let word = 0; word < ORIGIN_WORDS; word++) {
-        writer.u32(this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0);
-      }
-    }
-    if ((flags & FLAG_FAILED) !== 0) writer.text(this.failure(slot));
-  }
-}
-
-/** Whether a slot state is one of the two ready states, fresh or redelivered. */
-export function isReady(slotState: number): boolean {
-  return slotState === STATE.fresh || slotState === STATE.redelivered;
 }

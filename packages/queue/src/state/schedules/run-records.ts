@@ -2,19 +2,18 @@
  * The records of a run, which is one tick or one manual start of a schedule. Group 0 keeps the run until it has logged
  * the result, and the partition that decided on it keeps that decision for as long as the run can be offered again.
  */
-import type { ByteReader, ByteWriter, Codec, GroupId } from "@kqueuey/base";
+
+import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import {
   blob,
   bool,
   copied,
   custom,
   groupId,
-  list,
   mapped,
   nonZero,
   struct,
   text,
-  u8,
   u16,
   u48,
 } from "@kqueuey/base";
@@ -25,27 +24,13 @@ import {
   encodeOptions,
   type MessageOptions,
 } from "../../format/messages/message-options.ts";
+import type { PreviousMessage } from "../../format/schedules/stored-schedule.ts";
+import { PREVIOUS_MESSAGES } from "../../format/schedules/stored-schedule.ts";
 import type { RecordChunk, TableRecord } from "../units/record-table.ts";
 
 /** The estimated memory of a run apart from its message, and that of a decision. */
 const RUN_BYTES = 256;
 const DECISION_BYTES = 64;
-
-/** The maximum number of messages that a tick is checked against for an overlap. */
-export const PREVIOUS_MESSAGES_MAX = 8;
-
-/** A message that an earlier run has stored. */
-export interface PreviousMessage {
-  readonly partition: number;
-  readonly sequence: number;
-}
-
-/** The stored form of a list of such messages. */
-export const PREVIOUS_MESSAGES: Codec<readonly PreviousMessage[]> = list(
-  u8,
-  struct<PreviousMessage>({ partition: u48, sequence: u48 }),
-  PREVIOUS_MESSAGES_MAX,
-);
 
 /** The partition for which a run waits. A queue that has not been partitioned is its own only partition. */
 export interface RunTarget {

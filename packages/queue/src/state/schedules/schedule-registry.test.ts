@@ -1,4 +1,5 @@
 /** Tests the schedule registry with repeated and late commands. The machine is reloaded after every step. */
+
 import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { checkpoint, Driver, entryOf, restored } from "../../../test/driver.ts";
@@ -12,7 +13,7 @@ import {
 import { MANUAL_RUNS_MAX } from "../../apply/schedules/runs.ts";
 import { queueId } from "../../format/ids.ts";
 import { SCHEDULE_BATCH_MAX } from "../../format/schedules/run-commands.ts";
-import { PREVIOUS_MESSAGES_MAX } from "./run-records.ts";
+import { PREVIOUS_MESSAGES_MAX } from "../../format/schedules/stored-schedule.ts";
 
 const QUEUE = queueId(1);
 const SCHEDULE = { queue: 1, name: "n" };

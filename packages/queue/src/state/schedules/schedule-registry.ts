@@ -5,14 +5,13 @@
  * - A schedule has at most one pending tick, and is not due while it has one.
  * - Each pending run is in the lane of one partition. The numbers in a lane ascend, and are never used again.
  */
+
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import type { QueueId } from "../../format/ids.ts";
-import type { UnitDeps } from "../dedup/window-log.ts";
-import { decodeScheduleRecord, type ScheduleRecord } from "../results/result-record.ts";
 import { type DueBound, TimerHeap } from "../timers/timer-heap.ts";
 import { type ByteTotal, RecordTable } from "../units/record-table.ts";
 import { sortedEntries } from "../units/sorted-entries.ts";
-import type { Unit } from "../units/units.ts";
+import type { Unit, UnitDeps } from "../units/units.ts";
 import {
   decodeRunRecord,
   type Run,
@@ -20,6 +19,8 @@ import {
   RunRecord,
   type RunTarget,
 } from "./run-records.ts";
+import type { ScheduleRecord } from "./schedule-record.ts";
+import { decodeScheduleRecord } from "./schedule-record.ts";
 
 /** The content bytes of the tables' checkpoint units. They share one range with those of `QueueJobs`. */
 const TABLE = { schedules: 12, runs: 13 } as const;

@@ -6,9 +6,9 @@
  *     bit 7  has an envelope · bit 8  survivor · from bit 9  distance from the sequence number of the publish
  */
 
-import type { Slot } from "../../apply/outbox/outbox.ts";
 import { CAUSES, type UndeliverableCause } from "../../format/topics/undeliverable-cause.ts";
 import type { Envelope } from "../../format/transfers/transfer-commands.ts";
+import type { Located } from "../message-location.ts";
 import { PURPOSES } from "../transfers/transfer-state.ts";
 
 const COPY = PURPOSES.indexOf("copy") * 2;
@@ -28,22 +28,22 @@ export function withCause(tag: number, cause: UndeliverableCause): number {
 }
 
 /** Returns why a copy is in its dead-letter lane, or undefined if it is in the lane to its queue. */
-export function causeOf({ page, slot }: Slot): UndeliverableCause | undefined {
+export function causeOf({ page, slot }: Located): UndeliverableCause | undefined {
   return CAUSES[(page.leaseMs(slot) >>> CAUSE_SHIFT) & CAUSE_MASK];
 }
 
 /** Returns a copy's sequence number minus that of its publish. */
-export function distanceOf({ page, slot }: Slot): number {
+export function distanceOf({ page, slot }: Located): number {
   return page.leaseMs(slot) >>> DISTANCE_SHIFT;
 }
 
 /** Returns the subscription of a copy in either lane. */
-export function subscriptionOf(copy: Slot): number {
+export function subscriptionOf(copy: Located): number {
   return copy.page.targetQueue(copy.slot) - (causeOf(copy) === undefined ? 0 : 1);
 }
 
 /** Returns what a copy takes along at a cluster time. Its target is its lane, which the courier replaces. */
-export function envelopeOfCopy(copy: Slot, nowMs: number): Envelope {
+export function envelopeOfCopy(copy: Located, nowMs: number): Envelope {
   const { page, slot } = copy;
   const { queue } = page;
   const distance = distanceOf(copy);

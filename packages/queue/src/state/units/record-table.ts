@@ -2,9 +2,10 @@
  * A replicated table of keyed records, which are checkpointed in chunks so that a change rewrites only a small part of
  * it. A new record joins the last chunk unless that is full, and a chunk is removed with its last record.
  */
+
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import type { UnitDeps } from "../dedup/window-log.ts";
+import type { UnitDeps } from "./units.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, unitKey } from "./units.ts";
 
 const CHUNK_RECORDS_MAX = 256;
@@ -164,4 +165,14 @@ export class RecordTable<Key, Item extends TableRecord<Key>> {
 
 function isFull(chunk: RecordChunk): boolean {
   return chunk.records.size >= CHUNK_RECORDS_MAX || chunk.bytes >= CHUNK_BYTES_MAX;
+}
+
+/** What a record with a byte array uses in 64-bit V8, beyond the size that its table counts. */
+const ARRAY_RECORD_BYTES = 400;
+
+/** Estimates the memory of a table whose records each have a byte array. */
+export function tableBytes(
+  table: { readonly bytes: number; readonly size: number } | undefined,
+): number {
+  return table === undefined ? 0 : table.bytes + table.size * ARRAY_RECORD_BYTES;
 }

@@ -198,3 +198,9 @@ export class UnitTracker {
     last.position = unit.position;
   }
 }
+
+/** The parts of the machine that a window log or group table needs to manage its checkpoint units. */
+export interface UnitDeps {
+  readonly units: UnitTracker;
+  takeUnit(): number;
+}

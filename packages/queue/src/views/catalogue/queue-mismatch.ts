@@ -3,7 +3,8 @@
  * replicas on one node's disk may not, if the node had received a change to a queue in only one of the two groups.
  */
 
-import { losesSchedules } from "../../apply/schedules/handover.ts";
+import { awaitsHandover } from "../../apply/schedules/handover.ts";
+import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 
 /** Returns the name of a queue that the reconciler could not bring into agreement, or undefined if there is none. */
@@ -28,4 +29,21 @@ export function findQueueMismatch(metadata: Core, data: Core): string | undefine
     }
   }
   return undefined;
+}
+
+/**
+ * Whether a cluster that is rebuilt from these two states would lose schedules of a queue in the data group. That
+ * happens if the state of group 0 is from before it adopted schedules that the data group has already dropped.
+ */
+function losesSchedules(metadata: Core, data: Core, queueId: QueueId): boolean {
+  if (!data.rules.hasScheduleRegistry || metadata.catalogue.byId(queueId)?.state !== "active")
+    return false;
+  if (metadata.rules.hasScheduleRegistry && !awaitsHandover(metadata, queueId)) return false;
+  const local = data.queues.get(queueId)?.jobs?.schedules;
+  // An upgrade that skips level 5 awaits no group, so the data group would drop the rest as outdated.
+  if (!metadata.rules.hasJobRecords && (local?.size ?? 0) > 0) return true;
+  // No schedule of an awaited group can be created or deleted, so comparing the numbers is exact.
+  const adopted = [...(metadata.schedules.queues.get(queueId)?.schedules.values() ?? [])];
+  const moved = adopted.filter(({ key }) => local?.get(key) === undefined);
+  return moved.length < (data.schedules.handedOver.get(queueId) ?? 0);
 }

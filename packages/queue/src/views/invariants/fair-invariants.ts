@@ -6,7 +6,7 @@ import { isInReadyHeap, noisyTenants, priorityOf } from "../../apply/order/fair.
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../../format/limits.ts";
 import { PRIORITIES, type Priority } from "../../format/messages/message-options.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 

@@ -7,7 +7,7 @@ import type { ByteReader } from "@kqueuey/base";
 import { checkAttempt } from "../../apply/receives/receive-fifo.ts";
 import type { Core } from "../../state/core.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 

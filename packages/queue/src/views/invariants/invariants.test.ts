@@ -1,4 +1,5 @@
 /** Violates each invariant in turn and expects the checker to report it, which proves that no check is vacuous. */
+
 import { ByteWriter, groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { checkpoint, Driver, type UnitStore } from "../../../test/driver.ts";
@@ -14,14 +15,14 @@ import {
   populatedDriver,
   send,
 } from "../../../test/fixtures.ts";
-import { setShipped } from "../../apply/outbox/outbox.ts";
+import type { Key } from "../../format/keys.ts";
 import { Core } from "../../state/core.ts";
-import type { Key } from "../../state/dedup/key-index.ts";
 import type { MoveTask, MoveTasks } from "../../state/moves/move-tasks.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import { IN_FLIGHT, READY, TOP } from "../../state/order/fair-state.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { setShipped } from "../../state/outbox-messages.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { CheckpointLoader } from "../checkpoints/checkpoint-loader.ts";

@@ -10,7 +10,7 @@ import { DUE_MS_MAX } from "../../format/limits.ts";
 import { checkSubscriptions } from "../../state/catalogue/topic-rules.ts";
 import type { Core } from "../../state/core.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
-import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page.ts";
+import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { checkFair } from "./fair-invariants.ts";
 import { checkFifo } from "./fifo-invariants.ts";

@@ -1,11 +1,11 @@
 /** Checks that the indexes of job control agree with the messages of a queue. */
 
-import { isSuccessor, successorOf } from "../../apply/messages/job-index.ts";
-import { purposeOf } from "../../apply/outbox/outbox.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { purposeOf } from "../../state/outbox-messages.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { isSuccessor, successorOf } from "../../state/slots/slot-order.ts";
 import { NOT_SET } from "../../state/timers/timer-heap.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */

@@ -1,10 +1,10 @@
 /** Checks that the state of each topic agrees with its copies. The lanes must already have been checked. */
 
-import { messagesOf } from "../../apply/outbox/outbox.ts";
 import { estimateBacklogMemory } from "../../apply/topics/backlog-limits.ts";
 import { COMMAND_OPERATIONS_MAX, PUBLISH_COPIES_MAX } from "../../format/limits.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
+import { messagesOf } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { distanceOf } from "../../state/topics/copy-tag.ts";
 import type { TopicState } from "../../state/topics/topic-state.ts";

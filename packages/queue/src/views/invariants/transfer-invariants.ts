@@ -1,7 +1,7 @@
 /** Checks that the outbox lanes and the shipments in flight agree with the message slots. */
 
-import { findInOutbox, isShipped, isSurvivor, purposeOf } from "../../apply/outbox/outbox.ts";
 import type { Core } from "../../state/core.ts";
+import { findInOutbox, isShipped, isSurvivor, purposeOf } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */

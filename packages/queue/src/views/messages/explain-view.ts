@@ -1,14 +1,14 @@
 /** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
 
 import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
-import { locateSent } from "../../apply/messages/job-index.ts";
 import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
 import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
-import { isReady, STATE } from "../../state/pages/page.ts";
+import { locateSent } from "../../state/message-location.ts";
+import { isReady, STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import {

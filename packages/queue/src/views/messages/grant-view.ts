@@ -2,6 +2,7 @@
  * Read-only queries about grants (the leases that one receive creates). The leader uses them to decide whether the
  * leases of an undelivered response may be undone, and to find out when a lease began.
  */
+
 import { ByteReader, type ClusterTimeMs, clusterTime } from "@kqueuey/base";
 import { hasToken } from "../../apply/receives/granting.ts";
 import {
@@ -14,7 +15,7 @@ import { readExtendJobs } from "../../format/commands/job-commands.ts";
 import type { GrantedOutcome } from "../../format/commands/outcome.ts";
 import type { FencingToken, QueueId, Sequence } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 
 const QUEUE_ID_BYTES = 6;
 /** A sequence number and a fencing token. */

@@ -4,7 +4,7 @@ import type { LogIndex } from "@kqueuey/base";
 import { readRecord, scanItems } from "../../format/history/history-record.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 
 /** Reports the number of referenced bodies per log entry. An entry may be reported more than once. */
 export function forEachLiveBody(core: Core, each: (entry: LogIndex, count: number) => void): void {

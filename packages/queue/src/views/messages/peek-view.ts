@@ -5,21 +5,21 @@
 
 import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
 import { isExhausted } from "../../apply/dead-letters/dead-letter.ts";
-import { isSuccessor } from "../../apply/messages/job-index.ts";
 import { noisyTenants } from "../../apply/order/fair.ts";
 import type { EnvelopeOrigin } from "../../format/envelopes/shown-record.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_WORDS, readKey } from "../../state/dedup/key-index.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
-import { isReady, STATE } from "../../state/pages/page.ts";
+import { isReady, STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { isSuccessor } from "../../state/slots/slot-order.ts";
 
 /** The maximum number of slots and pages that one peek visits, which takes about a millisecond. */
 const STEPS_MAX = 200_000;

@@ -9,7 +9,7 @@ import { PRIORITIES } from "../../format/messages/message-options.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
-import { STATE } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { findGroup, type MessageView, viewMessage } from "../messages/peek-view.ts";

@@ -1,21 +1,17 @@
 /**
- * Estimates the memory of each queue's job state, and applies the limits that the leader derives from those estimates.
+ * Estimates the memory of each queue's job state. The leader derives `limitMemory` commands from it.
  * Only the estimate for results is the same on all replicas, so no other one may influence replicated state.
  */
+
 import { ByteReader } from "@kqueuey/base";
-import { type Call, finish, reject } from "../../apply/call.ts";
-import { dropResult } from "../../apply/messages/job-index.ts";
 import { fieldsOffset } from "../../format/commands/command.ts";
 import type { QueueId } from "../../format/ids.ts";
-import { readLimitMemory } from "../../format/limits/limit-memory-command.ts";
-import { ENTRY_OPERATIONS_MAX } from "../../format/limits.ts";
 import { readPutSchedule } from "../../format/schedules/schedule-commands.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { ScheduleSet } from "../../state/schedules/schedule-registry.ts";
+import { tableBytes } from "../../state/units/record-table.ts";
 
-/** What a record with a byte array uses in 64-bit V8, beyond the size that its table counts. */
-const ARRAY_RECORD_BYTES = 400;
 /** The memory of a token bucket, and of its group's entry among the parked ones. */
 const BUCKET_BYTES = 340;
 
@@ -62,35 +58,9 @@ function bytesWithoutResults(queue: QueueState): number {
   return queue.jobRecordBytes + queue.failures.bytes + bucketBytes + tableBytes(jobs?.schedules);
 }
 
-function tableBytes(table: { readonly bytes: number; readonly size: number } | undefined): number {
-  return table === undefined ? 0 : table.bytes + table.size * ARRAY_RECORD_BYTES;
-}
-
 /** Whether a validated `putSchedule` would add a schedule to `set`, or make one larger. */
 export function growsSchedules(set: ScheduleSet | undefined, command: Uint8Array): boolean {
   const put = readPutSchedule(new ByteReader(command, fieldsOffset(command)));
   const known = set?.schedules.get(put.name)?.definition;
   return known === undefined || (!put.onlyIfMissing && put.definition.length > known.length);
-}
-
-/** Applies `limitMemory`. It evicts at most as many results as one entry can store, starting with the next to expire. */
-export function applyLimitMemory(core: Core, call: Call): void {
-  const queue = core.queues.get(call.queueId);
-  if (queue === undefined) {
-    reject(core, call, "queue-not-found");
-    return;
-  }
-  const { isCapped, evictBytes } = readLimitMemory(call.reader());
-  core.touch(queue);
-  queue.isCapped = isCapped;
-  const { jobs } = queue;
-  const bytesMax = tableBytes(jobs?.results) - evictBytes;
-  for (let left = ENTRY_OPERATIONS_MAX; left > 0 && jobs?.resultTimers.first; left--) {
-    if (tableBytes(jobs.results) <= bytesMax) break;
-    dropResult(jobs, jobs.resultTimers.first);
-    core.jobs.results.evicted += 1;
-  }
-  core.chain.mix(Number(isCapped));
-  core.chain.number(jobs?.results.size ?? 0);
-  finish(call, true);
 }

@@ -3,7 +3,8 @@
 import type { QueueId } from "../../format/ids.ts";
 import { SETTING_PREFIX } from "../../format/queues/setting-prefix.ts";
 import type { Core } from "../../state/core.ts";
-import { type Page, STATE } from "../../state/pages/page.ts";
+import type { Page } from "../../state/pages/page.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 
 /** The current message counts of a queue. */

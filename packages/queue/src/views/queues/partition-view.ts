@@ -1,6 +1,7 @@
 /** The read-only view of the partitions that one Raft group holds. */
 
 import { must } from "@kqueuey/base";
+import { lookUpDuplicate } from "../../apply/dedup/fifo-deduplication.ts";
 import {
   type GroupHold,
   type GroupSelection,
@@ -14,11 +15,11 @@ import {
   turnsAway,
   turnsMessageAway,
 } from "../../apply/partitions/sealed.ts";
-import { lookUpDuplicate } from "../../apply/sends/send-fifo.ts";
 import type { QueueId } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import { splitSend } from "../../format/routing/addressing.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
 import { encodeFates, observedFates } from "../../state/statistics/fates.ts";
 
 /** The partitions of one state machine. */

@@ -1,9 +1,10 @@
 /** The read-only description of one queue. */
 
-import { type FairnessView, viewFairness } from "../../apply/order/fair.ts";
+import { noisyTenants } from "../../apply/order/fair.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { QueueAttributes, Texts } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
+import type { QueueState } from "../../state/queue.ts";
 
 /** A queue's settings and message counts. */
 export interface QueueView extends FairnessView {
@@ -64,4 +65,19 @@ function viewRemoteQueue({ catalogue }: Core, id: QueueId): QueueView | undefine
   const view = { id, name, placement, attributes, extra, tags, ...times, ...counts, ...fairness };
   // The caller may believe that the queue is still in group 0, and must not take it for empty.
   return record.partitions === undefined ? view : { isSealed: true, ...view };
+}
+
+/** The fairness statistics of a queue. */
+export interface FairnessView {
+  /** The number of message groups that are currently noisy. */
+  readonly noisyGroups: number;
+  /** The number of ready messages that do not belong to a noisy group. */
+  readonly availableQuiet: number;
+}
+
+/** Computes the fairness statistics of a queue. */
+function viewFairness(queue: QueueState): FairnessView {
+  const noisy = noisyTenants(queue);
+  const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
+  return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };
 }

@@ -11,6 +11,7 @@ import {
 } from "../../format/schedules/run-commands.ts";
 import type { Core } from "../../state/core.ts";
 import type { Run } from "../../state/schedules/run-records.ts";
+import type { ScheduleRecord } from "../../state/schedules/schedule-record.ts";
 import type { RunLane } from "../../state/schedules/schedule-registry.ts";
 
 /** The registry of one state machine. */
@@ -116,7 +117,9 @@ export class RegistryView {
   }
 }
 
-function* localSchedulesOf({ queues }: Core): Iterable<LocalSchedule> {
+function* localSchedulesOf({
+  queues,
+}: Core): Iterable<{ readonly queue: QueueId; readonly record: ScheduleRecord }> {
   for (const { id, jobs } of queues.values()) {
     for (const record of jobs?.schedules.values() ?? []) yield { queue: id, record };
   }

@@ -1,8 +1,8 @@
 /** The read-only view of the topics, and the partitions of topics, that one data group holds. */
 
-import { messagesOf } from "../../apply/outbox/outbox.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
+import { messagesOf } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { CopyTotals } from "../../state/topics/topic-state.ts";
 import type { UndeliverableTally } from "../../state/topics/undeliverable-tally.ts";

@@ -1,7 +1,8 @@
 /** A cursor over the messages of a lane. A shipment has thousands of copies, so it allocates no object for them. */
+
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
-import { isShipped } from "../../apply/outbox/outbox.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
+import { isShipped } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 

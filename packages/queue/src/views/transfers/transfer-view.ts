@@ -3,15 +3,10 @@
 import { ByteReader, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import { originFor } from "../../apply/dead-letters/dead-letter.ts";
 import { type RoomRequest, roomRequests } from "../../apply/moves/destination-room.ts";
-import {
-  findInOutbox,
-  isShipped,
-  messagesOf,
-  purposeOf,
-  type Slot,
-} from "../../apply/outbox/outbox.ts";
 import { COMMAND_HEADER_BYTES, requestIdBytes } from "../../format/commands/command.ts";
 import { type QueueId, queueId } from "../../format/ids.ts";
+import type { Key } from "../../format/keys.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Partition } from "../../format/partitions/partition.ts";
 import { isDeletedTopicName } from "../../format/queues/topic-names.ts";
@@ -21,7 +16,8 @@ import {
   readShipmentId,
 } from "../../format/transfers/transfer-commands.ts";
 import type { Core } from "../../state/core.ts";
-import { KEY_WORDS, type Key, readKey } from "../../state/dedup/key-index.ts";
+import type { Located } from "../../state/message-location.ts";
+import { findInOutbox, isShipped, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
 import { envelopeOfCopy } from "../../state/topics/copy-tag.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { LaneCursor } from "./lane-cursor.ts";
@@ -198,7 +194,7 @@ export class TransferView {
   }
 
   /** The time of the state machine stands still between entries, so ages need the leader's cluster time, `nowMs`. */
-  #view(message: Slot, nowMs = 0): OutboxMessage {
+  #view(message: Located, nowMs = 0): OutboxMessage {
     const { page, slot } = message;
     const { queue } = page;
     const envelope = this.#envelope(message, Math.max(nowMs, this.#core.now));
@@ -217,7 +213,7 @@ export class TransferView {
   }
 
   /** A dead letter keeps its history. Any other message arrives like a new one, but keeps its id. */
-  #envelope(message: Slot, nowMs: number): Envelope {
+  #envelope(message: Located, nowMs: number): Envelope {
     const { page, slot } = message;
     if (page.queue.topic !== undefined) return envelopeOfCopy(message, nowMs);
     const origin = originFor(page, slot);

@@ -3,8 +3,9 @@
  * depth of their source queue, and that their target is not yet known to have stored.
  */
 
-import { findInOutbox, messagesOf, purposeOf, type Slot } from "../../apply/outbox/outbox.ts";
 import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import { findInOutbox, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 
 /** The messages that are in transit from one queue. */
@@ -106,7 +107,7 @@ export class TransitView {
     }
   }
 
-  #messageAt(lane: OutboxLane, position: number): Slot | undefined {
+  #messageAt(lane: OutboxLane, position: number): Located | undefined {
     const { source: queue, target } = lane;
     return findInOutbox(this.#core, { queue, sequence: lane.at(position), target });
   }

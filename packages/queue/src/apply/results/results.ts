@@ -1,0 +1,97 @@
+/** Stores the results of messages that have ended, and keeps them within the size limit of the Raft group. */
+
+import { toHex } from "@kqueuey/base";
+import type { StoredMessage } from "../../format/commands/outcome.ts";
+import { sequence as asSequence, queueId } from "../../format/ids.ts";
+import { RESULTS_BYTES_MAX } from "../../format/limits.ts";
+import { messageIdRun } from "../../format/messages/message-id.ts";
+import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import type { QueuePage } from "../../state/queue.ts";
+import { jobsOf, type QueueState } from "../../state/queue.ts";
+import type { QueueJobs } from "../../state/queue-jobs.ts";
+import type { Ending, ResultKey } from "../../state/results/result-record.ts";
+import { ResultRecord } from "../../state/results/result-record.ts";
+import { recordFinished } from "../history/recording.ts";
+
+const NO_VALUE = new Uint8Array(0);
+
+/** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
+export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
+  const origin = page.originQueue(slot);
+  if (origin === 0) return page.firstSequence + slot;
+  const isReported = core.rules.reportsForeignIds && page.sourceQueue(slot) === 0;
+  return origin === page.queue.id || isReported ? page.originSequence(slot) : 0;
+}
+
+/** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */
+export function resultKeyOf(
+  core: Core,
+  queue: QueueState,
+  id: StoredMessage,
+): ResultKey | undefined {
+  if (id.queueId === queue.id) return id.sequence;
+  const run = { first: id.sequence, count: 1 };
+  return core.secret && toHex(messageIdRun(core.secret, id.queueId, run));
+}
+
+/**
+ * Stores how a message ends before it leaves its queue: in the history, and as a result if its sender wants one.
+ */
+export function storeResult(
+  core: Core,
+  { page, slot }: Located,
+  status: Ending,
+  value: Uint8Array = NO_VALUE,
+): void {
+  recordFinished(core, page, slot, status);
+  const job = page.jobs?.options(slot);
+  if (job === undefined || job.keepResultMs === 0) return;
+  const first = firstSequenceOf(core, page, slot);
+  if (first === 0) return;
+  const id = {
+    queueId: queueId(page.originQueue(slot) || page.queue.id),
+    sequence: asSequence(first),
+  };
+  const key = resultKeyOf(core, page.queue, id);
+  if (key === undefined) return;
+  const jobs = jobsOf(core, page.queue);
+  // A dead letter that was retried has a result already.
+  const earlier = jobs.results.get(key);
+  if (earlier !== undefined) dropResult(jobs, earlier);
+  const failure = status === "done" ? "" : page.failure(slot);
+  const result = {
+    status,
+    value: new Uint8Array(value),
+    progress: job.progress,
+    failure,
+    owner: job.owner,
+  };
+  const record = new ResultRecord(key, result, typeof key === "string" ? id : undefined);
+  evictResults(core, jobs, record.bytes);
+  jobs.results.add(record);
+  if (record.origin !== undefined) jobs.foreignResults.add(record.origin);
+  jobs.resultTimers.set(record, core.now + job.keepResultMs);
+}
+
+/** Makes room for a result. From feature level 6 the queue that uses the most loses results, and below it `own` does. */
+function evictResults(core: Core, own: QueueJobs, bytes: number): void {
+  const budget = core.jobs.results;
+  const isFair = core.rules.evictsResultsFairly;
+  // Level 5 can exceed the budget by one result per queue, and removing all of that excess would be unbounded work.
+  const bytesMax = isFair ? Math.max(RESULTS_BYTES_MAX, budget.bytes) : RESULTS_BYTES_MAX;
+  while (budget.bytes + bytes > bytesMax) {
+    const jobs = isFair ? (core.queues.get(budget.largestQueue)?.jobs ?? own) : own;
+    const { first } = jobs.resultTimers;
+    if (first === undefined) return;
+    dropResult(jobs, first);
+    budget.evicted += 1;
+  }
+}
+
+/** Removes a result. */
+export function dropResult(jobs: QueueJobs, record: ResultRecord): void {
+  jobs.resultTimers.remove(record);
+  jobs.results.remove(record);
+  if (record.origin !== undefined) jobs.foreignResults.delete(record.origin);
+}

@@ -1,0 +1,108 @@
+/** Writes a page to a checkpoint. views/checkpoints/page-decoding.ts reads it back. */
+
+import type { ByteWriter } from "@kqueuey/base";
+import { writeNotification } from "../../format/envelopes/notification.ts";
+import type { Job } from "../../format/messages/job-record.ts";
+import { encodeOptionalJob } from "../../format/messages/job-record.ts";
+import { writeBaseRows } from "./base-rows.ts";
+import type { FailureReasons } from "./failure-reasons.ts";
+import { COUNT_IN_TABLE, LEASE_MS_BITS } from "./lease-plane.ts";
+import type { NotificationPage } from "./notifications.ts";
+import { hasNotifications, notificationRow } from "./notifications.ts";
+import type { PageJobs } from "./page-jobs.ts";
+import {
+  FLAG_FAILED,
+  FLAG_LEASE,
+  FLAG_ORIGIN,
+  isReady,
+  ORIGIN_WORDS,
+  STATE,
+  STATE_MASK,
+} from "./page-layout.ts";
+import type { Receiver } from "./page-receivers.ts";
+import { encodeReceivers } from "./page-receivers.ts";
+
+/** The unit version of a page without failure reasons. */
+export const PAGE_UNIT_VERSION = 2;
+/** The unit version of a page with failure reasons, each of which follows its slot. */
+const FAILED_PAGE_UNIT_VERSION = 3;
+/** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
+export const JOB_PAGE_UNIT_VERSION = 4;
+/** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
+export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
+
+/** The parts of a `Page` that are stored. */
+interface StoredPage extends NotificationPage {
+  readonly queue: { readonly id: number; readonly failures: FailureReasons };
+  readonly firstSequence: number;
+  readonly baseSecond: number;
+  readonly size: number;
+  readonly live: number;
+  readonly base: Uint32Array;
+  readonly origin: Uint32Array | undefined;
+  readonly jobs: PageJobs | undefined;
+  readonly receivers: (Receiver | undefined)[] | undefined;
+  flags(slot: number): number;
+  token(slot: number): number;
+  leaseMsAndCount(slot: number): number;
+  firstReceived(slot: number): number;
+  receiveCount(slot: number): number;
+  targetQueue(slot: number): number;
+  failure(slot: number): string;
+  job(slot: number): Job | undefined;
+}
+
+/** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
+export function pageUnitVersion(page: StoredPage): number {
+  if (hasNotifications(page)) return NOTIFICATION_PAGE_UNIT_VERSION;
+  if ((page.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
+  for (let slot = 0; slot < page.used && page.queue.failures.size > 0; slot++) {
+    if (page.state(slot) !== STATE.dead && (page.flags(slot) & FLAG_FAILED) !== 0)
+      return FAILED_PAGE_UNIT_VERSION;
+  }
+  return PAGE_UNIT_VERSION;
+}
+
+/** Appends the checkpoint unit of a page. */
+export function encodePage(writer: ByteWriter, page: StoredPage): void {
+  const version = pageUnitVersion(page);
+  writer.u8(version);
+  writer.u48(page.queue.id);
+  writer.u48(page.firstSequence);
+  writer.u48(page.baseSecond);
+  writer.u16(page.size);
+  writer.u16(page.used);
+  writer.u16(page.live);
+  for (let slot = 0; slot < page.used; slot++) {
+    if (page.state(slot) === STATE.dead) continue;
+    const first = slot;
+    // Messages that have only been sent consist of their base rows, so they are written together.
+    const last = version < JOB_PAGE_UNIT_VERSION ? page.used - 1 : slot;
+    while (slot < last && page.flags(slot) === STATE.fresh && isReady(page.state(slot + 1))) slot++;
+    writeBaseRows(writer, page, first, slot);
+    encodeDetails(writer, page, slot);
+    if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, page.job(slot));
+    if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(page, slot));
+  }
+  encodeReceivers(writer, page);
+}
+
+function encodeDetails(writer: ByteWriter, page: StoredPage, slot: number): void {
+  const flags = page.flags(slot);
+  if ((flags & FLAG_LEASE) !== 0) {
+    // Write absolute values instead of offsets, so that equal states produce equal bytes.
+    writer.u48(page.token(slot));
+    writer.u32(page.leaseMsAndCount(slot));
+    writer.u48(page.firstReceived(slot));
+    if (page.leaseMsAndCount(slot) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
+      writer.u32(page.receiveCount(slot));
+    }
+    if ((flags & STATE_MASK) === STATE.outbox) writer.u48(page.targetQueue(slot));
+  }
+  if ((flags & FLAG_ORIGIN) !== 0) {
+    for (let word = 0; word < ORIGIN_WORDS; word++) {
+      writer.u32(page.origin?.[page.row(slot) * ORIGIN_WORDS + word] ?? 0);
+    }
+  }
+  if ((flags & FLAG_FAILED) !== 0) writer.text(page.failure(slot));
+}

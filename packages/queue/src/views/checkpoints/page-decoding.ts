@@ -1,0 +1,113 @@
+/** Reads and validates the checkpoint unit of a page, which state/pages/page-encoding.ts writes. */
+
+import { ByteReader, encodeUtf8 } from "@kqueuey/base";
+import { readNotification } from "../../format/envelopes/notification.ts";
+import { FAILURE_BYTES_MAX } from "../../format/limits.ts";
+import { decodeJob } from "../../format/messages/job-record.ts";
+import { decodeFlag } from "../../format/queues/job-attributes.ts";
+import type { Core } from "../../state/core.ts";
+import { decodeLease } from "../../state/pages/lease-plane.ts";
+import { setNotification } from "../../state/pages/notifications.ts";
+import {
+  JOB_PAGE_UNIT_VERSION,
+  NOTIFICATION_PAGE_UNIT_VERSION,
+  PAGE_UNIT_VERSION,
+  pageUnitVersion,
+} from "../../state/pages/page-encoding.ts";
+import {
+  BASE_WORDS,
+  FLAG_BACKOFF,
+  FLAG_FAILED,
+  FLAG_LEASE,
+  FLAG_ORIGIN,
+  FLAG_REISSUED,
+  ORIGIN_WORDS,
+  PAGE_SLOTS_MAX,
+  PAGE_SLOTS_MIN,
+  STATE,
+  STATE_MASK,
+} from "../../state/pages/page-layout.ts";
+import { decodeReceivers } from "../../state/pages/page-receivers.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+
+/** Decodes a page into the pool, without linking its messages. Returns undefined if the unit is malformed. */
+export function decodePage(
+  core: Core,
+  unit: { number: number; bytes: Uint8Array; queue: QueueState },
+): QueuePage | undefined {
+  const reader = new ByteReader(unit.bytes);
+  const version = reader.u8();
+  if (version < PAGE_UNIT_VERSION || version > NOTIFICATION_PAGE_UNIT_VERSION) return undefined;
+  if (reader.u48() !== unit.queue.id) return undefined;
+  const firstSequence = reader.u48();
+  const baseSecond = reader.u48();
+  const size = reader.u16();
+  const used = reader.u16();
+  const live = reader.u16();
+  const sized = size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX && (size & (size - 1)) === 0;
+  if (!sized || used > size || firstSequence === 0) return undefined;
+  const { number, queue } = unit;
+  const page = core.pool.allocate({ number, queue, size, firstSequence, baseSecond });
+  page.base.fill(0);
+  if (queue.fifo !== undefined) page.chain = new Uint32Array(size);
+  page.used = used;
+  page.live = live;
+  page.saved = true;
+  core.stored += live;
+  let least = 0;
+  let lastEntry = 0;
+  for (let i = 0; i < live; i++) {
+    const slot = reader.u16();
+    if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return undefined;
+    if (version >= JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
+      page.setJob(slot, decodeJob(reader));
+    if (version === NOTIFICATION_PAGE_UNIT_VERSION)
+      setNotification(page, slot, readNotification(reader, page.originSequence(slot)));
+    if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
+    lastEntry = page.entry(slot);
+    least = slot + 1;
+  }
+  decodeReceivers(reader, page);
+  return reader.ok && reader.remaining === 0 && version === pageUnitVersion(page)
+    ? page
+    : undefined;
+}
+
+function decodeSlot(
+  core: Core,
+  page: QueuePage,
+  from: { slot: number; reader: ByteReader },
+): boolean {
+  const { slot, reader } = from;
+  const at = slot * BASE_WORDS;
+  reader.u32s(page.base, at, BASE_WORDS);
+  const flags = page.flags(slot);
+  const state = flags & STATE_MASK;
+  const leaseNeeded = state === STATE.leased || state === STATE.outbox;
+  if (state < STATE.delayed || state > STATE.outbox) return false;
+  if (page.next(slot) !== 0) return false;
+  const isFifo = page.queue.fifo !== undefined;
+  if (isFifo && page.group(slot) === 0) return false;
+  if ((flags & FLAG_REISSUED) !== 0 && !isFifo) return false;
+  if ((flags & FLAG_BACKOFF) !== 0 && (flags & STATE_MASK) !== STATE.delayed) return false;
+  if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
+  if (leaseNeeded || state === STATE.delayed || (flags & FLAG_LEASE) !== 0)
+    core.pool.ensureLeasePlane(page);
+  if ((flags & FLAG_LEASE) !== 0) {
+    const lease = decodeLease(reader);
+    if (lease === undefined) return false;
+    page.setLease(slot, lease);
+    if (state === STATE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
+  }
+  if ((flags & FLAG_ORIGIN) !== 0) {
+    page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);
+    reader.u32s(page.origin, slot * ORIGIN_WORDS, ORIGIN_WORDS);
+    page.hasMovedMessages ||= page.originQueue(slot) !== 0;
+  }
+  if ((flags & FLAG_FAILED) !== 0) {
+    const failure = reader.text();
+    if (failure === "" || encodeUtf8(failure).length > FAILURE_BYTES_MAX) return false;
+    page.setFailure(slot, failure);
+  }
+  return reader.ok;
+}

@@ -1,0 +1,53 @@
+/** Adds the messages of a loaded page to the indexes that checkpoints do not store. */
+
+import { attachJob } from "../../apply/messages/job-index.ts";
+import { trackEnqueueSecond } from "../../apply/messages/state-transitions.ts";
+import { isInReadyHeap, retainTenant, tenantReady } from "../../apply/order/fair.ts";
+import { linkLast } from "../../apply/order/fifo.ts";
+import type { Core } from "../../state/core.ts";
+import type { Located } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
+import type { QueuePage } from "../../state/queue.ts";
+
+/** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
+export function linkPage(core: Core, page: QueuePage, outbox: Located[]): boolean {
+  const queue = page.queue;
+  const { fifo } = queue;
+  for (let slot = 0; slot < page.used; slot++) {
+    const state = page.state(slot);
+    if (state === STATE.dead) continue;
+    const second = page.enqueuedSecond(slot);
+    page.oldestSecond = Math.min(page.oldestSecond, second);
+    const job = page.job(slot);
+    if (job !== undefined) attachJob(core, page, slot, job);
+    if (fifo !== undefined) {
+      const group = page.group(slot);
+      if (!fifo.groups.has(group)) return false;
+      if (state === STATE.outbox) fifo.groups.retain(group);
+      else linkLast(core.pool, fifo, page, slot);
+    } else if (!linkToTenant(page, slot)) return false;
+    if (state === STATE.delayed) core.delays.insert(page, slot);
+    else if (state === STATE.leased)
+      core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
+    else if (state === STATE.outbox) outbox.push({ page, slot });
+    else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
+    else page.setReady(slot, state === STATE.redelivered);
+  }
+  if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
+  if (page.freshCount > 0) queue.pages.setReady(page, false, true);
+  if (page.redeliveredCount > 0) queue.pages.setReady(page, true, true);
+  return true;
+}
+
+/** Counts a message towards its message group in a standard queue. Returns false if the queue has no such group. */
+function linkToTenant(page: QueuePage, slot: number): boolean {
+  const { fair } = page.queue;
+  const group = page.group(slot);
+  if (group === 0) return true;
+  if (fair === undefined || !fair.tenants.has(group)) return false;
+  retainTenant(fair, page, slot);
+  if (fair.tenants.parkedUntil(group) > 0) fair.parked.add(group);
+  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);
+  return true;
+}

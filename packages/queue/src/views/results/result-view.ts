@@ -1,0 +1,69 @@
+/** Looks up the state or the result of one message by its id. */
+
+import { toHex } from "@kqueuey/base";
+import { firstSequenceOf } from "../../apply/results/results.ts";
+import type { QueueId } from "../../format/ids.ts";
+import type { Core } from "../../state/core.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import { ENDINGS } from "../../state/results/result-record.ts";
+import { findById, ownSequence } from "../messages/explain-view.ts";
+
+/** The states in which a lookup can find a message. */
+export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
+  "unknown",
+  "waiting",
+  "running",
+  ...ENDINGS,
+];
+
+/** The state or the result of one message. */
+export interface ResultView {
+  readonly status: (typeof RESULT_STATUSES)[number];
+  /** The sequence number under which `drainEnded` reports the message, or 0 if it is not needed or not known. */
+  readonly sequence: number;
+  /** False if the message's end will not be reported, because it was sent without the option to keep its result. */
+  readonly keepsResult: boolean;
+  readonly value: Uint8Array;
+  readonly progress: string;
+  readonly failure: string;
+  /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
+  readonly owner?: string | undefined;
+}
+
+const UNKNOWN: ResultView = {
+  status: "unknown",
+  sequence: 0,
+  keepsResult: false,
+  value: new Uint8Array(0),
+  progress: "",
+  failure: "",
+};
+
+/** Looks up the message with this 16-byte id. Returns undefined if the queue does not exist. */
+export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): ResultView | undefined {
+  const queue = core.queues.get(queueId);
+  if (queue === undefined) return undefined;
+  const own = ownSequence(core, queue, id);
+  if (own === undefined && !core.rules.reportsForeignIds) return UNKNOWN;
+  const record = queue.jobs?.results.get(own ?? toHex(id));
+  const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
+  // A message with any other result may have become a dead letter, which can come back.
+  if (kept?.status === "done" || kept?.status === "cancelled") return kept;
+  const found = findById(core, queue, { id, own });
+  const state = found?.page.state(found.slot);
+  const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
+  // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
+  const mayBeElsewhere = core.rules.reportsForeignIds && (queue.jobs?.followUps ?? 0) > 0;
+  if (found === undefined || sequence === 0 || state === STATE.outbox)
+    return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
+  const job = found.page.job(found.slot);
+  return {
+    status: state === STATE.leased ? "running" : "waiting",
+    sequence,
+    keepsResult: (job?.keepResultMs ?? 0) > 0,
+    value: UNKNOWN.value,
+    progress: job?.progress ?? "",
+    failure: found.page.failure(found.slot),
+    owner: job?.owner,
+  };
+}
