@@ -66,15 +66,15 @@ export class QueueMachine extends MachineQueries {
 
   /**
    * Archives a few request records if they are due at cluster time `now`, and returns true if more are due. Each entry
-   * does the same, but an idle cluster has few entries, and a generation must be archived before the state drops it.
+   * does the same, but an idle cluster has few entries, and a period must be archived before the state drops it.
    */
   archiveIfDue(now: number): boolean {
     return this.#core.requests.archive.archiveIfDue(now);
   }
 
-  /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */
-  restoreGeneration(generation: ArchivedGeneration): boolean {
-    return this.#core.requests.archive.restore(generation);
+  /** Adds an archived period from disk or from a peer. Returns false if it is malformed. */
+  restoreGeneration(period: ArchivedGeneration): boolean {
+    return this.#core.requests.archive.restore(period);
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Tests the job features that concern single messages: cancellation, slots, retries, expiry, length and results. */
 import { decodeUtf8, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { ATTEMPT_HISTORIES_MAX, HOUSEKEEPING_STEPS_MAX } from "../src/format/limits.ts";
+import { ATTEMPT_LISTS_MAX, HOUSEKEEPING_STEPS_MAX } from "../src/format/limits.ts";
 import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
 import { Driver, resumed } from "./driver.ts";
 import { HOUR, leasesOf, send } from "./fixtures.ts";
@@ -199,7 +199,7 @@ describe("retries", () => {
       (attributes, i) => ({ op: "create", queue: i + 1, attributes }) as const,
     );
     driver.run([{ op: "raise", level: 5 }, ...creations]);
-    for (let failed = 0; failed <= ATTEMPT_HISTORIES_MAX; failed += 1_000) {
+    for (let failed = 0; failed <= ATTEMPT_LISTS_MAX; failed += 1_000) {
       driver.run([send(1, 1_000)]);
       driver.run([
         { op: "fail", queue: 1, leases: leasesOf(driver, 1, 1_000, 9), failure: "boom" },
@@ -207,7 +207,7 @@ describe("retries", () => {
     }
     const around = driver.machine.peek(queueId(2), {
       order: "all",
-      after: ATTEMPT_HISTORIES_MAX - 1,
+      after: ATTEMPT_LISTS_MAX - 1,
       limit: 2,
     });
     expect(around?.messages.map(({ job, failure }) => [job?.attempts.length, failure])).toEqual([

@@ -79,9 +79,9 @@ describe("recognising retries", () => {
     });
     expect(machine.archivedOutcome(encodeCommand(send(1, 1)), summary)).toBeUndefined();
     const other = new QueueMachine({ group: groupId(0) });
-    const generations = [...machine.archivedGenerations()];
-    expect(generations.length).toBeGreaterThan(0);
-    for (const generation of generations) expect(other.restoreGeneration(generation)).toBe(true);
+    const periods = [...machine.archivedGenerations()];
+    expect(periods.length).toBeGreaterThan(0);
+    for (const period of periods) expect(other.restoreGeneration(period)).toBe(true);
     expect(other.archivedOutcome(encodeCommand(sent), summary)).toMatchObject({ kind: "sent" });
   });
 

@@ -1,6 +1,6 @@
 /**
- * The messages that one receive has leased, in grant order. They are kept as runs, so a follower does no work here for
- * each message of a batch. A run consists of consecutive slots of one page whose fencing tokens are consecutive and
+ * The messages that one receive has leased, in grant order. They are kept as ranges, so a follower does no work here for
+ * each message of a batch. A range consists of consecutive slots of one page whose fencing tokens are consecutive and
  * whose leases are otherwise equal.
  */
 import type { ByteWriter } from "@kqueuey/base";
@@ -9,7 +9,7 @@ import type { QueuePage } from "../state/queue.ts";
 /** A list of leased messages, which is reused for all commands. */
 export class LeasedMessages {
   #count = 0;
-  /** The page of each run. The other two arrays keep their capacity, and may have stale values beyond its length. */
+  /** The page of each range. The other two arrays keep their capacity, and may have stale values beyond its length. */
   #pages: QueuePage[] = [];
   readonly #firstSlots: number[] = [];
   readonly #lengths: number[] = [];
@@ -25,7 +25,7 @@ export class LeasedMessages {
     this.#pages = [];
   }
 
-  /** Adds a message as the start of a new run. */
+  /** Adds a message as the start of a new range. */
   add(page: QueuePage, slot: number): void {
     this.#firstSlots[this.#pages.length] = slot;
     this.#lengths[this.#pages.length] = 1;
@@ -33,23 +33,23 @@ export class LeasedMessages {
     this.#count += 1;
   }
 
-  /** Adds the next `count` slots to the last run. */
-  extendRun(count: number): void {
+  /** Adds the next `count` slots to the last range. */
+  extendRange(count: number): void {
     const last = this.#pages.length - 1;
     this.#lengths[last] = (this.#lengths[last] ?? 0) + count;
     this.#count += count;
   }
 
-  forEachRun(visit: (page: QueuePage, firstSlot: number, length: number) => void): void {
-    this.#pages.forEach((page, run) => {
-      visit(page, this.#firstSlots[run] ?? 0, this.#lengths[run] ?? 0);
+  forEachRange(visit: (page: QueuePage, firstSlot: number, length: number) => void): void {
+    this.#pages.forEach((page, range) => {
+      visit(page, this.#firstSlots[range] ?? 0, this.#lengths[range] ?? 0);
     });
   }
 
   /** Visits each message with its position in the grant. */
   forEachMessage(visit: (page: QueuePage, slot: number, position: number) => void): void {
     let position = 0;
-    this.forEachRun((page, first, length) => {
+    this.forEachRange((page, first, length) => {
       for (let slot = first; slot < first + length; slot++) visit(page, slot, position++);
     });
   }
@@ -67,13 +67,13 @@ export class LeasedMessages {
   }
 
   /**
-   * Writes the sequence numbers of one or more messages as ranges of (first, length). Adjacent runs are merged, because
-   * the bytes are replicated state, whereas runs may differ between replicas.
+   * Writes the sequence numbers of one or more messages as pairs of (first, length). Adjacent ranges are merged, because
+   * the bytes are replicated state, whereas the boundaries between ranges may differ between replicas.
    */
   writeSequences(record: ByteWriter): void {
     let first = -1;
     let length = 0;
-    this.forEachRun((page, slot, runLength) => {
+    this.forEachRange((page, slot, rangeLength) => {
       const sequence = page.firstSequence + slot;
       if (sequence !== first + length) {
         record.u48(sequence);
@@ -81,7 +81,7 @@ export class LeasedMessages {
         first = sequence;
         length = 0;
       }
-      length += runLength;
+      length += rangeLength;
       record.setU16(record.length - 2, length);
     });
   }

@@ -70,7 +70,7 @@ it("the limits equal those of every released version", () => {
     MATCH_VECTOR_MAX: 64,
     RETRY_DELAY_MS_MAX: 30 * DAY,
     ATTEMPTS_MAX: 10,
-    ATTEMPT_HISTORIES_MAX: 100_000,
+    ATTEMPT_LISTS_MAX: 100_000,
     LIMIT_COUNT_MAX: 1_000_000,
     DUE_MS_MAX: 366 * DAY,
     RATE_PERIOD_MS_MAX: 31 * DAY,

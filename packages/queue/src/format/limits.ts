@@ -135,7 +135,7 @@ export const RETRY_DELAY_MS_MAX = 2_592_000_000;
 /** The number of failed attempts that are kept per message. */
 export const ATTEMPTS_MAX = 10;
 /** The maximum number of a queue's messages whose attempts are kept. The others keep only their last failure reason. */
-export const ATTEMPT_HISTORIES_MAX = 100_000;
+export const ATTEMPT_LISTS_MAX = 100_000;
 /** The highest in-flight limit, and the highest count and burst of a rate limit. */
 export const LIMIT_COUNT_MAX = 1_000_000;
 /** The longest period of a rate limit: 31 days. */

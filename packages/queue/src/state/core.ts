@@ -1,7 +1,7 @@
 /** The mutable state of a `QueueMachine`, which all of its operations share. */
 
 import type { GroupId } from "@kqueuey/base";
-import type { EndedHold } from "../format/cluster/freeze-commands.ts";
+import type { EndedFreeze } from "../format/cluster/freeze-commands.ts";
 import type { StoredLayout } from "../format/commands/command.ts";
 import type { MatchVector } from "../format/entries/entry.ts";
 import type { QueueId } from "../format/ids.ts";
@@ -83,14 +83,14 @@ export const STEP = {
 export interface MachineTuning {
   /** A page of the message index is shrunk when it has at least this many slots per live message. */
   readonly sparseSlots?: number;
-  /** Whether consecutive messages are processed together, which is the default. See pages/runs.ts. */
-  readonly usesRuns?: boolean;
+  /** Whether consecutive messages are processed together, which is the default. See ranges.ts. */
+  readonly usesRanges?: boolean;
 }
 
 /** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */
 export class Core {
   readonly group: GroupId;
-  readonly usesRuns: boolean;
+  readonly usesRanges: boolean;
   /** The index of the last entry that was applied or skipped. */
   appliedIndex = 0;
   /** Cluster time: the highest timestamp of any applied entry. */
@@ -106,8 +106,8 @@ export class Core {
   restoredFrom: string | undefined = undefined;
   /** The index of the entry that completed a restore, if this process applied it, or 0. Not replicated. */
   restoreCompletedIndex = 0;
-  /** The last backup hold whose end this process applied. Not replicated. */
-  endedHold: EndedHold | undefined = undefined;
+  /** The last backup freeze whose end this process applied. Not replicated. */
+  endedHold: EndedFreeze | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
@@ -158,9 +158,9 @@ export class Core {
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
 
-  constructor(group: GroupId, { sparseSlots, usesRuns = true }: MachineTuning = {}) {
+  constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
     this.group = group;
-    this.usesRuns = usesRuns;
+    this.usesRanges = usesRanges;
     this.pool = new PagePool(sparseSlots);
     this.wheel = new TimingWheel(this.pool);
   }

@@ -2,7 +2,7 @@
  * Finds the messages of an outbox, and reads and writes their tags. A message's slot holds everything that is
  * replicated. Its token is its number in the outbox, its deadline is the time at which it entered, and its lease
  * duration is a tag: the index of its purpose times 2, plus 1 once it is shipped, plus 256 once it has survived a
- * purge. The tag of a copy has more fields: see topics/copy-tag.ts.
+ * purge. The tag of a copy has more fields: see copy-tag.ts.
  */
 
 import { must } from "@kqueuey/base";

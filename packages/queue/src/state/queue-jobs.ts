@@ -55,14 +55,14 @@ export class QueueJobs {
   /** How many of those are still in the outbox. */
   waitingFollowUps = 0;
   /** The number of messages that have recorded attempts. */
-  histories = 0;
+  attemptLists = 0;
   readonly buckets: RecordTable<string, GroupBucket>;
   readonly bucketTimers: TimerHeap<GroupBucket>;
   readonly results: RecordTable<ResultKey, ResultRecord>;
   readonly resultTimers: TimerHeap<ResultRecord>;
   /** The `origin` of each result that has one. */
   readonly foreignResults: Set<StoredMessage> = new Set();
-  /** The results of the latest runs that group 0 has offered. See schedules/store-runs.ts. */
+  /** The results of the latest runs that group 0 has offered. See store-runs.ts. */
   readonly runDecisions: RecordTable<number, RunDecision>;
   /** The schedules of feature level 5. At level 6, they move to the registry in group 0. */
   readonly schedules: RecordTable<string, ScheduleRecord>;

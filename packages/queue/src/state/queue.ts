@@ -24,7 +24,7 @@ import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
 import { type JobDeps, QueueJobs } from "./queue-jobs.ts";
 import type { ExpiryRecord } from "./statistics/expiry-record.ts";
-import type { IdRun } from "./statistics/id-ranges.ts";
+import type { IdRange } from "./statistics/id-ranges.ts";
 import type { JobEventCounts } from "./statistics/job-events.ts";
 import { decodeTopic, type TopicState } from "./topics/topic-state.ts";
 import type { OutboxLane } from "./transfers/outbox-lane.ts";
@@ -99,7 +99,7 @@ export class QueueState implements Unit {
   isFollowUpTarget = false;
   /** The parked groups from this number on have not been reviewed since the group limit changed. 0 means none. */
   reviewFrom = 0;
-  /** Whether the queue's job state must not grow, because a node is short of memory. See jobs/memory-cap.ts. */
+  /** Whether the queue's job state must not grow, because a node is short of memory. See memory-cap.ts. */
   isCapped = false;
   /** The sequence number of the next message. */
   nextSequence = 1;
@@ -143,9 +143,9 @@ export class QueueState implements Unit {
   /** The same for the time to live, which is a routine end and is only recorded for explanations. */
   ttlExpiries: ExpiryRecord | undefined = undefined;
   /** The ids of recent follow-up messages, for explanations. Not replicated. See fates.ts. */
-  followUpIds: Record<"arrived" | "forwarded", IdRun[]> | undefined = undefined;
+  followUpIds: Record<"arrived" | "forwarded", IdRange[]> | undefined = undefined;
   /** The same for the copies that have arrived from topics. */
-  copyIds: IdRun[] | undefined = undefined;
+  copyIds: IdRange[] | undefined = undefined;
   /** The first sequence number that was assigned after this replica loaded the queue. Not replicated. */
   observedFrom = 1;
   /** True while the queue is in the list of queues whose long polls are to be woken. */

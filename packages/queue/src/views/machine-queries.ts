@@ -5,7 +5,7 @@ import { lineageOf } from "../apply/cluster/after-restore.ts";
 import { replayOutcome } from "../apply/dedup/replay.ts";
 import { isHousekeepingPending, nextDueTime } from "../apply/entries/housekeeping.ts";
 import { queueAllowance } from "../apply/limits/delivery-limits.ts";
-import type { EndedHold } from "../format/cluster/freeze-commands.ts";
+import type { EndedFreeze } from "../format/cluster/freeze-commands.ts";
 import type { CommandKind, StoredLayout } from "../format/commands/command.ts";
 import { REQUEST_HASH, requestIdBytes } from "../format/commands/command.ts";
 import type { GrantedOutcome, Outcome } from "../format/commands/outcome.ts";
@@ -117,8 +117,8 @@ export class MachineQueries {
     return this.#core.restoreCompletedIndex;
   }
 
-  /** The last backup hold that ended without anything being logged during it, if this machine applied its end. */
-  get endedHold(): EndedHold | undefined {
+  /** The last backup freeze that ended without anything being logged during it, if this machine applied its end. */
+  get endedHold(): EndedFreeze | undefined {
     return this.#core.endedHold;
   }
 
@@ -230,11 +230,11 @@ export class MachineQueries {
   }
 
   /**
-   * Yields the complete generations (about one minute of requests each) of the request archive, oldest first. They are
+   * Yields the complete periods (about one minute of requests each) of the request archive, oldest first. They are
    * identical on all replicas.
    */
   archivedGenerations(): Iterable<ArchivedGeneration> {
-    return this.#core.requests.archive.generations();
+    return this.#core.requests.archive.periods();
   }
 
   /**

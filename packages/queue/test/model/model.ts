@@ -398,10 +398,10 @@ export class Model {
       return sequence;
     });
     const firstSequence = sequences[0] ?? 0;
-    const isRun = sequences.every((sequence, i) => sequence === firstSequence + i);
+    const isConsecutive = sequences.every((sequence, i) => sequence === firstSequence + i);
     const count = sequences.length;
     const each = {
-      ...(isRun ? {} : { sequences }),
+      ...(isConsecutive ? {} : { sequences }),
       ...(queue.nextSequence - newFrom < count ? { newFrom } : {}),
     };
     return { kind: "sent", queueId: queue.id, firstSequence, count, ...each, replayed: false };

@@ -18,17 +18,17 @@ interface ModelSession {
 }
 
 export class RequestsModel {
-  #generationStart = 0;
+  #periodStart = 0;
   #current = new Map<string, RetryRecord>();
   #previous = new Map<string, RetryRecord>();
   readonly #sessions = new Map<number, ModelSession>();
   #nextSession = 1;
 
   advance(now: number): void {
-    if (now - this.#generationStart < 60_000) return;
+    if (now - this.#periodStart < 60_000) return;
     this.#previous = this.#current;
     this.#current = new Map();
-    this.#generationStart = now;
+    this.#periodStart = now;
   }
 
   openSession(): number {

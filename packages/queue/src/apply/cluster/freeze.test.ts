@@ -1,4 +1,4 @@
-/** Tests that the state machine accepts the end of a hold only if nothing was logged during the hold. */
+/** Tests that the state machine accepts the end of a freeze only if nothing was logged during the freeze. */
 import { clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { endHoldCommand, holdCommand } from "../../format/cluster/freeze-commands.ts";
@@ -24,8 +24,8 @@ function applied(...entries: readonly (readonly Uint8Array[])[]) {
   return { machine, outcomes };
 }
 
-describe("the hold of a backup", () => {
-  test("an end that directly follows its hold marks the entry for the snapshot", () => {
+describe("the freeze of a backup", () => {
+  test("an end that directly follows its freeze marks the entry for the snapshot", () => {
     const { machine, outcomes } = applied([HOLD], [END]);
     expect(outcomes).toMatchObject([{ kind: "held", index: 1 }, { kind: "done" }]);
     expect(machine.endedHold).toEqual({ attempt: ATTEMPT, index: 2 });
@@ -33,7 +33,7 @@ describe("the hold of a backup", () => {
 
   test.each([
     ["another entry", [[HOLD], [], [END]]],
-    ["a late duplicate of the hold", [[HOLD], [HOLD], [END]]],
+    ["a late duplicate of the freeze", [[HOLD], [HOLD], [END]]],
     ["another command in the end's entry", [[HOLD], [OTHER, END]]],
   ])("an end is rejected after %s", (_, entries) => {
     const { machine, outcomes } = applied(...entries);

@@ -7,16 +7,16 @@ import type { Core } from "../../state/core.ts";
 import { type Call, finish, reject } from "../call.ts";
 
 /** Applies `hold`, whose outcome tells the caller where in the log it is. */
-export function applyHold(call: Call): void {
+export function applyFreeze(call: Call): void {
   if (call.needsOutcome) call.outcome = { kind: "held", index: call.index as LogIndex };
 }
 
-/** Applies `endHold`, which is accepted only as the sole command of the entry that directly follows its hold. */
-export function applyEndHold(core: Core, call: Call): void {
+/** Applies `endHold`, which is accepted only as the sole command of the entry that directly follows its freeze. */
+export function applyEndFreeze(core: Core, call: Call): void {
   const attempt = call.u48();
-  const holdIndex = call.u48();
-  const followsHold = call.index === holdIndex + 1 && call.isOnlyCommand;
-  if (!followsHold) {
+  const freezeIndex = call.u48();
+  const followsFreeze = call.index === freezeIndex + 1 && call.isOnlyCommand;
+  if (!followsFreeze) {
     reject(core, call, "not-as-expected");
     return;
   }

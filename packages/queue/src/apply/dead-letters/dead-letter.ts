@@ -5,7 +5,7 @@
  *
  * At every log index the message is counted in exactly one queue. A move within the Raft group is atomic. For a move to
  * another Raft group, the message waits in the source queue's outbox until the target has accepted it. A "detached"
- * message is between two states: see pages/state-transitions.ts.
+ * message is between two states: see state-transitions.ts.
  */
 
 import { assert } from "@kqueuey/base";

@@ -1,5 +1,5 @@
 /**
- * Frees the deduplication key of a cancelled message, from feature level 6. dedup/key-marks.ts defines the marks.
+ * Frees the deduplication key of a cancelled message, from feature level 6. key-marks.ts defines the marks.
  *
  * A FIFO send has a request id of its own, so a cancellation releases its key at once. In a standard queue the key *is*
  * the request id, and a late copy of the original send would store the cancelled message again. The cancellation

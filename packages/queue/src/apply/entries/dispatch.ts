@@ -15,7 +15,7 @@ import {
 } from "../catalogue/topic-admin.ts";
 import { applyChangeMessage } from "../changes/change-message.ts";
 import { applyInit, applyOpenSession, applyRaiseLevel } from "../cluster/cluster-commands.ts";
-import { applyEndHold, applyHold } from "../cluster/freeze.ts";
+import { applyEndFreeze, applyFreeze } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
@@ -80,8 +80,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   initCluster: applyInit,
   raiseLevel: applyRaiseLevel,
   setLayout: applySetLayout,
-  hold: (_core, call) => applyHold(call),
-  endHold: applyEndHold,
+  hold: (_core, call) => applyFreeze(call),
+  endHold: applyEndFreeze,
   recoverGroup: applyRecoverGroup,
   ship: applyShip,
   deliver: applyDeliver,

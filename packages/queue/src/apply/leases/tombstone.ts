@@ -5,7 +5,7 @@
 import { SETTLED } from "../../format/commands/outcome.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import { type Call, queueOf } from "../call.ts";
-import { deleteRun } from "../messages/ranges.ts";
+import { deleteRange } from "../messages/ranges.ts";
 import { completeSettle, settle } from "./settle.ts";
 
 /** The size of a sequence number and a fencing token in a `tombstone` command. */
@@ -27,7 +27,7 @@ export function applyTombstone(core: Core, call: Call): void {
     const end = done + (hasRanges ? call.u16() : readRange(call, sequence, token, count - done));
     while (done < end) {
       const max = end - done - 1;
-      const run = max > 0 ? deleteRun(core, queue, { sequence, token, max }) : 0;
+      const range = max > 0 ? deleteRange(core, queue, { sequence, token, max }) : 0;
       const result = settle(core, queue, {
         kind: "tombstone",
         sequence,
@@ -38,13 +38,13 @@ export function applyTombstone(core: Core, call: Call): void {
       call.results[done] = result;
       if (result !== SETTLED.ok) allOk = false;
       core.chain.mix(sequence * 8 + result);
-      if (run > 0) {
-        call.results.fill(SETTLED.ok, done + 1, done + 1 + run);
-        core.chain.mixSeries((sequence + 1) * 8 + SETTLED.ok, 8, run);
+      if (range > 0) {
+        call.results.fill(SETTLED.ok, done + 1, done + 1 + range);
+        core.chain.mixSeries((sequence + 1) * 8 + SETTLED.ok, 8, range);
       }
-      done += 1 + run;
-      sequence += 1 + run;
-      token += 1 + run;
+      done += 1 + range;
+      sequence += 1 + range;
+      token += 1 + range;
     }
   }
   completeSettle(call, queue, count, allOk);

@@ -3,7 +3,7 @@
  * count of attempt lists. It changes no message's state, so state-transitions.ts can call it.
  */
 
-import { ATTEMPT_HISTORIES_MAX, ATTEMPTS_MAX } from "../../format/limits.ts";
+import { ATTEMPT_LISTS_MAX, ATTEMPTS_MAX } from "../../format/limits.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
@@ -18,11 +18,11 @@ import { firstSequenceOf } from "../results/results.ts";
 export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
   const { queue } = page;
   const jobs = jobsOf(core, queue);
-  const dropsAttempts = job.attempts.length > 0 && jobs.histories >= ATTEMPT_HISTORIES_MAX;
+  const dropsAttempts = job.attempts.length > 0 && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
   // Only a message from another queue can arrive with attempts.
   page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
   if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
-  if (job.attempts.length > 0 && !dropsAttempts) jobs.histories += 1;
+  if (job.attempts.length > 0 && !dropsAttempts) jobs.attemptLists += 1;
   if (job.priority !== "normal") {
     jobs.isPrioritized = true;
     queue.fair ??= new FairState(core, queue.id);
@@ -70,7 +70,7 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
   const jobs = jobsOf(core, queue);
   const successor = successorOf(page, slot);
   page.setJob(slot, undefined);
-  if (job.attempts.length > 0) jobs.histories -= 1;
+  if (job.attempts.length > 0) jobs.attemptLists -= 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
   if (job.keepResultMs > 0)
     core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, slot) });
@@ -88,9 +88,9 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   const job = page.job(slot) ?? PLAIN_JOB;
   const jobs = jobsOf(core, page.queue);
   const last = job.attempts.at(-1);
-  const isAtLimit = last === undefined && jobs.histories >= ATTEMPT_HISTORIES_MAX;
+  const isAtLimit = last === undefined && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
   if (dropsDetail(core, page.queue, "attempt", isAtLimit)) return;
-  if (last === undefined) jobs.histories += 1;
+  if (last === undefined) jobs.attemptLists += 1;
   // A message usually fails for the same reason again, and its attempts then share one string.
   const text = last?.failure === failure ? last.failure : failure;
   const attempt = { number: page.receiveCount(slot), failedAtMs: core.wall, failure: text };
@@ -106,6 +106,6 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   jobs.slots = new Map();
   jobs.positions = new Map();
   jobs.waitingFollowUps = 0;
-  jobs.histories = 0;
+  jobs.attemptLists = 0;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });
 }

@@ -1,9 +1,9 @@
 /**
- * Sends, leases and acknowledges a run of consecutive messages of one page in a single step. The first message of a run
+ * Sends, leases and acknowledges a range of consecutive messages of one page in a single step. The first message of a range
  * takes the general path in state-transitions.ts. The functions here handle the messages after it: they copy its rows,
- * and update the counters and the timing wheel once. A run ends at the first message that needs different treatment.
+ * and update the counters and the timing wheel once. A range ends at the first message that needs different treatment.
  *
- * The resulting state and chain hash are exactly those of the general path, so runs appear in no stored format, and
+ * The resulting state and chain hash are exactly those of the general path, so ranges appear in no stored format, and
  * replicas need not agree on them. page.ts and lease-plane.ts describe the words of a row.
  */
 
@@ -32,8 +32,8 @@ import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 
-/** The flags on which a run depends. An origin, which every copy from a topic has, affects no step of a run. */
-const RUN_FLAGS = 0xff & ~FLAG_ORIGIN;
+/** The flags on which a range depends. An origin, which every copy from a topic has, affects no step of a range. */
+const RANGE_FLAGS = 0xff & ~FLAG_ORIGIN;
 /** Those flags of a leased message without a failure reason. */
 const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
 /** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
@@ -56,13 +56,13 @@ export function passMessage(call: Call, isBatch: boolean): number {
  * Appends up to `max` further messages of a send while they have `delayWord` and fit into the page. The last
  * message of the page must be the command's previous one, and ready. Returns the number of messages appended.
  */
-export function appendRun(
+export function appendRange(
   core: Core,
   call: Call,
   page: QueuePage,
   { max, delayWord }: { readonly max: number; readonly delayWord: number },
 ): number {
-  if (!core.usesRuns) return 0;
+  if (!core.usesRanges) return 0;
   const { base, ready, queue, used: start } = page;
   const isBatch = call.kind === "sendBatch";
   const entryLow = base[(start - 1) * BASE_WORDS] ?? 0;
@@ -97,14 +97,14 @@ export function appendRun(
  * Leases the never-received messages that follow `first`, which the current receive has just leased, and adds them to
  * the call. Reduces `budget` accordingly.
  */
-export function leaseRun(
+export function leaseRange(
   core: Core,
   call: Call,
   { page, first }: { readonly page: QueuePage; readonly first: number },
   budget: { messages: number; bytes: number },
 ): void {
   const { base, ready, queue, lease, firstSequence } = page;
-  if (lease === undefined || !startsRun(core, page, first) || page.receiveCount(first) !== 1)
+  if (lease === undefined || !startsRange(core, page, first) || page.receiveCount(first) !== 1)
     return;
   const token = lease[first * LEASE_WORDS + TOKEN_WORD] ?? 0;
   if (!isNear(token + PAGE_SLOTS_MAX)) return;
@@ -118,9 +118,9 @@ export function leaseRun(
     const row = slot * BASE_WORDS;
     const offsetAndFlags = base[row + 1] ?? 0;
     const bytes = sizeOfClass((base[row + 3] ?? 0) & 0xff);
-    if ((offsetAndFlags & RUN_FLAGS) !== STATE.fresh || bytes > budget.bytes) break;
+    if ((offsetAndFlags & RANGE_FLAGS) !== STATE.fresh || bytes > budget.bytes) break;
     budget.bytes -= bytes;
-    base[row + 1] = (offsetAndFlags & ~RUN_FLAGS) | PLAIN_LEASE;
+    base[row + 1] = (offsetAndFlags & ~RANGE_FLAGS) | PLAIN_LEASE;
     base[row + 2] = visibleAtLow;
     base[row + 5] = ((base[row + 5] ?? 0) & ~VISIBLE_AT_HIGH) | visibleAtHigh;
     lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
@@ -130,9 +130,9 @@ export function leaseRun(
   const count = slot - first - 1;
   if (count === 0) return;
   flipBits(ready, first + 1, slot);
-  call.leased.extendRun(count);
+  call.leased.extendRange(count);
   core.chain.mixSeries(firstSequence + first + 1, 1, count);
-  core.wheel.insertRun(page, first, count);
+  core.wheel.insertRange(page, first, count);
   budget.messages -= count;
   page.freshCount -= count;
   if (page.freshCount === 0) queue.pages.setReady(page, false, false);
@@ -146,7 +146,7 @@ export function leaseRun(
  * Deletes up to `max` messages after that of `receipt`, while their fencing tokens also follow its token. Returns their
  * number. The caller must then acknowledge `receipt` itself, which frees the page if that leaves it empty.
  */
-export function deleteRun(
+export function deleteRange(
   core: Core,
   queue: QueueState,
   receipt: { readonly sequence: number; readonly token: number; readonly max: number },
@@ -155,7 +155,7 @@ export function deleteRun(
   if (page?.lease === undefined) return 0;
   const { base, lease, firstSequence, tokenBase } = page;
   const first = receipt.sequence - firstSequence;
-  if (!startsRun(core, page, first) || page.token(first) !== receipt.token) return 0;
+  if (!startsRange(core, page, first) || page.token(first) !== receipt.token) return 0;
   core.touch(page);
   const firstToken = receipt.token - tokenBase;
   const pageReference = referenceTo(page, 0);
@@ -163,7 +163,7 @@ export function deleteRun(
   let slot = first + 1;
   for (; slot < end; slot++) {
     const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
-    if ((offsetAndFlags & RUN_FLAGS) !== PLAIN_LEASE) break;
+    if ((offsetAndFlags & RANGE_FLAGS) !== PLAIN_LEASE) break;
     if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
     if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
     base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
@@ -171,7 +171,7 @@ export function deleteRun(
   const count = slot - first - 1;
   if (count === 0) return 0;
   releaseBodies(core, page, first + 1, slot);
-  core.wheel.removeRun(page, first, count);
+  core.wheel.removeRange(page, first, count);
   page.live -= count;
   queue.inFlight -= count;
   core.stored -= count;
@@ -200,13 +200,13 @@ function releaseBodies(core: Core, page: QueuePage, start: number, end: number):
 }
 
 /** Whether the slot is leased, and neither its queue nor its page keeps state outside the two planes' rows. */
-function startsRun(core: Core, page: QueuePage, slot: number): boolean {
+function startsRange(core: Core, page: QueuePage, slot: number): boolean {
   const { queue } = page;
   return (
-    core.usesRuns &&
+    core.usesRanges &&
     (queue.fifo ?? queue.fair ?? queue.jobs) === undefined &&
     queue.countsInTable.size === 0 &&
     (page.rows ?? page.jobs ?? page.tokenHighs ?? page.firstReceivedHighs) === undefined &&
-    (page.flags(slot) & RUN_FLAGS) === PLAIN_LEASE
+    (page.flags(slot) & RANGE_FLAGS) === PLAIN_LEASE
   );
 }

@@ -7,7 +7,7 @@
  *
  * A transition has two halves: `detach` removes a message from its current state, and a `put` function or a deletion
  * must follow. In between, the message is "detached". A newly appended message is detached too. The transitions
- * into and out of the outbox build on these functions, in transfer/outbox.ts.
+ * into and out of the outbox build on these functions, in outbox.ts.
  */
 
 import { assert, unreachable } from "@kqueuey/base";

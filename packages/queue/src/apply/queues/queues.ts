@@ -195,7 +195,7 @@ function keepRemnant(core: Core, queue: QueueState): void {
   const jobs = jobsOf(core, queue);
   jobs.isPrioritized = former.isPrioritized;
   jobs.waitingFollowUps = former.waitingFollowUps;
-  jobs.histories = former.histories;
+  jobs.attemptLists = former.attemptLists;
 }
 
 /** Removes a remnant once its last message has left. It does nothing to any other queue. */

@@ -19,7 +19,7 @@ import { queueOf, reject } from "../call.ts";
 import { isExhausted, requeue } from "../dead-letters/dead-letter.ts";
 import { recordReceiver } from "../history/recording.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../limits/delivery-limits.ts";
-import { leaseRun } from "../messages/ranges.ts";
+import { leaseRange } from "../messages/ranges.ts";
 import {
   type Allowance,
   closeAllowance,
@@ -127,13 +127,13 @@ function choose(
     while (slot >= 0) {
       if (!takeReady(core, call, { page, slot, redelivered, allowance })) return false;
       if (page.live === 0) break;
-      if (!redelivered) leaseRun(core, call, { page, first: slot }, allowance);
+      if (!redelivered) leaseRange(core, call, { page, first: slot }, allowance);
       slot = page.nextReady(slot + 1, redelivered);
     }
   }
 }
 
-/** Writes the retry record: the tokens, the lease duration and the runs of sequence numbers. */
+/** Writes the retry record: the tokens, the lease duration and the ranges of sequence numbers. */
 function recordGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
   const record = call.beginRecord();
   if (record === undefined) return;
@@ -163,7 +163,7 @@ export function grantedOutcome(
   const firstReceived = new Float64Array(buffer, wide * 4, count);
   const offsets = new Uint32Array(buffer, wide * 5, count);
   let filled = 0;
-  call.leased.forEachRun((page, first, length) => {
+  call.leased.forEachRange((page, first, length) => {
     const token = page.token(first);
     const deadline = page.visibleAt(first);
     const receiveCount = page.receiveCount(first);

@@ -31,8 +31,8 @@ export function resultKeyOf(
   id: StoredMessage,
 ): ResultKey | undefined {
   if (id.queueId === queue.id) return id.sequence;
-  const run = { first: id.sequence, count: 1 };
-  return core.secret && toHex(messageIdRun(core.secret, id.queueId, run));
+  const range = { first: id.sequence, count: 1 };
+  return core.secret && toHex(messageIdRun(core.secret, id.queueId, range));
 }
 
 /**

@@ -154,7 +154,7 @@ export function applySettleRuns(core: Core, call: Call): void {
     const { run } = record;
     core.chain.number(number);
     core.chain.number(result);
-    core.schedules.removeRun(own, record);
+    core.schedules.removeRange(own, record);
     const schedule = own.schedules.get(run.name);
     if (schedule !== undefined) resetTimer(own, schedule);
     if (result === MOVED_SEQUENCE) passOn(core, own, run);

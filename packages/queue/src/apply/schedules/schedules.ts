@@ -3,7 +3,7 @@
  * leader computes the ticks. The state machine accepts a tick only if it is the stored next one, so a tick is neither
  * lost nor repeated in a failover.
  *
- * From feature level 6, the schedules are in the registry of group 0, and a tick starts a run (see ../schedules). At
+ * From feature level 6, the schedules are in the registry of group 0, and a tick starts a run (see runs.ts). At
  * level 5, they are stored with their queue, and a tick stores its message in the same step.
  */
 

@@ -130,7 +130,7 @@ export function completeSend(
   const originals = foreign?.length === 0 ? undefined : foreign;
   const count = sequences.length;
   const first = sequences[0] ?? 0;
-  const isRun =
+  const isConsecutive =
     originals === undefined &&
     first !== MOVED_SEQUENCE &&
     sequences.every((sequence, i) => sequence === first + i);
@@ -138,7 +138,7 @@ export function completeSend(
   record?.u48(first);
   record?.u16(count + (replacements === undefined ? 0 : HAS_REPLACEMENTS));
   if (replacements !== undefined) record?.raw(replacements);
-  if (!isRun) for (const sequence of sequences) record?.u48(sequence);
+  if (!isConsecutive) for (const sequence of sequences) record?.u48(sequence);
   if (record !== undefined && originals !== undefined) encodeOriginals(record, originals);
   if (!call.needsOutcome) return;
   call.outcome = {
@@ -146,7 +146,7 @@ export function completeSend(
     queueId: queue.id,
     firstSequence: first as Sequence,
     count,
-    ...(isRun ? {} : { sequences }),
+    ...(isConsecutive ? {} : { sequences }),
     ...(newFrom === undefined ? {} : { newFrom }),
     ...(originals && { originals }),
     ...(replacements && { replacements }),

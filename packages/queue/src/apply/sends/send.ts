@@ -11,7 +11,7 @@ import { STEP } from "../../state/core.ts";
 import { takeSequence } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { queueOf, reject, rejectAsFull } from "../call.ts";
-import { appendRun, passMessage } from "../messages/ranges.ts";
+import { appendRange, passMessage } from "../messages/ranges.ts";
 import {
   openPage,
   putDelayed,
@@ -73,7 +73,7 @@ export function applySend(core: Core, call: Call): void {
       putReady(core, page, slot);
       const max = count - i - 1;
       if (max > 0 && call.kind !== "sendGrouped")
-        i += appendRun(core, call, page, { max, delayWord });
+        i += appendRange(core, call, page, { max, delayWord });
     }
   }
   trackEnqueueSecond(core, queue, second);

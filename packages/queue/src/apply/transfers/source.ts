@@ -51,7 +51,7 @@ export function applyShip(core: Core, call: Call): void {
     setShipped(core, message, true);
     items.push(describe(message));
   }
-  for (const run of runs) shipRun(core, run, items);
+  for (const run of runs) shipRange(core, run, items);
   if (items.length > 0) core.transfers.setOutgoing(group, { number, items });
   core.chain.mix(STEP.ship);
   core.chain.mix(group);
@@ -59,7 +59,7 @@ export function applyShip(core: Core, call: Call): void {
   finish(call, items.length > 0);
 }
 
-function shipRun(core: Core, { queue, target, count }: LaneRun, items: ShippedItem[]): void {
+function shipRange(core: Core, { queue, target, count }: LaneRun, items: ShippedItem[]): void {
   const topic = core.outboxOwner(queue);
   const lane = topic?.lanes?.get(target);
   if (topic?.topic === undefined || lane === undefined) return;

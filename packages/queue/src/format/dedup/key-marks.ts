@@ -6,7 +6,7 @@
  * - A *cancelled* mark says that the message was cancelled. Its key still deduplicates.
  * - A *released* mark hides the record of the key, so that the next send with that key is stored.
  *
- * jobs/cancelled-keys.ts explains who writes each mark.
+ * cancelled-keys.ts explains who writes each mark.
  */
 
 import { ByteReader, ByteWriter } from "@kqueuey/base";

@@ -3,13 +3,13 @@
  * retries, admission and partition routing all read it. command-row.ts describes the columns.
  *
  * The rows determine how existing logs are replayed, so the values for a released command form must never change. The
- * functions that apply the commands are listed in operations/dispatch.ts, so that codecs do not import the state
+ * functions that apply the commands are listed in dispatch.ts, so that codecs do not import the state
  * machine.
  */
 
 import type { ByteReader } from "@kqueuey/base";
 import { decodeSyncQueue } from "../catalogue/sync-commands.ts";
-import { END_HOLD_BYTES, HOLD_BYTES } from "../cluster/freeze-commands.ts";
+import { END_FREEZE_BYTES, FREEZE_BYTES } from "../cluster/freeze-commands.ts";
 import { readRecoverGroup } from "../cluster/recover-command.ts";
 import type { CommandKind } from "../commands/command.ts";
 import {
@@ -305,11 +305,11 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
     replay: "done",
   },
   setLayout: { version: 4, target: "group", walk: walkLayout, bodies: "none", replay: "done" },
-  hold: { version: 4, target: "group", walk: fixed(HOLD_BYTES), bodies: "none", replay: "done" },
+  hold: { version: 4, target: "group", walk: fixed(FREEZE_BYTES), bodies: "none", replay: "done" },
   endHold: {
     version: 4,
     target: "group",
-    walk: fixed(END_HOLD_BYTES),
+    walk: fixed(END_FREEZE_BYTES),
     bodies: "none",
     replay: "done",
   },

@@ -32,11 +32,11 @@ export function messageId(key: Uint8Array, queue: QueueId, sequence: Sequence): 
 export function messageIdRun(
   key: Uint8Array,
   queue: QueueId,
-  run: { readonly first: Sequence; readonly count: number },
+  range: { readonly first: Sequence; readonly count: number },
 ): Uint8Array {
-  const bytes = new Uint8Array(run.count * MESSAGE_ID_BYTES);
-  for (let i = 0; i < run.count; i++) {
-    writeMessageId(key, queue, { sequence: run.first + i, bytes, at: i * MESSAGE_ID_BYTES });
+  const bytes = new Uint8Array(range.count * MESSAGE_ID_BYTES);
+  for (let i = 0; i < range.count; i++) {
+    writeMessageId(key, queue, { sequence: range.first + i, bytes, at: i * MESSAGE_ID_BYTES });
   }
   return bytes;
 }

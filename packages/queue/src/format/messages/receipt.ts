@@ -7,7 +7,7 @@ import { groupId } from "@kqueuey/base";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { fencingToken, queueId, sequence } from "../ids.ts";
 
-/** A decoded receipt: one lease and the grant it belongs to. A grant is the run of tokens issued by one receive. */
+/** A decoded receipt: one lease and the grant it belongs to. A grant is the range of tokens issued by one receive. */
 export interface Receipt {
   readonly group: GroupId;
   readonly queueId: QueueId;

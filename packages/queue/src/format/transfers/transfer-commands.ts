@@ -176,7 +176,7 @@ export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
   encode(writer, COMMAND.ship, () => {
     writeShipmentId(writer, command);
     writeItems(writer, command.items);
-    writeRuns(writer, command.runs ?? []);
+    writeRanges(writer, command.runs ?? []);
   });
 }
 
@@ -219,7 +219,7 @@ export function encodeReportRoom(writer: ByteWriter, report: RoomReport): void {
 
 /** Reads the fields of a `ship`. In this and the other readers, invalid fields fail the reader. */
 export function readShip(reader: ByteReader): ShipCommand {
-  const ship = { ...readShipmentId(reader), items: readItems(reader, 0), runs: readRuns(reader) };
+  const ship = { ...readShipmentId(reader), items: readItems(reader, 0), runs: readRanges(reader) };
   const count = countShipped(ship);
   if (count === 0 || count > SHIPMENT_ITEMS_MAX) reader.fail();
   return ship;
@@ -315,7 +315,7 @@ function writeItems(writer: ByteWriter, items: readonly OutboxItem[]): void {
   }
 }
 
-function writeRuns(writer: ByteWriter, runs: readonly LaneRun[]): void {
+function writeRanges(writer: ByteWriter, runs: readonly LaneRun[]): void {
   if (runs.length > 0) writer.u16(runs.length);
   for (const { queue, target, count } of runs) {
     writer.u48(queue);
@@ -324,7 +324,7 @@ function writeRuns(writer: ByteWriter, runs: readonly LaneRun[]): void {
   }
 }
 
-function readRuns(reader: ByteReader): LaneRun[] | undefined {
+function readRanges(reader: ByteReader): LaneRun[] | undefined {
   if (reader.remaining === 0) return undefined;
   return Array.from({ length: readCount(reader) }, () => ({
     queue: readPositive(reader),

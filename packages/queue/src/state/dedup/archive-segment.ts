@@ -1,31 +1,31 @@
-/** A segment of the request archive: generations that share an index, expire together and are compacted together. */
+/** A segment of the request archive: periods that share an index, expire together and are compacted together. */
 import { type ArchivedGeneration, IndexedRecords, type RecordFilter } from "./archived-period.ts";
 
 /**
- * A segment with this many chunks, at most 40 MiB, takes no further generation. Smaller segments would be cheaper to
+ * A segment with this many chunks, at most 40 MiB, takes no further period. Smaller segments would be cheaper to
  * compact, but a lookup probes each of them.
  */
 const SEGMENT_CHUNKS = 640;
 
-/** The cluster times between which a segment is kept. Generations with the same `startedAt` may share a segment. */
-export interface Period {
+/** The cluster times between which a segment is kept. Periods with the same `startedAt` may share a segment. */
+export interface Lifetime {
   readonly startedAt: number;
   readonly expiresAt: number;
 }
 
-/** Some generations of one period. */
+/** Some periods with the same lifetime. */
 export class ArchiveSegment {
-  readonly period: Period;
-  /** The complete generations. */
-  readonly generations: ArchivedGeneration[] = [];
-  /** There is a second index only if a generation has filled the first. */
+  readonly lifetime: Lifetime;
+  /** The complete periods. */
+  readonly periods: ArchivedGeneration[] = [];
+  /** There is a second index only if a period has filled the first. */
   readonly indexes: IndexedRecords[] = [];
-  /** The number of generations that are still being added. */
+  /** The number of periods that are still being added. */
   writers = 0;
   isCompacting = false;
 
-  constructor(period: Period) {
-    this.period = period;
+  constructor(lifetime: Lifetime) {
+    this.lifetime = lifetime;
   }
 
   get bytes(): number {
@@ -34,10 +34,10 @@ export class ArchiveSegment {
     return bytes;
   }
 
-  /** Whether further generations of this period may be added. */
-  accepts({ startedAt }: Period): boolean {
+  /** Whether further periods with this lifetime may be added. */
+  accepts({ startedAt }: Lifetime): boolean {
     const hasRoom = (this.indexes[0]?.chunks.length ?? 0) < SEGMENT_CHUNKS;
-    return hasRoom && !this.isCompacting && startedAt === this.period.startedAt;
+    return hasRoom && !this.isCompacting && startedAt === this.lifetime.startedAt;
   }
 
   find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
@@ -62,9 +62,9 @@ export class ArchiveSegment {
     return this.indexes.every((records) => records.indexRecords(bytes));
   }
 
-  /** Completes a generation that `GenerationStore.begin` has started, after all of its chunks are indexed. */
-  end(generation: ArchivedGeneration): void {
-    this.generations.push(generation);
+  /** Completes a period that `PeriodStore.begin` has started, after all of its chunks are indexed. */
+  end(period: ArchivedGeneration): void {
+    this.periods.push(period);
     this.writers -= 1;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The storage format of the request archive, which keeps the outcomes of past commands so that late retries are
- * recognised. The records are stored in immutable chunks and grouped by generation (about one minute of requests). A
+ * recognised. The records are stored in immutable chunks and grouped by period (about one minute of requests). A
  * record has one of three forms:
  *
  *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
@@ -23,8 +23,8 @@ const OUTCOME_HEADER_BYTES = 7;
 export const INDEX_ENTRY_BYTES = 7;
 
 /**
- * The archived records of one generation (about one minute of requests). Replicas archive the same records, store them
- * on disk and fetch missing generations from each other. At the size limit, each replica evicts records on its own.
+ * The archived records of one period (about one minute of requests). Replicas archive the same records, store them
+ * on disk and fetch missing periods from each other. At the size limit, each replica evicts records on its own.
  */
 export interface ArchivedGeneration {
   /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */

@@ -15,7 +15,7 @@ function hashOf(n: number): Uint8Array {
   return new Uint8Array(words.buffer);
 }
 
-/** Builds a one-minute generation with the keys from `from` up to `end` (exclusive). */
+/** Builds a one-minute period with the keys from `from` up to `end` (exclusive). */
 function minute(
   startedAt: number,
   from: number,
@@ -40,21 +40,21 @@ test("a deduplication key is kept for a day and evicted within two more hours", 
   keys.evict(30 * MINUTE_MS + DAY_MS);
   expect(keys.find(hashOf(29))).toBeDefined();
   keys.evict(120 * MINUTE_MS + DAY_MS);
-  expect([keys.find(hashOf(29)), keys.bytes, [...keys.generations()]]).toEqual([undefined, 0, []]);
+  expect([keys.find(hashOf(29)), keys.bytes, [...keys.periods()]]).toEqual([undefined, 0, []]);
 });
 
-test("a generation that is added twice is stored once", () => {
+test("a period that is added twice is stored once", () => {
   const keys = createKeyArchive();
-  const generation = minute(0, 0, 100);
-  expect([keys.add(generation), keys.add({ ...generation })]).toEqual([true, true]);
-  expect([...keys.generations()]).toEqual([generation]);
+  const period = minute(0, 0, 100);
+  expect([keys.add(period), keys.add({ ...period })]).toEqual([true, true]);
+  expect([...keys.periods()]).toEqual([period]);
 });
 
-test("a malformed generation is rejected", () => {
+test("a malformed period is rejected", () => {
   const keys = createKeyArchive();
   const chunks = [Uint8Array.of(1, 2, 3)];
   expect(keys.add({ of: "keys", startedAt: 0, endedAt: 1, chunks })).toBe(false);
-  expect([...keys.generations()]).toEqual([]);
+  expect([...keys.periods()]).toEqual([]);
 });
 
 test("eight million keys fit within the size limit, and the oldest keys are evicted first", () => {
@@ -68,12 +68,12 @@ test("eight million keys fit within the size limit, and the oldest keys are evic
 });
 
 test("the oldest key is kept at exactly the size limit and evicted one byte above it", () => {
-  const generations = [minute(0, 0, 10), minute(60 * MINUTE_MS, 10, 20)];
+  const periods = [minute(0, 0, 10), minute(60 * MINUTE_MS, 10, 20)];
   const all = createKeyArchive();
-  for (const generation of generations) all.add(generation);
+  for (const period of periods) all.add(period);
   const isKept = [0, -1].map((more) => {
     const keys = createKeyArchive(all.bytes + more);
-    for (const generation of generations) keys.add(generation);
+    for (const period of periods) keys.add(period);
     while (keys.evict(61 * MINUTE_MS)) {}
     return keys.find(hashOf(0)) !== undefined;
   });
@@ -82,7 +82,7 @@ test("the oldest key is kept at exactly the size limit and evicted one byte abov
 
 test("an hour expires a day after its last key, and hours are kept in time order", () => {
   const keys = createKeyArchive();
-  // The last generation that starts in the hour contains keys that were sent after the hour ended.
+  // The last period that starts in the hour contains keys that were sent after the hour ended.
   keys.add(minute(120 * MINUTE_MS - 1, 0, 1));
   keys.evict(121 * MINUTE_MS + DAY_MS);
   expect(keys.find(hashOf(0))).toBeDefined();
@@ -90,9 +90,7 @@ test("an hour expires a day after its last key, and hours are kept in time order
   expect(keys.find(hashOf(0))).toBeUndefined();
   keys.evict(0);
   for (const at of [120, 0, 60]) keys.add(minute(at * MINUTE_MS, at, at + 1));
-  expect([...keys.generations()].map(({ startedAt }) => startedAt / MINUTE_MS)).toEqual([
-    0, 60, 120,
-  ]);
+  expect([...keys.periods()].map(({ startedAt }) => startedAt / MINUTE_MS)).toEqual([0, 60, 120]);
   keys.evict(120 * MINUTE_MS + DAY_MS);
   expect([0, 60, 120].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([false, true, true]);
 });
@@ -105,12 +103,12 @@ test("an hour whose index is full gets a second index", () => {
   keys.add(minute(MINUTE_MS, 1, 2));
   keys.add(minute(2 * MINUTE_MS, 2, 3));
   expect([0, 1, 2].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([true, true, true]);
-  // A duplicate generation is recognised in either of the hour's two indexes.
+  // A duplicate period is recognised in either of the hour's two indexes.
   keys.add({ ...minute(0, 0, 1), chunks: many });
-  expect([...keys.generations()]).toHaveLength(3);
+  expect([...keys.periods()]).toHaveLength(3);
 });
 
-test("all keys are found when a generation spans two indexes", () => {
+test("all keys are found when a period spans two indexes", () => {
   const keys = createKeyArchive();
   const [first, ...rest] = [0, 1, 2].map((n) => must(minute(0, n, n + 1).chunks[0], "a chunk"));
   const many = Array.from({ length: CHUNKS_MAX - 1 }, () => must(first, "a chunk"));
@@ -128,13 +126,13 @@ test.each([
     const queueOf = (n: number): number => (n % 20 === 0 ? 3 : 1 + Number(n % 3 === 0));
     for (let at = 0; at < 20; at++) {
       keys.add(minute(at * gapMs, at * 2_000, (at + 1) * 2_000, queueOf));
-      // The next generation arrives while the eviction is running.
+      // The next period arrives while the eviction is running.
       for (let step = 0; step < 20; step++) keys.evict(at * gapMs);
       expect(keys.find(hashOf(0))).toBeDefined();
     }
     while (keys.evict(20 * gapMs) || keys.bytes > 300_000) {}
     const copy = createKeyArchive();
-    for (const generation of keys.generations()) copy.add(generation);
+    for (const period of keys.periods()) copy.add(period);
     const all = Array.from({ length: 40_000 }, (__, n) => n);
     for (const store of [keys, copy]) {
       const [first = 0, second = 0, third = 0] = [1, 2, 3].map((queue) => {
@@ -156,5 +154,5 @@ test("an eviction ends without a loss if an expired hour makes enough room", () 
   keys.add(minute(DAY_MS, 3_000, 6_000));
   for (let step = 0; step < 4; step++) expect(keys.evict(DAY_MS)).toBe(true);
   expect(keys.evict(2 * DAY_MS)).toBe(false);
-  expect([keys.evicted, [...keys.generations()].length]).toEqual([0, 1]);
+  expect([keys.evicted, [...keys.periods()].length]).toEqual([0, 1]);
 });

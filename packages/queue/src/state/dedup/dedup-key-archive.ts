@@ -3,7 +3,7 @@
  * about 25 indexes.
  */
 import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
-import { GenerationStore } from "./period-store.ts";
+import { PeriodStore } from "./period-store.ts";
 
 /** The minimum time for which a deduplication key is kept: one day. */
 export const KEY_WINDOW_MS = 86_400_000;
@@ -11,15 +11,15 @@ export const KEY_WINDOW_MS = 86_400_000;
 export const KEY_BYTES_MAX: number = 256 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
 /**
- * How long an hour's index is kept after the hour starts. A generation that starts at the end of the hour may accept
+ * How long an hour's index is kept after the hour starts. A period that starts at the end of the hour may accept
  * keys for one more minute, and those keys must also be kept for a day.
  */
 const HOUR_KEPT_MS = HOUR_MS + IDEMPOTENCY_WINDOW_MS + KEY_WINDOW_MS;
 
 /** Creates the part of the request archive that holds deduplication keys. */
-export function createKeyArchive(bytesMax: number = KEY_BYTES_MAX): GenerationStore {
-  return new GenerationStore(bytesMax, (generation) => {
-    const startedAt = generation.startedAt - (generation.startedAt % HOUR_MS);
+export function createKeyArchive(bytesMax: number = KEY_BYTES_MAX): PeriodStore {
+  return new PeriodStore(bytesMax, (period) => {
+    const startedAt = period.startedAt - (period.startedAt % HOUR_MS);
     return { startedAt, expiresAt: startedAt + HOUR_KEPT_MS };
   });
 }

@@ -1,12 +1,12 @@
 /**
- * Stores the archived generations of one kind, request ids or deduplication keys, within a size limit.
+ * Stores the archived periods of one kind, request ids or deduplication keys, within a size limit.
  *
  * Queues share the indexes, so an idle one costs nothing. Above the limit, the queues that use the most lose their
  * oldest records, and a queue that uses no more than an equal share loses none. Chunks are immutable, so an eviction
  * compacts each affected segment into a new one in small steps. The old segment serves lookups until it is replaced.
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import { ArchiveSegment, type Period } from "./archive-segment.ts";
+import { ArchiveSegment, type Lifetime } from "./archive-segment.ts";
 import {
   type ArchivedGeneration,
   INDEX_ENTRY_BYTES,
@@ -31,17 +31,17 @@ type Quotas = Map<number, number>;
 type Steps<Result = void> = Generator<undefined, Result, undefined>;
 
 /** One part of the request archive. */
-export class GenerationStore {
+export class PeriodStore {
   readonly #bytesMax: number;
-  readonly #periodOf: (generation: TimeRange) => Period;
+  readonly #lifetimeOf: (period: TimeRange) => Lifetime;
   /** Oldest first. */
   readonly #segments: ArchiveSegment[] = [];
   #eviction: Steps | undefined;
   #evicted = 0;
 
-  constructor(bytesMax: number, periodOf: (generation: TimeRange) => Period) {
+  constructor(bytesMax: number, lifetimeOf: (period: TimeRange) => Lifetime) {
     this.#bytesMax = bytesMax;
-    this.#periodOf = periodOf;
+    this.#lifetimeOf = lifetimeOf;
   }
 
   get bytes(): number {
@@ -55,9 +55,9 @@ export class GenerationStore {
     return this.#evicted;
   }
 
-  /** Yields the complete generations, oldest period first. */
-  *generations(): Iterable<ArchivedGeneration> {
-    for (const { generations } of this.#segments) yield* generations;
+  /** Yields the complete periods, oldest segment first. */
+  *periods(): Iterable<ArchivedGeneration> {
+    for (const { periods } of this.#segments) yield* periods;
   }
 
   find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
@@ -68,32 +68,32 @@ export class GenerationStore {
     return undefined;
   }
 
-  /** Whether the generation that started at this time is stored and complete. */
+  /** Whether the period that started at this time is stored and complete. */
   has(startedAt: number): boolean {
-    return this.#segments.some(({ generations }) =>
-      generations.some((generation) => generation.startedAt === startedAt),
+    return this.#segments.some(({ periods }) =>
+      periods.some((period) => period.startedAt === startedAt),
     );
   }
 
-  /** Adds a generation, unless it is already present. Returns false if it is malformed. */
-  add(generation: ArchivedGeneration): boolean {
-    if (this.has(generation.startedAt)) return true;
-    const segment = this.#segmentFor(generation);
-    if (!generation.chunks.every((chunk) => segment.openIndex().add(chunk))) return false;
-    segment.generations.push(generation);
+  /** Adds a period, unless it is already present. Returns false if it is malformed. */
+  add(period: ArchivedGeneration): boolean {
+    if (this.has(period.startedAt)) return true;
+    const segment = this.#segmentFor(period);
+    if (!period.chunks.every((chunk) => segment.openIndex().add(chunk))) return false;
+    segment.periods.push(period);
     return true;
   }
 
-  /** Returns the segment to which the caller appends the chunks of a generation before it calls the segment's `end`. */
-  begin(generation: TimeRange): ArchiveSegment {
-    const segment = this.#segmentFor(generation);
+  /** Returns the segment to which the caller appends the chunks of a period before it calls the segment's `end`. */
+  begin(period: TimeRange): ArchiveSegment {
+    const segment = this.#segmentFor(period);
     segment.writers += 1;
     return segment;
   }
 
-  /** Removes the oldest segment of the period that started at this time. */
+  /** Removes the oldest segment whose lifetime started at this time. */
   remove(startedAt: number): void {
-    const at = this.#segments.findIndex(({ period }) => period.startedAt === startedAt);
+    const at = this.#segments.findIndex(({ lifetime }) => lifetime.startedAt === startedAt);
     if (at < 0) return;
     this.#segments.splice(at, 1);
     // The quotas of a running eviction count the removed records, so they could take a queue below its share.
@@ -104,8 +104,8 @@ export class GenerationStore {
   /** Removes the oldest segment if it has expired, and does one step of eviction. Returns true if more steps remain. */
   evict(now: number): boolean {
     const oldest = this.#segments[0];
-    if (oldest?.writers === 0 && now > oldest.period.expiresAt)
-      this.remove(oldest.period.startedAt);
+    if (oldest?.writers === 0 && now > oldest.lifetime.expiresAt)
+      this.remove(oldest.lifetime.startedAt);
     if (this.bytes > this.#bytesMax) this.#eviction ??= this.#evictExcess();
     return this.continueEviction();
   }
@@ -116,12 +116,14 @@ export class GenerationStore {
     return this.#eviction !== undefined;
   }
 
-  #segmentFor(generation: TimeRange): ArchiveSegment {
-    const period = this.#periodOf(generation);
-    const at = this.#segments.findLastIndex((each) => each.period.startedAt <= period.startedAt);
+  #segmentFor(period: TimeRange): ArchiveSegment {
+    const lifetime = this.#lifetimeOf(period);
+    const at = this.#segments.findLastIndex(
+      (each) => each.lifetime.startedAt <= lifetime.startedAt,
+    );
     const last = this.#segments[at];
-    if (last?.accepts(period) === true) return last;
-    const segment = new ArchiveSegment(period);
+    if (last?.accepts(lifetime) === true) return last;
+    const segment = new ArchiveSegment(lifetime);
     this.#segments.splice(at + 1, 0, segment);
     return segment;
   }
@@ -145,28 +147,28 @@ export class GenerationStore {
   /** A small predecessor is merged into the new segment, or a flood would leave many indexes to probe. */
   *#compact(segment: ArchiveSegment, quotas: Quotas): Steps {
     const previous = this.#segments[this.#segments.indexOf(segment) - 1];
-    const sources = previous?.accepts(segment.period) === true ? [previous, segment] : [segment];
+    const sources = previous?.accepts(segment.lifetime) === true ? [previous, segment] : [segment];
     for (const source of sources) source.isCompacting = true;
     while (sources.some(({ writers }) => writers > 0)) yield;
-    const compacted = new ArchiveSegment(segment.period);
-    const generations = sources.flatMap((source) => source.generations);
+    const compacted = new ArchiveSegment(segment.lifetime);
+    const periods = sources.flatMap((source) => source.periods);
     let evicted = 0;
-    for (const generation of generations.sort((a, b) => a.startedAt - b.startedAt)) {
-      const { chunks, dropped } = yield* filterChunks(generation.chunks, quotas);
+    for (const period of periods.sort((a, b) => a.startedAt - b.startedAt)) {
+      const { chunks, dropped } = yield* filterChunks(period.chunks, quotas);
       evicted += dropped;
       for (const chunk of chunks) compacted.openIndex().append(chunk);
       while (!compacted.indexRecords(STEP_BYTES)) yield;
-      if (chunks.length > 0) compacted.generations.push({ ...generation, chunks });
+      if (chunks.length > 0) compacted.periods.push({ ...period, chunks });
     }
     const first = this.#segments.indexOf(segment) + 1 - sources.length;
-    const replacement = compacted.generations.length > 0 ? [compacted] : [];
+    const replacement = compacted.periods.length > 0 ? [compacted] : [];
     this.#segments.splice(first, sources.length, ...replacement);
     this.#evicted += evicted;
   }
 }
 
 /**
- * Copies a generation's chunks without the first records of the queues in `quotas`. Chunks are joined but never divided,
+ * Copies a period's chunks without the first records of the queues in `quotas`. Chunks are joined but never divided,
  * because a peer may be fetching them by number: either every record stays in its chunk, or the peer finds the last
  * chunk missing and discards what it has fetched.
  */

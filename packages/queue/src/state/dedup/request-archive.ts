@@ -2,8 +2,8 @@
  * The request archive, which recognises late retries. It keeps request ids for five more minutes, and the deduplication
  * keys of standard queues and batch keys for a day.
  *
- * The request ledger (request-ledger.ts) is replicated state. It stores request ids in generations of up to one minute
- * and drops each generation after one to two minutes. Each generation is copied here before that happens. The archive
+ * The request ledger (request-ledger.ts) is replicated state. It stores request ids in periods of up to one minute
+ * and drops each period after one to two minutes. Each period is copied here before that happens. The archive
  * is not replicated state and is never read while a command is applied. Instead the leader consults it before
  * proposing, so a late retry never enters the Raft log and cannot make replicas diverge.
  *
@@ -17,7 +17,7 @@ import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
 import type { ArchiveSegment } from "./archive-segment.ts";
 import { type ArchivedGeneration, RecordChunker, type RecordFilter } from "./archived-period.ts";
 import { createKeyArchive } from "./dedup-key-archive.ts";
-import { GenerationStore, STEP_BYTES } from "./period-store.ts";
+import { PeriodStore, STEP_BYTES } from "./period-store.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
@@ -27,16 +27,16 @@ const LEDGER_HASH_BYTES = 16;
 /** The eviction steps for each new chunk of the ledger. They outpace the new records, however large the entries are. */
 const EVICTION_STEPS_PER_CHUNK = 16;
 /**
- * The steps of one generation are spread over this time. All replicas start at the same entry, so steps without pauses
- * would slow down a whole quorum. The generation must be on disk well before the ledger drops it, a minute later.
+ * The steps of one period are spread over this time. All replicas start at the same entry, so steps without pauses
+ * would slow down a whole quorum. The period must be on disk well before the ledger drops it, a minute later.
  */
 const ARCHIVING_MS = 10_000;
 
 /**
- * A completed generation (up to one minute of request ids) of the request ledger, the replicated table that recognises
+ * A completed period (up to one minute of request ids) of the request ledger, the replicated table that recognises
  * retries.
  */
-export interface ClosedGeneration {
+export interface ClosedPeriod {
   /** With `endedAt`, the range of cluster time that contains its records. */
   readonly startedAt: number;
   readonly endedAt: number;
@@ -44,7 +44,7 @@ export interface ClosedGeneration {
   find(hash: Uint8Array): Uint8Array | undefined;
 }
 
-/** The part of a pending generation that goes to one store. */
+/** The part of a pending period that goes to one store. */
 interface Destination {
   readonly of: ArchivedGeneration["of"];
   readonly chunks: Uint8Array[];
@@ -52,9 +52,9 @@ interface Destination {
   segment: ArchiveSegment | undefined;
 }
 
-/** A generation that is being copied into the archive. */
-interface PendingGeneration {
-  readonly from: ClosedGeneration;
+/** A period that is being copied into the archive. */
+interface PendingPeriod {
+  readonly from: ClosedPeriod;
   readonly into: readonly Destination[];
   readonly calls: RecordChunker;
   readonly keyed: RecordChunker;
@@ -67,16 +67,16 @@ interface PendingGeneration {
 
 /** Keeps the outcomes of commands after the request ledger has dropped them. */
 export class RequestArchive {
-  readonly #calls: GenerationStore;
+  readonly #calls: PeriodStore;
   readonly #keys = createKeyArchive();
-  /** The generations that are being archived in steps, oldest first. */
-  readonly #pending: PendingGeneration[] = [];
-  /** The number of records of the last archived generation that only the ledger has. */
+  /** The periods that are being archived in steps, oldest first. */
+  readonly #pending: PendingPeriod[] = [];
+  /** The number of records of the last archived period that only the ledger has. */
   #skipped = 0;
   #skippedEvicted = 0;
 
   constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
-    this.#calls = new GenerationStore(bytesMax, ({ startedAt, endedAt }) => ({
+    this.#calls = new PeriodStore(bytesMax, ({ startedAt, endedAt }) => ({
       startedAt,
       expiresAt: endedAt + RETRY_WINDOW_MS,
     }));
@@ -102,28 +102,28 @@ export class RequestArchive {
   }
 
   /**
-   * Yields the completely archived generations, oldest first. Each call also archives some records, so polling
+   * Yields the completely archived periods, oldest first. Each call also archives some records, so polling
    * makes progress.
    */
-  *generations(): Iterable<ArchivedGeneration> {
+  *periods(): Iterable<ArchivedGeneration> {
     this.archiveStep();
-    yield* this.#calls.generations();
-    yield* this.#keys.generations();
+    yield* this.#calls.periods();
+    yield* this.#keys.periods();
   }
 
   /**
-   * Adds a generation that this or another replica archived, unless it is already present. Returns false if it is
+   * Adds a period that this or another replica archived, unless it is already present. Returns false if it is
    * malformed.
    */
-  restore(generation: ArchivedGeneration): boolean {
-    // A generation that is still being archived will be complete soon, so it is not added.
-    if (this.#pending.some(({ from }) => from.startedAt === generation.startedAt)) return true;
-    return (generation.of === "keys" ? this.#keys : this.#calls).add(generation);
+  restore(period: ArchivedGeneration): boolean {
+    // A period that is still being archived will be complete soon, so it is not added.
+    if (this.#pending.some(({ from }) => from.startedAt === period.startedAt)) return true;
+    return (period.of === "keys" ? this.#keys : this.#calls).add(period);
   }
 
-  /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
-  beginArchiving(from: ClosedGeneration): void {
-    // A generation that filled up early has also pushed its predecessor out of the ledger early.
+  /** Starts archiving a closed period. It is copied incrementally, and the ledger may drop its own reference. */
+  beginArchiving(from: ClosedPeriod): void {
+    // A period that filled up early has also pushed its predecessor out of the ledger early.
     if (from.endedAt - from.startedAt < IDEMPOTENCY_WINDOW_MS)
       this.#skippedEvicted += this.#skipped;
     this.#skipped = 0;
@@ -131,7 +131,7 @@ export class RequestArchive {
     const calls: Destination = { of: "calls", chunks: [], segment: this.#calls.begin(from) };
     const keys: Destination = { of: "keys", chunks: [], segment: undefined };
     const hasKeys = this.#keys.has(from.startedAt);
-    const append = (store: GenerationStore, to: Destination, chunk: Uint8Array): void => {
+    const append = (store: PeriodStore, to: Destination, chunk: Uint8Array): void => {
       to.segment ??= store.begin(from);
       to.segment.openIndex().append(chunk);
       to.chunks.push(chunk);
@@ -168,8 +168,8 @@ export class RequestArchive {
   }
 
   /**
-   * The ledger calls this for each of its new chunks, because a generation that fills up ends in less than a minute.
-   * `filled` is the size of its current generation as a fraction of the limit.
+   * The ledger calls this for each of its new chunks, because a period that fills up ends in less than a minute.
+   * `filled` is the size of its current period as a fraction of the limit.
    */
   keepPace(filled: number): void {
     if (this.#isBehind(2 * filled)) this.#archive(Number.POSITIVE_INFINITY);
@@ -181,11 +181,11 @@ export class RequestArchive {
 
   #isDue(now: number): boolean {
     const source = this.#pending[0];
-    // The first step is due at once, which completes a small generation.
+    // The first step is due at once, which completes a small period.
     return source !== undefined && this.#isBehind((now + 1 - source.from.endedAt) / ARCHIVING_MS);
   }
 
-  /** Whether less than `fraction` of the newest closed generation is copied, or an older one is unfinished. */
+  /** Whether less than `fraction` of the newest closed period is copied, or an older one is unfinished. */
   #isBehind(fraction: number): boolean {
     const source = this.#pending[0];
     if (source === undefined) return false;
@@ -220,8 +220,8 @@ function isSafeToRepeat(record: Uint8Array): boolean {
   return findCommandSpec(record[0] ?? 0)?.isSafeToRepeat === true;
 }
 
-/** Copies about `bytes` of the generation's current chunk. Returns true if the whole generation is copied. */
-function copyStep(source: PendingGeneration, bytes: number): boolean {
+/** Copies about `bytes` of the period's current chunk. Returns true if the whole period is copied. */
+function copyStep(source: PendingPeriod, bytes: number): boolean {
   const { chunks } = source.from;
   const records = chunks[source.next]?.records.view();
   if (records !== undefined) {
@@ -236,8 +236,8 @@ function copyStep(source: PendingGeneration, bytes: number): boolean {
   return true;
 }
 
-/** Copies about `bytes` of a chunk's records from the generation's offset, and returns the offset after them. */
-function copyRecords(records: Uint8Array, bytes: number, source: PendingGeneration): number {
+/** Copies about `bytes` of a chunk's records from the period's offset, and returns the offset after them. */
+function copyRecords(records: Uint8Array, bytes: number, source: PendingPeriod): number {
   const { calls, keyed, offset } = source;
   const reader = new ByteReader(records, offset);
   while (reader.remaining > 0 && reader.position - offset < bytes) {
@@ -251,7 +251,7 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingGenerati
   return reader.position;
 }
 
-/** A released key can be used again. Only its latest record in each generation is archived, which bounds lookups. */
+/** A released key can be used again. Only its latest record in each period is archived, which bounds lookups. */
 function isSuperseded(record: Uint8Array, latest: Uint8Array = record): boolean {
   return latest.some((byte, at) => byte !== record[at]);
 }

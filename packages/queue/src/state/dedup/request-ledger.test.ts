@@ -72,7 +72,7 @@ function reloaded(ledger: RequestLedger): RequestLedger {
   return copy.ledger;
 }
 
-test("a generation is archived before the next one fills up, even if no time passes", () => {
+test("a period is archived before the next one fills up, even if no time passes", () => {
   const ledger = setUp();
   const outcome = Uint8Array.of(COMMAND.send, ...new Uint8Array(237));
   const recordsPerMiB = 4_096;
@@ -84,9 +84,9 @@ test("a generation is archived before the next one fills up, even if no time pas
   fill(2, 0);
   ledger.advance(60_000);
   fill(4, 60_000);
-  expect([...ledger.archive.generations()]).toHaveLength(0);
+  expect([...ledger.archive.periods()]).toHaveLength(0);
   fill(5, 60_000);
-  expect([...ledger.archive.generations()]).toHaveLength(1);
+  expect([...ledger.archive.periods()]).toHaveLength(1);
 });
 
 test("archiving keeps pace when many request ids arrive in a single entry", () => {
@@ -99,12 +99,12 @@ test("archiving keeps pace when many request ids arrive in a single entry", () =
       ledger.record(hashId(next++), outcome, { ...AT, now: minute * 60_000 });
     }
   }
-  // Of the five generations, one is current and one may still be being archived.
-  expect([...ledger.archive.generations()].length).toBeGreaterThanOrEqual(3);
+  // Of the five periods, one is current and one may still be being archived.
+  expect([...ledger.archive.periods()].length).toBeGreaterThanOrEqual(3);
 });
 
 describe("hashed request ids", () => {
-  test("request ids are kept for at least a minute and dropped a generation at a time", () => {
+  test("request ids are kept for at least a minute and dropped a period at a time", () => {
     const random = new Prng(1);
     let ledger = setUp();
     let previous = new Map<number, string>();
@@ -178,14 +178,14 @@ describe("hashed request ids", () => {
     const outcome = Uint8Array.of(COMMAND.purgeQueue, 1);
     ledger.record(hashId(1), outcome, AT);
     ledger.advance(60_000);
-    const generations = [ledger, reloaded(ledger)].map((each) => {
+    const periods = [ledger, reloaded(ledger)].map((each) => {
       for (let i = 0; i < 3; i++) each.advance(120_000);
       expect(each.find(hashId(1))).toBeUndefined();
       expect(each.archive.find(hashId(1).subarray(1))).toEqual(outcome);
-      return [...each.archive.generations()];
+      return [...each.archive.periods()];
     });
-    expect(generations[0]).toMatchObject([{ startedAt: 0, endedAt: 60_000 }, { endedAt: 120_000 }]);
-    expect(generations[1]).toEqual(generations[0]);
+    expect(periods[0]).toMatchObject([{ startedAt: 0, endedAt: 60_000 }, { endedAt: 120_000 }]);
+    expect(periods[1]).toEqual(periods[0]);
   });
 
   test("the ledger rotates at exactly 16 MiB under the smaller size limit", () => {

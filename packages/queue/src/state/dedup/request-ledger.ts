@@ -1,9 +1,9 @@
 /**
  * The request ledger: the replicated table of recent request ids and their outcomes, which makes retries idempotent.
  *
- * Hashed request ids are stored in two append-only tables, called generations. The current generation accepts records
- * for 60 s or until it is full. It then becomes the previous generation, and the generation before it is dropped. An id
- * is therefore kept for at least the length of one generation; request-archive.ts keeps commands that must not run
+ * Hashed request ids are stored in two append-only tables, called periods. The current period accepts records
+ * for 60 s or until it is full. It then becomes the previous period, and the period before it is dropped. An id
+ * is therefore kept for at least the length of one period; request-archive.ts keeps commands that must not run
  * twice for longer. Session request ids are stored per session, for the session's 64 highest sequence numbers.
  *
  * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
@@ -31,10 +31,10 @@ const RECORD_HEADER_BYTES = 18;
 const REQUESTS_UNIT_VERSION = 1;
 const SESSION_UNIT_VERSION = 1;
 const TABLE_SLOTS_MIN = 256;
-/** Exceeds every position within a generation. */
-const GENERATION_POSITIONS = 2 ** 32;
+/** Exceeds every position within a period. */
+const PERIOD_POSITIONS = 2 ** 32;
 
-/** Up to 60 KiB of one generation's records. Each chunk is a checkpoint unit. */
+/** Up to 60 KiB of one period's records. Each chunk is a checkpoint unit. */
 class Chunk extends TrackedUnit {
   readonly number: number;
   readonly key: number;
@@ -52,8 +52,8 @@ class Chunk extends TrackedUnit {
   }
 }
 
-/** One generation: its chunks and a hash table that locates their records. */
-class Generation {
+/** One period: its chunks and a hash table that locates their records. */
+class Period {
   startedAt: number;
   endedAt: number = Number.POSITIVE_INFINITY;
   chunks: Chunk[] = [];
@@ -167,9 +167,9 @@ export type RequestLookup = Uint8Array | undefined | "expired";
 export class RequestLedger {
   readonly #units: UnitTracker;
   readonly #takeUnit: () => number;
-  #current = new Generation(0);
-  #previous = new Generation(0);
-  /** Chunks with this unit number or higher belong to the current generation. */
+  #current = new Period(0);
+  #previous = new Period(0);
+  /** Chunks with this unit number or higher belong to the current period. */
   #currentFrom = 0;
   /** Keeps the records of commands that must not run twice after the ledger drops them. */
   readonly archive: RequestArchive = new RequestArchive();
@@ -181,7 +181,7 @@ export class RequestLedger {
     this.#takeUnit = takeUnit;
   }
 
-  /** The minimum time for which an id is kept. It is below 60,000 while the size limit ends generations early. */
+  /** The minimum time for which an id is kept. It is below 60,000 while the size limit ends periods early. */
   get windowMs(): number {
     const span = this.#current.startedAt - this.#previous.startedAt;
     return this.#previous.bytes === 0
@@ -199,7 +199,7 @@ export class RequestLedger {
     return this.#sessions.size;
   }
 
-  /** Called for every entry: rotates the generations when the current one is old enough. */
+  /** Called for every entry: rotates the periods when the current one is old enough. */
   advance(now: number): void {
     if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
     this.archive.advance(now);
@@ -232,9 +232,7 @@ export class RequestLedger {
   /** Returns a positive number that is higher for a later record, or undefined if the ledger does not have the hash. */
   orderOf(hash: Uint8Array): number | undefined {
     const position = this.#current.positionOf(hash);
-    return position === undefined
-      ? this.#previous.positionOf(hash)
-      : GENERATION_POSITIONS + position;
+    return position === undefined ? this.#previous.positionOf(hash) : PERIOD_POSITIONS + position;
   }
 
   #findInArchive(hash: Uint8Array): Uint8Array | undefined {
@@ -246,7 +244,7 @@ export class RequestLedger {
   }
 
   /**
-   * Looks up a command that must not run twice in the previous generation and in the archive. The previous generation
+   * Looks up a command that must not run twice in the previous period and in the archive. The previous period
    * counts because it may be dropped before a command that is proposed now is applied.
    */
   findArchived(hash: Uint8Array): Uint8Array | undefined {
@@ -273,14 +271,14 @@ export class RequestLedger {
   ): void {
     const bytesMax = hasNarrowWindow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
     if (this.#current.bytes >= bytesMax) this.#rotate(now);
-    const generation = this.#current;
+    const period = this.#current;
     const length = RECORD_HEADER_BYTES + outcome.length;
-    let chunk = generation.chunks.at(-1);
+    let chunk = period.chunks.at(-1);
     if (chunk === undefined || chunk.records.length + length > CHUNK_BYTES_MAX) {
       chunk = new Chunk(this.#takeUnit());
-      generation.chunks.push(chunk);
+      period.chunks.push(chunk);
       this.#units.add(chunk);
-      this.archive.keepPace(generation.bytes / bytesMax);
+      this.archive.keepPace(period.bytes / bytesMax);
     } else {
       this.#units.touch(chunk);
     }
@@ -288,8 +286,8 @@ export class RequestLedger {
     chunk.records.raw(hash);
     chunk.records.u16(outcome.length);
     chunk.records.raw(outcome);
-    generation.bytes += length;
-    generation.index(generation.chunks.length - 1, offset, hash);
+    period.bytes += length;
+    period.index(period.chunks.length - 1, offset, hash);
   }
 
   #recordSession(id: Uint8Array, outcome: Uint8Array, index: number): void {
@@ -312,7 +310,7 @@ export class RequestLedger {
     this.#previous = this.#current;
     this.#previous.endedAt = now;
     this.archive.beginArchiving(this.#previous);
-    this.#current = new Generation(now);
+    this.#current = new Period(now);
     this.#currentFrom = this.#takeUnit();
   }
 
@@ -372,21 +370,21 @@ export class RequestLedger {
    */
   loadChunk(number: number, bytes: Uint8Array): boolean {
     if (bytes[0] !== REQUESTS_UNIT_VERSION || bytes.length > CHUNK_BYTES_MAX + 1) return false;
-    const generation = number >= this.#currentFrom ? this.#current : this.#previous;
+    const period = number >= this.#currentFrom ? this.#current : this.#previous;
     const chunk = new Chunk(number);
     const records = bytes.subarray(1);
     chunk.records.raw(records);
-    generation.chunks.push(chunk);
+    period.chunks.push(chunk);
     const reader = new ByteReader(records);
     while (reader.remaining > 0 && reader.ok) {
       const offset = reader.position;
       const hash = reader.raw(16);
       reader.skip(reader.u16());
-      if (reader.ok) generation.index(generation.chunks.length - 1, offset, hash);
+      if (reader.ok) period.index(period.chunks.length - 1, offset, hash);
     }
     if (!reader.ok) return false;
     chunk.saved = true;
-    generation.bytes += records.length;
+    period.bytes += records.length;
     return true;
   }
 

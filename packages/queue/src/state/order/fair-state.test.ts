@@ -10,6 +10,7 @@ import { queueId } from "../../format/ids.ts";
 import type { Key } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
+import { viewFairness } from "../../views/queues/queue-view.ts";
 import { Core } from "../core.ts";
 import { STATE } from "../pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";

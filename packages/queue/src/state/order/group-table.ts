@@ -11,7 +11,7 @@
  *
  * A standard queue uses only the key and the message count, and appends its own words: see fair-state.ts.
  *
- * Only keys, tickets and the times until which groups are parked (see jobs/parking.ts) are checkpointed. Everything
+ * Only keys, tickets and the times until which groups are parked (see parking.ts) are checkpointed. Everything
  * else is rebuilt from the messages when a machine is loaded.
  */
 

@@ -90,7 +90,7 @@ export class TimingWheel {
   }
 
   /** Inserts the `count` slots after `first`, which was just inserted with their deadline. The page is not packed. */
-  insertRun(page: Page, first: number, count: number): void {
+  insertRange(page: Page, first: number, count: number): void {
     const lease = leaseOf(page);
     const start = referenceTo(page, first);
     const next = lease[first * LEASE_WORDS + NEXT_WORD] ?? NO_REFERENCE;
@@ -103,7 +103,7 @@ export class TimingWheel {
   }
 
   /** Removes the `count` slots after `first`, which must follow it in its bucket too. The page is not packed. */
-  removeRun(page: Page, first: number, count: number): void {
+  removeRange(page: Page, first: number, count: number): void {
     const next = leaseOf(page)[(first + count) * LEASE_WORDS + NEXT_WORD] ?? NO_REFERENCE;
     this.#join(referenceTo(page, first), next);
     this.#size -= count;

@@ -1,5 +1,5 @@
 /**
- * Writes rows of a page's base plane (see page.ts) to a checkpoint. Each is stored as its slot number and its six
+ * Writes rows of a page's base plane (see page-layout.ts) to a checkpoint. Each is stored as its slot number and its six
  * words, with zero in place of the link in word 4, which differs between replicas.
  */
 import type { ByteWriter } from "@kqueuey/base";
@@ -27,7 +27,7 @@ export function writeBaseRows(
       writer.u32(word === LINK_WORD ? 0 : (base[from + word] ?? 0));
     return;
   }
-  // A backlog consists of long runs, for which one copy is faster than a call of the writer for each word.
+  // A backlog consists of long ranges, for which one copy is faster than a call of the writer for each word.
   const view = scratchView;
   let at = 0;
   for (let slot = first; slot <= last; slot++, from += WORDS, at += ENCODED_ROW_BYTES) {

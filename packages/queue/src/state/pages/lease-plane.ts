@@ -9,7 +9,7 @@
  *     4  previous slot in that bucket or list
  *
  * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is a tag
- * (see transfer/outbox.ts), and words 3 and 4 are the target queue. A slot's words are undefined until written.
+ * (see outbox.ts), and words 3 and 4 are the target queue. A slot's words are undefined until written.
  *
  * Tokens and times have 48 bits but are close together within a page, so each column stores offsets from a base that
  * its first value sets. A value can be too far from the base after a wall-clock jump, or when a counter advanced by

@@ -1,4 +1,4 @@
-/** The contents of a row in a page's origin plane. See page.ts. */
+/** The contents of a row in a page's origin plane. See page-layout.ts. */
 
 import type { Notification } from "../../format/envelopes/notification.ts";
 import type { Key } from "../../format/keys.ts";

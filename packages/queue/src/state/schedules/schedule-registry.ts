@@ -115,7 +115,7 @@ export class ScheduleRegistry {
     this.#index(own, run);
   }
 
-  removeRun(own: QueueSchedules, record: RunRecord): void {
+  removeRange(own: QueueSchedules, record: RunRecord): void {
     const { run } = record;
     own.runs.remove(record);
     if (!own.manualRuns.delete(run)) own.pendingTicks.delete(run.name);

@@ -5,16 +5,16 @@
  */
 
 import type { QueueState } from "../queue.ts";
-import { addId, type IdRun } from "./id-ranges.ts";
+import { addId, type IdRange } from "./id-ranges.ts";
 
 /** The name of the attribute that holds the archive, which no API uses. */
 export const FATE_ARCHIVE_ATTRIBUTE = "kqueuey.fates";
-/** The number of runs in an archive, which then has at most 4.7 KB. */
-export const ARCHIVED_RUNS_MAX = 128;
-/** The number of runs of follow-up messages that a queue remembers in each direction. */
-const FOLLOW_UP_RUNS_MAX = 1_024;
+/** The number of ranges in an archive, which then has at most 4.7 KB. */
+export const ARCHIVED_RANGES_MAX = 128;
+/** The number of ranges of follow-up messages that a queue remembers in each direction. */
+const FOLLOW_UP_RANGES_MAX = 1_024;
 /** The same for copies. It is lower because one publish can reach a thousand queues. */
-const COPY_RUNS_MAX = 128;
+const COPY_RANGES_MAX = 128;
 /** The order must not change, because it is that of the archive. */
 const LISTS = ["expired", "ttlExpired", "sent", "arrived", "forwarded"] as const;
 
@@ -23,7 +23,7 @@ const LISTS = ["expired", "ttlExpired", "sent", "arrived", "forwarded"] as const
  * and copies. Both lists have only messages whose expiry would be on record. The ids in `forwarded` were assigned
  * to follow-up messages that only passed through the queue's outbox.
  */
-export type Fates = Record<(typeof LISTS)[number], readonly IdRun[]>;
+export type Fates = Record<(typeof LISTS)[number], readonly IdRange[]>;
 
 /** Records the id of a follow-up message that enters the queue's outbox, or arrives from an outbox. */
 export function recordFollowUp(
@@ -33,13 +33,13 @@ export function recordFollowUp(
   sequence: number,
 ): void {
   queue.followUpIds ??= { arrived: [], forwarded: [] };
-  addId(queue.followUpIds[list], origin, sequence, FOLLOW_UP_RUNS_MAX);
+  addId(queue.followUpIds[list], origin, sequence, FOLLOW_UP_RANGES_MAX);
 }
 
 /** Records the id of a copy that arrives from a topic. */
 export function recordCopy(queue: QueueState, topic: number, sequence: number): void {
   queue.copyIds ??= [];
-  addId(queue.copyIds, topic, sequence, COPY_RUNS_MAX);
+  addId(queue.copyIds, topic, sequence, COPY_RANGES_MAX);
 }
 
 /** Returns what this replica has observed of one queue or partition. */
@@ -48,8 +48,8 @@ export function observedFates(queue: QueueState): Fates {
   const isComplete = expiries?.isComplete !== false && ttlExpiries?.isComplete !== false;
   const first = Math.max(queue.observedFrom, queue.partition?.firstNumber ?? 1);
   return {
-    expired: expiries?.runs ?? [],
-    ttlExpired: ttlExpiries?.runs ?? [],
+    expired: expiries?.ranges ?? [],
+    ttlExpired: ttlExpiries?.ranges ?? [],
     sent: isComplete && first < nextSequence ? [{ origin: id, first, last: nextSequence - 1 }] : [],
     arrived: isComplete ? [...copyIds, ...(followUpIds?.arrived ?? [])] : [],
     forwarded: followUpIds?.forwarded ?? [],
@@ -60,8 +60,8 @@ export function observedFates(queue: QueueState): Fates {
 export function archiveFates(archive: string | undefined, partition: string): string {
   const [fates, added] = [decodeFates(archive), decodeFates(partition)];
   for (const list of LISTS)
-    fates[list] = [...fates[list], ...added[list]].slice(-ARCHIVED_RUNS_MAX - 1);
-  while (LISTS.reduce((sum, list) => sum + fates[list].length, 0) > ARCHIVED_RUNS_MAX) {
+    fates[list] = [...fates[list], ...added[list]].slice(-ARCHIVED_RANGES_MAX - 1);
+  while (LISTS.reduce((sum, list) => sum + fates[list].length, 0) > ARCHIVED_RANGES_MAX) {
     const longest = LISTS.reduce((a, b) => (fates[a].length > fates[b].length ? a : b));
     fates[longest] = fates[longest].slice(1);
     if (longest !== "expired" && longest !== "ttlExpired") continue;
@@ -72,25 +72,25 @@ export function archiveFates(archive: string | undefined, partition: string): st
   return encodeFates(fates);
 }
 
-/** Writes the numbers of each run in base 36. The text is empty if all lists are. */
+/** Writes the numbers of each range in base 36. The text is empty if all lists are. */
 export function encodeFates(fates: Fates): string {
   if (LISTS.every((list) => fates[list].length === 0)) return "";
-  const textOf = ({ origin, first, last, step = 1 }: IdRun): string =>
+  const textOf = ({ origin, first, last, step = 1 }: IdRange): string =>
     [origin, first, last - first, ...(step > 1 ? [step] : [])]
       .map((number) => number.toString(36))
       .join(".");
   return LISTS.map((list) => fates[list].map(textOf).join(",")).join(";");
 }
 
-/** Reads the result of `encodeFates`, and skips malformed runs. */
+/** Reads the result of `encodeFates`, and skips malformed ranges. */
 export function decodeFates(text = ""): Fates {
   const [expired = [], ttlExpired = [], sent = [], arrived = [], forwarded = []] = text
     .split(";")
-    .map((list) => list.split(",").flatMap(decodeRun));
+    .map((list) => list.split(",").flatMap(decodeRange));
   return { expired, ttlExpired, sent, arrived, forwarded };
 }
 
-function decodeRun(text: string): IdRun[] {
+function decodeRange(text: string): IdRange[] {
   if (!/^[0-9a-z]{1,10}(\.[0-9a-z]{1,10}){2,3}$/.test(text)) return [];
   const [origin = 0, first = 0, span = 0, step = 1] = text
     .split(".")

@@ -1,5 +1,5 @@
 /**
- * A bounded set of message ids, which are kept as runs of evenly spaced sequence numbers. The copies that one queue
+ * A bounded set of message ids, which are kept as ranges of evenly spaced sequence numbers. The copies that one queue
  * gets from a topic are as far apart as the topic has matching subscriptions.
  */
 
@@ -7,7 +7,7 @@
 const STEP_MAX = 1_295;
 
 /** The messages that were sent to the queue `origin` with the sequence numbers `first` to `last`. */
-export interface IdRun {
+export interface IdRange {
   readonly origin: number;
   readonly first: number;
   last: number;
@@ -18,9 +18,9 @@ export interface IdRun {
 /** Returns the sequence number that an id has in the queue `origin`, in the neighbourhood of `near`. */
 export type SequenceNear = (origin: number, near: number) => number | undefined;
 
-/** Whether one of the runs has the id for which `sequenceNear` was made. */
-export function includesId(runs: readonly IdRun[], sequenceNear: SequenceNear): boolean {
-  return runs.some(({ origin, first, last, step = 1 }) => {
+/** Whether one of the ranges has the id for which `sequenceNear` was made. */
+export function includesId(ranges: readonly IdRange[], sequenceNear: SequenceNear): boolean {
+  return ranges.some(({ origin, first, last, step = 1 }) => {
     const sequence = sequenceNear(origin, first) ?? sequenceNear(origin, last);
     return (
       sequence !== undefined &&
@@ -31,21 +31,26 @@ export function includesId(runs: readonly IdRun[], sequenceNear: SequenceNear): 
   });
 }
 
-/** Adds an id. Returns false if the oldest run had to be dropped to keep at most `runsMax`. */
-export function addId(runs: IdRun[], origin: number, sequence: number, runsMax: number): boolean {
-  const newest = runs.at(-1);
+/** Adds an id. Returns false if the oldest range had to be dropped to keep at most `rangesMax`. */
+export function addId(
+  ranges: IdRange[],
+  origin: number,
+  sequence: number,
+  rangesMax: number,
+): boolean {
+  const newest = ranges.at(-1);
   if (newest?.origin === origin && extend(newest, sequence)) return true;
-  runs.push({ origin, first: sequence, last: sequence, step: 1 });
-  if (runs.length <= runsMax) return true;
-  runs.shift();
+  ranges.push({ origin, first: sequence, last: sequence, step: 1 });
+  if (ranges.length <= rangesMax) return true;
+  ranges.shift();
   return false;
 }
 
-/** Appends a number if it continues the run. The second number of a run determines its step. */
-function extend(run: IdRun, sequence: number): boolean {
-  const step = sequence - run.last;
-  if (run.first === run.last && step > 0 && step <= STEP_MAX) run.step = step;
-  if (step !== (run.step ?? 1)) return false;
-  run.last = sequence;
+/** Appends a number if it continues the range. The second number of a range determines its step. */
+function extend(range: IdRange, sequence: number): boolean {
+  const step = sequence - range.last;
+  if (range.first === range.last && step > 0 && step <= STEP_MAX) range.step = step;
+  if (step !== (range.step ?? 1)) return false;
+  range.last = sequence;
   return true;
 }

@@ -1,5 +1,5 @@
 /**
- * The outbox tag of a copy (see transfer/outbox.ts). It has all that a copy needs beyond the fields of any outbox
+ * The outbox tag of a copy (see outbox-messages.ts). It has all that a copy needs beyond the fields of any outbox
  * message, so a waiting copy has no origin and no job record.
  *
  *     bit 0  shipped · bits 1 to 3  purpose · bits 4 to 6  cause, or 0 outside the dead-letter lane

@@ -2,7 +2,7 @@
  * The fields that a cluster with data groups adds to the checkpoint header.
  *
  *     u32 layout version, or 0 · [u32 length · layout] · u48 created below
- *     transfers (see transfer/transfer-state.ts)
+ *     transfers (see transfer-state.ts)
  *     in group 0 from feature level 6: u48 next run · u16 count · u16 for each group that may still have schedules
  *     in group 0 once it has had a topic: u48 id of the first topic
  *     in a data group from feature level 6: u32 count · for each queue, u48 id · u32 schedules that it has handed over

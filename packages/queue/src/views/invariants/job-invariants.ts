@@ -15,7 +15,7 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
   const pages = queue.pages.all().filter((page) => page.jobs !== undefined);
   const bytes = pages.reduce((sum, page) => sum + (page.jobs?.bytes ?? 0), 0);
   if (bytes !== queue.jobRecordBytes) return "the size of the job records is wrong";
-  const counted = { inSlots: 0, timers: 0, followUps: 0, histories: 0 };
+  const counted = { inSlots: 0, timers: 0, followUps: 0, attemptLists: 0 };
   for (const page of pages) {
     if ((page.jobs?.expiries?.first ?? -1) >= 0) counted.timers += 1;
     for (let slot = 0; slot < page.used; slot++) {
@@ -26,7 +26,7 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
       if (found !== undefined) return `message ${page.firstSequence + slot} ${found}`;
       if (job.slot !== "") counted.inSlots += 1;
       if (job.followUp !== undefined) counted.followUps += 1;
-      if (job.attempts.length > 0) counted.histories += 1;
+      if (job.attempts.length > 0) counted.attemptLists += 1;
     }
   }
   const { jobs } = queue;
@@ -36,7 +36,8 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
   if (jobs.expiries.size !== counted.timers) return "an expiry timer has no message";
   if (jobs.waitingFollowUps !== counted.followUps)
     return "the count of follow-up messages is wrong";
-  if (jobs.histories !== counted.histories) return "the count of messages with attempts is wrong";
+  if (jobs.attemptLists !== counted.attemptLists)
+    return "the count of messages with attempts is wrong";
   if (jobs.resultTimers.size !== jobs.results.size) return "a result has no timer";
   if (jobs.bucketTimers.size !== jobs.buckets.size) return "a token bucket has no timer";
   return jobs.dueAt < core.jobs.timers.dueAt ? "a timer is due before its lower bound" : undefined;

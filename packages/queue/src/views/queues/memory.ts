@@ -1,6 +1,6 @@
 /**
  * Measures the memory that a machine's message index uses. A "plane" is one of the typed arrays of a page, with one row
- * per message: see page.ts.
+ * per message: see page-layout.ts.
  */
 
 import type { Core } from "../../state/core.ts";

@@ -76,7 +76,7 @@ export interface FairnessView {
 }
 
 /** Computes the fairness statistics of a queue. */
-function viewFairness(queue: QueueState): FairnessView {
+export function viewFairness(queue: QueueState): FairnessView {
   const noisy = noisyTenants(queue);
   const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
   return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };

@@ -1,5 +1,5 @@
 /**
- * Tests that processing consecutive messages as runs has no effect on outcomes, state or hashes. Earlier versions
+ * Tests that processing consecutive messages as ranges has no effect on outcomes, state or hashes. Earlier versions
  * process each message separately, and share a cluster with this one during an upgrade.
  */
 import { groupId, Prng } from "@kqueuey/base";
@@ -13,25 +13,25 @@ import { histories, runs, Scenario } from "./scenario.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Applies each entry with and without runs and ranges, and requires the same result. */
+/** Applies each entry with and without ranges and ranges, and requires the same result. */
 class Pair {
-  readonly #separate = new Driver(groupId(0), { usesRuns: false });
-  readonly withRuns = new Driver();
+  readonly #separate = new Driver(groupId(0), { usesRanges: false });
+  readonly withRanges = new Driver();
 
-  run(...entry: Parameters<Driver["run"]>): ReturnType<Driver["run"]> {
+  range(...entry: Parameters<Driver["range"]>): ReturnType<Driver["range"]> {
     const [commands, ...times] = entry;
     // Ranges change the length of a command, and thus the offsets of any bodies after it.
     const plain = commands.map((each, at) =>
       at === commands.length - 1 && each.op === "tombstone" ? { ...each, usesRanges: false } : each,
     );
     const outcomes = this.#separate.run(plain, ...times);
-    const actual = observableState(this.withRuns, this.withRuns.run(...entry));
+    const actual = observableState(this.withRanges, this.withRanges.run(...entry));
     expect(actual).toEqual(observableState(this.#separate, outcomes));
     return outcomes;
   }
 }
 
-it("a batch is leased and acknowledged with one run for each page", () => {
+it("a batch is leased and acknowledged with one range for each page", () => {
   const inserts = vi.spyOn(TimingWheel.prototype, "insert");
   const removals = vi.spyOn(TimingWheel.prototype, "remove");
   const driver = filled(1_000);
@@ -40,7 +40,7 @@ it("a batch is leased and acknowledged with one run for each page", () => {
   expect([inserts.mock.calls.length, removals.mock.calls.length]).toEqual([2, 2]);
 });
 
-it("moved messages are leased in runs, and keep their origins", () => {
+it("moved messages are leased in ranges, and keep their origins", () => {
   const pair = new Pair();
   const messages = Array.from({ length: 40 }, () => ({ size: 1 }));
   pair.run(
@@ -59,14 +59,14 @@ it("moved messages are leased in runs, and keep their origins", () => {
     0,
   );
   pair.run([], 1_000);
-  const runInserts = vi.spyOn(TimingWheel.prototype, "insertRun");
+  const rangeInserts = vi.spyOn(TimingWheel.prototype, "insertRange");
   const [grant] = pair.run([{ op: "receive", queue: 2, limit: 80 }], 1_000);
-  expect(runInserts.mock.calls.reduce((sum, [, , count]) => sum + count + 1, 0)).toBe(80);
+  expect(rangeInserts.mock.calls.reduce((sum, [, , count]) => sum + count + 1, 0)).toBe(80);
   pair.run([{ op: "tombstone", queue: 2, leases: leasesIn(grant) }], 1_000);
-  expect(pair.withRuns.bodies.size).toBe(0);
+  expect(pair.withRanges.bodies.size).toBe(0);
 });
 
-it("runs change nothing in histories of all commands", () => {
+it("ranges change nothing in histories of all commands", () => {
   fc.assert(
     fc.property(histories(60), (history) => {
       const scenario = new Scenario();
@@ -81,7 +81,7 @@ it("runs change nothing in histories of all commands", () => {
   );
 });
 
-it("runs change nothing when large batches are split by delays, expiry and wrong receipts", () => {
+it("ranges change nothing when large batches are split by delays, expiry and wrong receipts", () => {
   fc.assert(
     fc.property(fc.nat(), (seed) => {
       const random = new Prng(seed);
@@ -96,9 +96,9 @@ it("runs change nothing when large batches are split by delays, expiry and wrong
         const [outcome] = pair.run([drawCommand(random, grants.slice(-3))], timeMs);
         if (outcome?.["kind"] === "granted" && outcome["count"] !== 0)
           grants.push(leasesIn(outcome));
-        checkpoint(pair.withRuns.machine, store, { mode: "changed" });
+        checkpoint(pair.withRanges.machine, store, { mode: "changed" });
       }
-      expect(restored(store).stateHash()).toBe(pair.withRuns.machine.stateHash());
+      expect(restored(store).stateHash()).toBe(pair.withRanges.machine.stateHash());
       // Every remaining lease must still be in the timing wheel.
       for (let step = 0; step < 5; step++) pair.run([], timeMs + 2 * HOUR);
     }),
